@@ -33,7 +33,7 @@ from orchestrator.embedding.forks.recorded import (
     strip_generated_fields,
 )
 from orchestrator.embedding.unmet import is_ready
-from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 REVISED_KINDS = ("StatefulSet", "DaemonSet")
 """Workloads whose pods carry a hash of the template, which differs between implementations of Kubernetes."""
@@ -59,7 +59,7 @@ WorkloadId = tuple[str, str, str]
 async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> list[Skipped]:
     """Restore the objects of a dump. Returns what was left out, and why."""
     everything = list(dump)
-    objects, storage = select_copied_objects(everything), StoreClient(cluster.store)
+    objects, storage = select_copied_objects(everything), StoreClient(get_runtime(cluster).store)
     by_kind: dict[str, list[Object]] = defaultdict(list)
     for obj in objects:
         by_kind[get_builtin_kind(obj)].append(obj)
@@ -68,7 +68,7 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
         return [obj for kind in kinds for obj in by_kind[kind]]
 
     unordered = select(*(kind for kind in by_kind if kind not in ORDERED_KINDS))
-    with cluster._let_time_pass():
+    with get_runtime(cluster).let_time_pass():
         defaults = {key: _build_manifest(obj) for key, (_, obj) in (await stored.read_objects(storage)).items()}
     changed = [obj for obj in unordered if defaults.get(identify_object(obj)) != _build_manifest(obj)]
     skipped = await _create_objects(cluster, changed)
@@ -77,7 +77,7 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
     await cluster.settle()
     jobs = [stored.replace_owners(job, {}) for job in select("Job")]
     job_uids = {job["metadata"]["uid"]: job["metadata"]["uid"] for job in jobs}
-    with cluster._let_time_pass():
+    with get_runtime(cluster).let_time_pass():
         # A Job keeps its uid and its progress. The Job controller must ignore the Job until the pods exist.
         await stored.put_objects(storage, ({**job, "spec": job["spec"] | {"managedBy": "podium/fork"}} for job in jobs))
         pods = [_relabel_pod(stored.replace_owners(pod, job_uids), pod, hashes) for pod in select("Pod")]
@@ -87,12 +87,12 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
     skipped += await restore_allocations(cluster, claims)
     skipped += await _create_objects(cluster, select(*ADOPTING_KINDS))
     await _wait_for_original_readiness(cluster, pods)
-    with cluster._let_time_pass():
+    with get_runtime(cluster).let_time_pass():
         await stored.put_objects(storage, jobs, replace=True)
     skipped += await _create_objects(cluster, select(*LATE_KINDS))
     current_revisions = _list_current_revisions(select("ControllerRevision"))
     objects = [obj for obj in objects if id(obj) not in current_revisions]
-    with cluster._let_time_pass():
+    with get_runtime(cluster).let_time_pass():
         uids = await stored.map_uids(storage, everything)
         records = (_link_record(obj, uids) for obj in objects if get_builtin_kind(obj) in RECORD_KINDS)
         await stored.put_objects(storage, records)

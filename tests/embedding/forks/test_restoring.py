@@ -96,7 +96,7 @@ async def fill_cluster(cluster):
 
 
 async def read_objects(cluster):
-    objects = decode_store_objects((await cluster.store.ask(Range(""))).values)
+    objects = decode_store_objects((await cluster._runtime.store.ask(Range(""))).values)
     return {identify_object(obj): obj for obj in objects}
 
 
