@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import pickle
-import sys
 
 import pytest
 
@@ -84,9 +83,7 @@ def test_the_http_server_is_placed_under_either_name() -> None:
 def test_controllers_of_earlier_releases_find_their_imports():
     from orchestrator import controllers
 
-    for name in ("keys", "outcome"):
-        sys.modules.pop(f"orchestrator.controllers.machinery.{name}", None)
-    with expect_deprecation("machinery.keys is deprecated; use orchestrator.controllers instead"):
+    with expect_deprecation("keys.Watched is deprecated; use orchestrator.controllers.WatchedKind instead"):
         from orchestrator.controllers.machinery.keys import Watched, own_keys
         from orchestrator.controllers.machinery.outcome import DONE, Outcome
 

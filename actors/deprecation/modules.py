@@ -13,7 +13,10 @@ from actors.deprecation.warning import warn_deprecated
 
 
 def deprecate_names(module_name: str, **replacements: str) -> None:
-    """Give the module a ``__getattr__`` that maps each released name to its replacement in the same module."""
+    """Give the module a ``__getattr__`` that maps each released name to its replacement.
+
+    A replacement is a name in the same module, or a dotted path.
+    """
     namespace = vars(sys.modules[module_name])
 
     def get_deprecated_name(name: str) -> Any:
@@ -22,7 +25,8 @@ def deprecate_names(module_name: str, **replacements: str) -> None:
         if name not in replacements:
             raise AttributeError(f"module {module_name!r} has no attribute {name!r}")
         warn_deprecated(f"{module_name}.{name}", replacements[name])
-        return namespace[replacements[name]]
+        path, _, new_name = replacements[name].rpartition(".")
+        return getattr(import_module(path or module_name), new_name)
 
     namespace["__getattr__"] = get_deprecated_name
 

@@ -9,6 +9,7 @@ from functools import cached_property
 from types import ModuleType
 from typing import Any
 
+from actors import Actor
 from tools.public_api.members import is_own, list_public_members
 
 ACTOR_PACKAGES = ("actors", "actors.metrics", "actors.spans", "actors.remoting", "actors.testing")
@@ -48,7 +49,7 @@ def public_members(cls: type) -> Iterator[tuple[str, Any]]:
     foreign_bases = [base for base in cls.__mro__ if not is_own(base)]
     owners = [base for base in reversed(cls.__mro__) if base is cls or base.__module__.startswith(INTERNAL_BASES)]
     for name, value in {name: value for owner in owners for name, value in vars(owner).items()}.items():
-        inherited = name in ACTOR_CALLBACKS and cls.__name__ != "Actor"
+        inherited = name in ACTOR_CALLBACKS and Actor in cls.__mro__[1:]
         if name not in listed or name[0] == "_" or inherited or any(name in vars(base) for base in foreign_bases):
             continue
         if isinstance(value, property):

@@ -1,9 +1,12 @@
 """The earlier import path of ``framework.keys``."""
 
-from actors.deprecation.warning import warn_deprecated
-from orchestrator.controllers.framework.keys import WatchedKind as Watched
-from orchestrator.controllers.framework.keys import own_keys, owner_key, owner_keys, workload_keys
+from actors.deprecation.modules import deprecate_names
 
-warn_deprecated(__name__, "orchestrator.controllers")
-
-__all__ = ["Watched", "own_keys", "owner_key", "owner_keys", "workload_keys"]
+deprecate_names(
+    __name__,
+    Watched="orchestrator.controllers.WatchedKind",
+    own_keys="orchestrator.controllers.own_keys",
+    owner_key="orchestrator.controllers.framework.keys.owner_key",
+    owner_keys="orchestrator.controllers.owner_keys",
+    workload_keys="orchestrator.controllers.framework.keys.workload_keys",
+)

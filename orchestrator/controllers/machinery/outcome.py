@@ -1,9 +1,12 @@
 """The earlier import path of ``framework.outcome``."""
 
-from actors.deprecation.warning import warn_deprecated
-from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
-from orchestrator.controllers.framework.outcome import list_failed_writes as refusals
+from actors.deprecation.modules import deprecate_names
 
-warn_deprecated(__name__, "orchestrator.controllers")
-
-__all__ = ["DONE", "Outcome", "refusals", "requeue_after", "retry"]
+deprecate_names(
+    __name__,
+    DONE="orchestrator.controllers.DONE",
+    Outcome="orchestrator.controllers.Outcome",
+    refusals="orchestrator.controllers.framework.outcome.list_failed_writes",
+    requeue_after="orchestrator.controllers.requeue_after",
+    retry="orchestrator.controllers.retry",
+)
