@@ -13,6 +13,18 @@ def find(conditions: Sequence[Object], type: str) -> Object | None:
     return next((condition for condition in conditions if condition.get("type") == type), None)
 
 
+def is_status_outdated(obj: Object) -> bool:
+    """Whether the status, and each condition that names a generation, describes an earlier generation of ``obj``."""
+    status = obj.get("status")
+    if not isinstance(status, dict):
+        return False
+    listed = status.get("conditions")
+    parts = (status, *(listed if isinstance(listed, list) else ()))
+    generations = [part.get("observedGeneration") for part in parts if isinstance(part, dict)]
+    observed = [generation for generation in generations if isinstance(generation, int)]
+    return bool(observed) and max(observed) < obj["metadata"].get("generation", 0)
+
+
 def is_true(conditions: Sequence[Object], type: str) -> bool:
     condition = find(conditions, type)
     return condition is not None and condition.get("status") == "True"

@@ -5,6 +5,9 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
+import msgspec
+
+from orchestrator.apimachinery.conditions import is_status_outdated
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, RESOURCEQUOTAS, Kind
@@ -68,6 +71,20 @@ def explain_certificate_request(request: Object) -> RootCause | None:
 
 def explain_conditions(kind: Kind, obj: Object) -> RootCause | None:
     """Explains an object of any kind, also a custom one, by its first condition that should be True and is not."""
+    cause = _explain_failing_condition(kind, obj)
+    if not is_status_outdated(obj):
+        return cause
+    if cause is None:
+        return explain_unobserved(object_title(kind, obj))
+    return msgspec.structs.replace(cause, sentence=f"{cause.sentence}; this status is older than its last change")
+
+
+def explain_unobserved(name: str) -> RootCause:
+    sentence = f"{name} was changed, and its controller has not reported on the change yet"
+    return RootCause(sentence, "podium status shows the controllers.", is_known=False)
+
+
+def _explain_failing_condition(kind: Kind, obj: Object) -> RootCause | None:
     failing = {entry["type"]: entry for entry in _iter_conditions(obj) if entry.get("status") != "True"}
     for type in HEALTHY_CONDITIONS:
         if type in failing:

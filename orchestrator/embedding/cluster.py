@@ -209,10 +209,10 @@ class Fork(Cluster):
 
     async def changes(self, within: float = 600.0) -> list[str]:
         """Let the copy settle, and say what became of the pods of each workload. Raises ``Unmet``."""
-        from orchestrator.embedding.forks.forking import describe_changes, read_workload_pods, wait_for_evictions
+        from orchestrator.embedding.forks.forking import describe_changes, read_workload_pods
+        from orchestrator.embedding.forks.settling import wait_until_settled
 
-        await wait_for_evictions(self, within)
-        await self.settle(timeout=within)
+        await wait_until_settled(self, within)
         return describe_changes(self.before, await read_workload_pods(self))
 
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from typing import Any
 
+from orchestrator.apimachinery.conditions import is_status_outdated
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.callbacks import require_finished
+from orchestrator.embedding.fields import wrap_as_fields
 
 GoalPredicate = Callable[[Object | None], bool]
 Goal = str | Callable[[Any], bool]
@@ -42,7 +45,32 @@ def _has_current_condition(obj: Object, name: str, wanted: str) -> bool:
     if current is None or current.get("status") != wanted:
         return False
     observed_generation = current.get("observedGeneration") or (obj.get("status") or {}).get("observedGeneration")
-    return observed_generation is None or bool(observed_generation >= obj["metadata"].get("generation", 0))
+    return not isinstance(observed_generation, int) or observed_generation >= obj["metadata"].get("generation", 0)
+
+
+def has_outdated_status(obj: Object, reported: Sequence[tuple[str, int]] = ()) -> bool:
+    """Whether a controller has yet to report on the object's last change.
+
+    ``reported`` has the uid and the generation on which controllers in this process have reported. A deletion counts
+    as a change on which controllers need not report, and the phase of a pod does not depend on its generation.
+    """
+    meta = obj["metadata"]
+    if "deletionTimestamp" in meta or (obj.get("apiVersion"), obj.get("kind")) == ("v1", "Pod"):
+        return False
+    if obj.get("apiVersion") == "apps/v1" and "spec" in obj and "observedGeneration" not in obj.get("status", {}):
+        return True
+    is_behind = any(uid == meta["uid"] and generation < meta.get("generation", 0) for uid, generation in reported)
+    return is_behind or is_status_outdated(obj)
+
+
+def relies_on_status(is_met: GoalPredicate, obj: Object) -> bool:
+    """Whether ``obj`` meets a goal only because of its status. A goal that asks for an outdated status does not."""
+    current = {**obj.get("status", {}), "observedGeneration": obj["metadata"].get("generation")}
+    if not is_met(wrap_as_fields({**obj, "status": current})):
+        return False
+    with suppress(AttributeError, LookupError, TypeError):
+        return not is_met(wrap_as_fields({name: part for name, part in obj.items() if name != "status"}))
+    return True
 
 
 def find_condition(obj: Object, name: str) -> Object | None:

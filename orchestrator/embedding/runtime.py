@@ -7,6 +7,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
 from actors import Clock
+from actors.log import Log
 from actors.testing.loop import DeterministicLoop
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
@@ -32,6 +33,8 @@ WEBHOOK_KINDS = tuple(
     Kind("admissionregistration.k8s.io", "v1", resource, "", namespaced=False)
     for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
 )
+log = Log(name="orchestrator.embedding")
+
 START_POLL_SECONDS = 0.001
 START_SECONDS = 30.0
 """How long a start waits for the nodes to register and for the default service account."""
@@ -142,7 +145,10 @@ class EmbeddedRuntime(FaultyCluster):
     async def _poll_until(self, check: Callable[[], Awaitable[bool]]) -> None:
         clock = self.system.clock
         deadline = clock.monotonic() + START_SECONDS
-        while not await check() and clock.monotonic() < deadline:
+        while not await check():
+            if clock.monotonic() >= deadline:
+                log.warning("nodes, system pods or the default ServiceAccount are not ready", seconds=START_SECONDS)
+                return
             await clock.sleep(START_POLL_SECONDS)
 
     async def _is_usable(self) -> bool:

@@ -30,6 +30,8 @@ class Evidence(msgspec.Struct, frozen=True):
     """The chain of causes that explains why the first unready pod should exist, newest first."""
     trigger: Sequence[CauseStep] = ()
     """The chain of causes that created this pod, newest first, as far as it differs from ``steps``."""
+    obstacle: str = ""
+    """Why the wait could not succeed, if ``found`` does not show the reason."""
 
 
 class Unmet(AssertionError):
@@ -59,6 +61,8 @@ class Unmet(AssertionError):
 def describe_shortfall(evidence: Evidence, goal: str) -> str:
     """What was missing: ``2 of 3 pods ready``, or the current condition."""
     obj = evidence.found
+    if evidence.obstacle:
+        return evidence.obstacle
     if obj is None:
         return "it is not there"
     wanted = (obj.get("spec") or {}).get("replicas", len(evidence.pods))

@@ -24,11 +24,19 @@ from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAU
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.controllers.framework.reconciler import list_busy_controllers, list_reported_generations
 from orchestrator.embedding import kind_names, watching
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence
 from orchestrator.embedding.fields import Fields, wrap_as_fields
-from orchestrator.embedding.goal import Goal, build_goal_predicate, describe_goal, is_condition_goal
+from orchestrator.embedding.goal import (
+    Goal,
+    build_goal_predicate,
+    describe_goal,
+    has_outdated_status,
+    is_condition_goal,
+    relies_on_status,
+)
 from orchestrator.embedding.https_setup import set_kubeconfig_namespace
 from orchestrator.embedding.injection.fault_delegation import delegate_to_faults
 from orchestrator.embedding.injection.injector import Faults
@@ -172,13 +180,17 @@ class ClusterVerbs(ReleasedMembers):
 
         "" if nothing is wrong. With ``chain`` the other lines follow: the writes that led to the state.
         """
+        from orchestrator.diagnostics.other import explain_unobserved
         from orchestrator.embedding.diagnosis import causal_chain_lines, find_reason
 
         kind, name = await self._resolve_kind_and_name(what, name)
         scope = (namespace or self.namespace) if kind.namespaced else ""
+        obj, obstacle = await self._wait_for_status(kind, name, scope)
         now = self.system.clock.time()
         with self._runtime.request_time_context():
             reason = await find_reason(self.client, self._runtime.api, ADMIN_IDENTITY, kind, name, scope, now)
+        if reason is None and obj is not None and obstacle:
+            reason = explain_unobserved(kind_names.object_title(kind, name))
         first_line = "" if reason is None else reason.line
         if not chain:
             return first_line
@@ -187,6 +199,15 @@ class ClusterVerbs(ReleasedMembers):
                 self._runtime.api, self.config, kind, name, scope, self.system.clock.time()
             )
         return "\n".join([first_line, *other_lines]).lstrip()
+
+    async def _wait_for_status(self, kind: Kind, name: str, namespace: str) -> tuple[Fields | None, str]:
+        """Give the object's controller a moment to report on the last change. Returns what ``_poll_object`` does."""
+        deadline = self.system.clock.monotonic() + QUIET_SECONDS
+        while (polled := await self._poll_object(kind, name, namespace))[
+            1
+        ] and self.system.clock.monotonic() < deadline:
+            await self.pause(POLL_SECONDS)
+        return polled
 
     async def list(
         self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", fields: str = "", **labels: str
@@ -227,7 +248,7 @@ class ClusterVerbs(ReleasedMembers):
         """Return the object as soon as it meets ``goal``; None for "deleted". ``timeout`` is on the cluster's clock.
 
         ``goal`` is a condition ("Available", "Ready=False"), "phase=Running", "exists", "deleted", or a function of the
-        object. Raises ``Unmet``, whose message says what was missing.
+        object. A status counts only if it describes the object's last change. Raises ``Unmet``, which says the cause.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
         if kind.label == HORIZONTALPODAUTOSCALERS.label and is_condition_goal(goal):
@@ -239,8 +260,10 @@ class ClusterVerbs(ReleasedMembers):
         first_pause = POLL_SECONDS if self.virtual else FIRST_POLL_SECONDS
         with self._runtime.let_time_pass():
             while True:
-                obj = await self._poll_object(kind, name, namespace or self.namespace)
-                if is_met(obj):
+                obj, obstacle = await self._poll_object(kind, name, namespace or self.namespace)
+                if obj is None and not obstacle and is_met(None):
+                    return None
+                if obj is not None and is_met(obj) and not (obstacle and relies_on_status(is_met, obj)):
                     return obj
                 now = clock.monotonic()
                 if now >= deadline:
@@ -251,17 +274,22 @@ class ClusterVerbs(ReleasedMembers):
                     continue
                 await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
             evidence = await gather_evidence(self.client, self._runtime.store, kind, obj)
+        evidence = msgspec.structs.replace(evidence, obstacle=obstacle)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
-    async def _poll_object(self, kind: Kind, name: str, namespace: str) -> Fields | None:
+    async def _poll_object(self, kind: Kind, name: str, namespace: str) -> tuple[Fields | None, str]:
+        """The object, and why the result may not describe the present; "" if it does."""
+        # Read first: a controller may report on a generation after the object was read.
+        reported = list_reported_generations(self.system, kind, f"{namespace}/{name}" if kind.namespaced else name)
         try:
-            return _as_fields(await self.client.get(kind, name, namespace))
-        except TransportError:
-            return None
-        except StatusError as error:
-            if error.code == 404 or error.code >= 500:
-                return None
+            obj = _as_fields(await self.client.get(kind, name, namespace))
+        except (TransportError, StatusError) as error:
+            if isinstance(error, TransportError) or error.code >= 500:
+                return None, f"it cannot be read: {error}"
+            if error.code == 404:
+                return None, ""
             raise
+        return obj, "its controller has not reported on its last change" if has_outdated_status(obj, reported) else ""
 
     def kubeconfig(self, *, namespace: str = "") -> str:
         """An administrator's kubeconfig, as text, for the cluster's namespace or another. Raises ``NotServed``."""
@@ -369,16 +397,24 @@ class ClusterVerbs(ReleasedMembers):
             await self.system.clock.sleep(seconds)
 
     async def settle(self, *, quiet: float = QUIET_SECONDS, timeout: float = 600.0) -> None:
-        """Wait until only heartbeats were written for ``quiet`` seconds. Raises ``Unmet``."""
+        """Wait until only heartbeats were written for ``quiet`` seconds and no controller works. Raises ``Unmet``.
+
+        Faults that delay requests, watches or the disk lengthen ``quiet``.
+        """
         clock = self.system.clock
         deadline = clock.monotonic() + timeout
         before: dict[str, int] = {}
         with self._runtime.let_time_pass():
-            while (current := await self._read_revisions()) != before:
+            while True:
+                busy, current = list_busy_controllers(self.system), await self._read_revisions()
+                if current == before and not busy:
+                    return
                 if clock.monotonic() >= deadline:
-                    raise Unmet("the cluster", "to settle", timeout, Evidence(None), self.replay)
+                    changed = min((key for key, _ in current.items() ^ before.items()), default="")
+                    obstacle = f"{changed} keeps changing" if changed else f"{', '.join(busy)} is still at work"
+                    raise Unmet("the cluster", "to settle", timeout, Evidence(None, obstacle=obstacle), self.replay)
                 before = current
-                await clock.sleep(quiet)
+                await clock.sleep(quiet + self._runtime.sum_fault_delays())
 
     written = DeprecatedAlias("_read_revisions")
 

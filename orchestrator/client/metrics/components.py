@@ -95,6 +95,10 @@ def unregister_component(component: MeasuredComponent) -> None:
         components.pop(component.context.path, None)
 
 
+def list_components(system: System) -> list[MeasuredComponent]:
+    return list(_COMPONENTS.get(system, {}).values())
+
+
 def collect_local_metrics(system: System) -> list[ComponentMetrics]:
     """The metrics of the components that run in ``system``."""
     return [

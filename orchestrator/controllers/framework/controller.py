@@ -68,6 +68,7 @@ class Controller(Reconciler):
         """Perform the actions of ``plan``, or of ``cleanup`` for an object that is being deleted."""
         view = self.cache(self.kind).get_key(key)
         if view is None or (view.deleting and self.finalizer not in view.meta.finalizers):
+            self._reported_generations.pop(key, None)
             return DONE
         if not view.deleting and self.finalizer and self.finalizer not in view.meta.finalizers:
             return await self._set_finalizers(key, view, [*view.meta.finalizers, self.finalizer])
@@ -95,6 +96,7 @@ class Controller(Reconciler):
     async def _perform_actions(self, key: str, view: View, planned: Sequence[actions.Action], now: float) -> Outcome:
         status = view.status
         delays: list[float] = []
+        reports = [action for action in planned if isinstance(action, actions.SetStatus | actions.SetCondition)]
         for action in planned:
             match action:
                 case actions.Apply(obj, owned):
@@ -117,6 +119,10 @@ class Controller(Reconciler):
                     delays.append(delay.total_seconds())
                 case _:
                     assert_never(action)
+            if reports and action is reports[-1]:
+                self._reported_generations[key] = (view.uid, view.generation)
+        if key in self._reported_generations:
+            self._reported_generations[key] = (view.uid, view.generation)
         return requeue_after(min(delays)) if delays else DONE
 
     async def _patch_status(self, key: str, view: View, status: Object, fields: Object) -> Object:

@@ -13,7 +13,7 @@ from typing import Any, ClassVar
 
 import msgspec
 
-from actors import Actor
+from actors import Actor, System
 from actors.trace import Trace
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.callbacks import describe_value, list_results
@@ -23,7 +23,13 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import Kind
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.metrics.components import Sample, Workload, register_component, unregister_component
+from orchestrator.client.metrics.components import (
+    Sample,
+    Workload,
+    list_components,
+    register_component,
+    unregister_component,
+)
 from orchestrator.client.metrics.queues import collect_queue_samples
 from orchestrator.client.protocol import Request, Response
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
@@ -83,6 +89,8 @@ class Reconciler(Actor):
         self._freshness = FreshnessTracker(client, informers, self.kind, self.caches)
         self._last_run: dict[str, float] = {}
         """When each key was last reconciled; filled only if ``pace_seconds`` is set."""
+        self._reported_generations: dict[str, tuple[str, int]] = {}
+        """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
         self._running_workers = 0
         self._synced = False
         self._catching_up = False
@@ -305,3 +313,22 @@ def get_committed_revision(response: Response) -> int:
     if response.code >= 400:
         return 0
     return max(response.revision, response.object.revision if response.object is not None else 0)
+
+
+def list_busy_controllers(system: System) -> list[str]:
+    """The paths of the controllers that are reconciling a key, or have a key that is ready for it."""
+    return [controller.context.path for controller in _list_reconcilers(system) if controller._running_workers]
+
+
+def list_reported_generations(system: System, kind: Kind, key: str) -> list[tuple[str, int]]:
+    """The uid and the generation of the object ``key`` on which each ``plan`` has last reported in the status."""
+    return [
+        controller._reported_generations[key]
+        for controller in _list_reconcilers(system)
+        if key in controller._reported_generations
+        and (controller.kind.group, controller.kind.resource) == (kind.group, kind.resource)
+    ]
+
+
+def _list_reconcilers(system: System) -> list[Reconciler]:
+    return [component for component in list_components(system) if isinstance(component, Reconciler)]

@@ -31,7 +31,7 @@ from orchestrator.controllers.workloads.deployment_revisions import find_new_rep
 from orchestrator.controllers.workloads.template import pod_from_template
 from orchestrator.diagnostics.admission import explain_refusal
 from orchestrator.diagnostics.deletion import explain_pending_deletion
-from orchestrator.diagnostics.other import explain_unknown
+from orchestrator.diagnostics.other import explain_unknown, explain_unobserved
 from orchestrator.diagnostics.search import (
     RootCause,
     Search,
@@ -64,16 +64,11 @@ def explain_workload(kind: Kind, obj: Object) -> Search[RootCause | None]:
     workload, name = to_view(obj), object_title(kind, obj)
     if workload.status.get("observedGeneration", 0) < workload.generation and kind != DEPLOYMENTS:
         unobserved = yield from _evaluate_plan(kind, workload, (yield from list_selected(PODS, workload)))
-        return unobserved or _explain_unobserved(name)
+        return unobserved or explain_unobserved(name)
     if kind != DAEMONSETS and not workload.spec.get("replicas", 1):
         return _explain_zero_replicas(name, workload)
     pods = yield from list_selected(PODS, workload)
     return (yield from _evaluate_plan(kind, workload, pods)) or (yield from _explain_status(kind, workload, pods or []))
-
-
-def _explain_unobserved(name: str) -> RootCause:
-    sentence = f"{name} was changed, and its controller has not reported on the change yet"
-    return RootCause(sentence, "podium status shows the controllers.", is_known=False)
 
 
 def _explain_zero_replicas(name: str, workload: View) -> RootCause:
@@ -217,7 +212,7 @@ def _explain_status(kind: Kind, workload: View, pods: Sequence[View]) -> Search[
     name, (desired, ready, _) = object_title(kind, workload.object), _count_pods(workload)
     pods = [pod for pod in pods if pod.owner is not None] if kind == DEPLOYMENTS else filter_owned(pods, workload)
     if workload.status.get("observedGeneration", 0) < workload.generation:
-        return _explain_unobserved(name)
+        return explain_unobserved(name)
     if ready < desired or workload.status.get("numberMisscheduled"):
         cause = prepend_path(name, (yield from explain_unready_pods([pod.object for pod in pods])))
         if cause is not None or ready < desired:

@@ -2,5 +2,6 @@
 
 In reading order: ``recorded`` (restores a dump or replays an audit log), ``restoring`` (copies every object, and
 keeps pods on their nodes), ``inventory`` (what a copy must have), ``stored`` (writes what no request can set),
-``devices`` (keeps the allocations of ResourceClaims), ``forking`` (compares the copy before and after).
+``devices`` (keeps the allocations of ResourceClaims), ``settling`` (waits for evictions and starting pods),
+``forking`` (compares the copy before and after).
 """

@@ -10,7 +10,6 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apiserver.bootstrap.misplaced_objects import is_misplaced
 from orchestrator.client.kinds import PODS, REPLICASETS
-from orchestrator.embedding.forks.restoring import POLL_SECONDS, has_ended
 from orchestrator.embedding.forks.restoring import restore_in_place as restore_in_place
 from orchestrator.embedding.forks.stored import OBJECT_PARTS, decode_value
 from orchestrator.embedding.unmet import is_ready
@@ -21,20 +20,6 @@ from orchestrator.store.protocol import Value
 def decode_store_objects(values: Iterable[Value]) -> list[Object]:
     """The objects among the values of a store."""
     return [decode_value(value) for value in values if len(value.parts) == OBJECT_PARTS and not is_misplaced(value)]
-
-
-async def wait_for_evictions(cluster: ClusterVerbs, seconds: float) -> None:
-    """Wait at most ``seconds`` for pods to leave powered-off nodes, which takes minutes without any write."""
-
-    def awaits_eviction(pod: Object) -> bool:
-        on_powered_off_node = pod["spec"].get("nodeName") in cluster.off and not has_ended(pod)
-        return on_powered_off_node and (_get_controller(pod) or {}).get("kind") != "DaemonSet"
-
-    end = cluster.age() + seconds
-    while (
-        cluster.off and cluster.age() < end and any(map(awaits_eviction, (await cluster.client.list(PODS)).objects()))
-    ):
-        await cluster.advance(POLL_SECONDS)
 
 
 def _object_key(obj: Object) -> str:

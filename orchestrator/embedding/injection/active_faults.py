@@ -113,6 +113,11 @@ class ActiveFaults:
             self._active.append(active)
         return active
 
+    def sum_delays(self) -> float:
+        """The longest time by which the faults can hold up one request and its response."""
+        faults = (active.fault for active in self._active)
+        return sum(2 * fault.seconds for fault in faults if isinstance(fault, Delay | Late))
+
     def end(self, active: ActiveFault) -> None:
         if active in self._active:
             self._active.remove(active)

@@ -199,6 +199,19 @@ class FaultyCluster(ClusterRuntime):
         self.counts["start failed"] += 1
         return True
 
+    def sum_fault_delays(self) -> float:
+        """The longest time that the active faults add between a write and a write that reacts to it."""
+        disk_seconds = self._disk.slow_seconds if self._disk is not None else 0.0
+        return max(self.links.lags.values(), default=0.0) + self.links.faults.sum_delays() + disk_seconds
+
+    def is_node_unreachable(self, name: str) -> bool:
+        return name in self.off or self.links.is_cut(build_node_identity(name).user)
+
+    def compute_start_seconds(self, image: str, labels: dict[str, str]) -> float:
+        """The longest time that a simulated container takes to become ready."""
+        behaviour = self.node_factory.world.behaviours.of(image, labels)
+        return behaviour.start_seconds + behaviour.jitter_seconds + behaviour.ready_after_seconds
+
     def _record_lost_request(self, lost: Lost) -> None:
         self._fault_actor.tell_nowait(lost)
 

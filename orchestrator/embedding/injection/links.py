@@ -86,6 +86,9 @@ class SimulatedLinks:
             del self._open_watches[watch]
             watch.silence()
 
+    def is_cut(self, user: str) -> bool:
+        return user in self._cut_users
+
     @property
     def is_healthy(self) -> bool:
         """Whether no fault that affects requests is active."""
