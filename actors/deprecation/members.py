@@ -45,6 +45,11 @@ class DeprecatedMember:
             raise AttributeError(self._name)
         del vars(instance)[self._slot]
 
+    def __call__(self, *args: Any, **options: Any) -> Any:
+        """Call the method. Code that takes it from the class's namespace expects a function."""
+        self.warn(self._owner)
+        return self._get_default(None, self._owner)(*args, **options)
+
     def warn(self, cls: type) -> None:
         """Warn about a use of this member in ``cls``, under the name of the library's class that the program uses."""
         own_class = next((base for base in cls.__mro__ if _is_own_subclass(base, self._owner)), self._owner)

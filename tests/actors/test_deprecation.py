@@ -62,6 +62,11 @@ async def test_the_library_calls_the_override_of_an_internal_method() -> None:
     assert paths == ["fragile", "argument"]
 
 
+def test_a_method_can_be_called_from_the_namespace_of_its_class() -> None:
+    with expect_deprecation("Base.describe is deprecated"):
+        assert vars(Base)["describe"](Base()) == ["base"]
+
+
 def test_an_override_extends_the_implementation_of_its_nearest_base() -> None:
     with expect_deprecation("describe is deprecated"):
 
