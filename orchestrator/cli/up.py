@@ -289,7 +289,9 @@ def add_last_options(options: argparse.Namespace) -> argparse.Namespace:
     return last_start.apply_last_options(options, merged, data_dir)
 
 
-def find_config_in_group(options: argparse.Namespace, member_dir: Path) -> ClusterConfig | None:
+def find_config_in_group(
+    options: argparse.Namespace, member_dir: Path, *, with_removed: bool = False
+) -> ClusterConfig | None:
     """The configuration that a start of the parent directory gives to ``member_dir``; None if it gives none."""
     group_dir = member_dir.parent
     if member_dir not in datadir.list_member_directories(group_dir):
@@ -299,7 +301,9 @@ def find_config_in_group(options: argparse.Namespace, member_dir: Path) -> Clust
     group_options = last_start.apply_last_options(options, last_start.load_start_options(group_dir), group_dir)
     group_config = build_cluster_config(group_options)
     if (group_dir / datadir.FOUNDERS_FILE).exists():
-        configs = members.build_member_configs(group_config, members.count_founders(group_dir))
+        configs = members.build_member_configs(
+            group_config, members.count_founders(group_dir), with_removed=with_removed
+        )
     elif datadir.inspect_data_dir(group_dir).kind is DataDirKind.MEMBER:
         configs = members.build_added_member_configs(group_config)
     else:

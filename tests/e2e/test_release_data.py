@@ -186,7 +186,7 @@ def test_a_joined_node_works_before_and_after_its_upgrade_and_joins_again_after_
     block_until(lambda: datadir.read_process_id(node.data_dir) is None, timeout_seconds=SECONDS)
     assert (node.data_dir / "joined/former-node.json").exists()
     shutil.rmtree(node.data_dir / "claims")
-    assert "of the node other" in node.manage("backup", "restore", archive)
+    assert "of the node other" in node.manage("backup", "restore", "--volumes-only", archive)
     assert "Node other has joined" in node.join(server)
     server.check_file("read-restored", "late")
 

@@ -33,7 +33,7 @@ from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.private_files import create_private_directory, write_private_file
 
 
-def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfig]:
+def build_member_configs(config: ClusterConfig, count: int, *, with_removed: bool = False) -> list[ClusterConfig]:
     """The configuration of each member. Raises ``CommandError`` if the directory has a cluster of another size."""
     assert config.data_dir is not None
     assert config.listen is not None
@@ -65,7 +65,7 @@ def build_member_configs(config: ClusterConfig, count: int) -> list[ClusterConfi
     ]
     used_ports |= {founder.listen[1] for founder in founder_configs if founder.listen}
     added_configs = build_added_member_configs(config, members, used_ports)
-    return [founder for founder in founder_configs if not was_removed(founder.data_dir)] + added_configs
+    return [founder for founder in founder_configs if with_removed or not was_removed(founder.data_dir)] + added_configs
 
 
 def build_added_member_configs(

@@ -68,9 +68,8 @@ def read_former_nodes(contents: DataDirContents, cluster: ClusterInfo) -> Former
         return FormerNodes((state.node_name,), state.labels, state.taints)
     start_options = last_start.load_start_options(data_dir)
     arguments = build_start_arguments(data_dir, start_options)
-    config = (None if start_options else up.find_config_in_group(arguments, data_dir)) or up.build_cluster_config(
-        arguments
-    )
+    config_in_group = None if start_options else up.find_config_in_group(arguments, data_dir, with_removed=True)
+    config = config_in_group or up.build_cluster_config(arguments)
     return FormerNodes(tuple(list_node_names(apply_member_state(config, state) if state else config)))
 
 
