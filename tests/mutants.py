@@ -26,7 +26,15 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).parent.parent
-LIMITS = {"actors": 2000, "powercut": 2000, "store": 5000, "cluster": 1000, "nodes": 500, "differential": 300}
+LIMITS = {
+    "actors": 2000,
+    "powercut": 2000,
+    "store": 5000,
+    "cluster": 1000,
+    "nodes": 500,
+    "differential": 300,
+    "operations": 20,
+}
 """The number of seeds within which the explorer of each suite must find a bug."""
 COPIED = ("actors", "orchestrator", "tests", "examples", "pyproject.toml")
 RUN_SECONDS = 3600.0

@@ -119,6 +119,7 @@ STEPS = [
     Step("more-actors", "full", "python -m tests.actors.explore --first 300 --seeds 9700"),
     Step("more-nodes", "full", "python -m tests.nodes.explore --first 100 --seeds 900"),
     Step("more-restarts", "full", "python -m tests.actors.restarts.explore --seeds 2000"),
+    Step("operations", "full", "python -m tests.operations.explore --first 3 --seeds 5 --jobs 2", serial=True),
     Step("more-powercut", "full", "python -m tests.powercut.explore --first 1000 --seeds 24000"),
     Step("more-fuzz", "full", "python -m tests.powercut.fuzz --first 4000 --seeds 96000"),
     Step("more-kills", "full", "python -m tests.powercut.kill --seed 1 --kills 300"),
@@ -132,7 +133,7 @@ STEPS = [
     Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
     *(
         Step(f"all-mutants-{explorer}", "full", f"{MUTANTS} {explorer}")
-        for explorer in ("cluster", "store", "actors", "nodes", "powercut", "differential")
+        for explorer in ("cluster", "store", "actors", "nodes", "powercut", "differential", "operations")
     ),
     # Other versions of runtimes, tools and Python.
     *split_tests(
