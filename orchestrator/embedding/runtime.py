@@ -33,11 +33,11 @@ WEBHOOK_KINDS = tuple(
     Kind("admissionregistration.k8s.io", "v1", resource, "", namespaced=False)
     for resource in ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
 )
-log = Log(name="orchestrator.embedding")
-
 START_POLL_SECONDS = 0.001
 START_SECONDS = 30.0
 """How long a start waits for the nodes to register and for the default service account."""
+
+log = Log(name="orchestrator.embedding")
 
 
 class EmbeddedRuntime(FaultyCluster):

@@ -203,11 +203,11 @@ class ClusterVerbs(ReleasedMembers):
     async def _wait_for_status(self, kind: Kind, name: str, namespace: str) -> tuple[Fields | None, str]:
         """Give the object's controller a moment to report on the last change. Returns what ``_poll_object`` does."""
         deadline = self.system.clock.monotonic() + QUIET_SECONDS
-        while (polled := await self._poll_object(kind, name, namespace))[
-            1
-        ] and self.system.clock.monotonic() < deadline:
+        while True:
+            obj, obstacle = await self._poll_object(kind, name, namespace)
+            if not obstacle or self.system.clock.monotonic() >= deadline:
+                return obj, obstacle
             await self.pause(POLL_SECONDS)
-        return polled
 
     async def list(
         self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", fields: str = "", **labels: str
