@@ -358,6 +358,44 @@ async def a_session_ends_with_its_program_even_if_input_is_left(kit: RuntimeKit)
         await writing
 
 
+async def a_command_without_a_terminal_outlives_its_session(kit: RuntimeKit) -> None:
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    container_id = await run_container(kit)
+    script = "echo begun; cat; until test -e closed; do sleep 0.05; done; : >finished"
+    session = await kit.runtime.open_exec(container_id, ["sh", "-c", script], tty=False, stdin=True)
+    async with contextlib.aclosing(session.output()) as output:
+        await anext(output)
+    await session.close()
+    await run_until_success(kit, container_id, ": >closed; test -e finished")
+
+
+async def the_background_process_of_a_command_outlives_the_command(kit: RuntimeKit) -> None:
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    container_id = await run_container(kit)
+    script = "(until test -e returned; do sleep 0.05; done; : >finished) >/dev/null 2>&1 &"
+    await kit.runtime.exec(container_id, ["sh", "-c", script], WAIT_SECONDS)
+    await run_until_success(kit, container_id, ": >returned; test -e finished")
+
+
+async def run_until_success(kit: RuntimeKit, container_id: str, script: str) -> None:
+    async def succeeds() -> bool:
+        return (await kit.runtime.exec(container_id, ["sh", "-c", script], WAIT_SECONDS)).code == 0
+
+    await wait_until(succeeds, timeout_seconds=WAIT_SECONDS, description=script)
+
+
+async def only_the_main_process_gets_the_stop_signal(kit: RuntimeKit) -> None:
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    child = "(: >begun; until test -e signalled; do sleep 0.05; done; exit 7) &"
+    container_id = await run_container(kit, "sh", "-c", f"trap ': >signalled; wait $!; exit $?' TERM; {child} wait")
+    await run_until_success(kit, container_id, "test -e begun")
+    await kit.runtime.stop_container(container_id)
+    assert (await wait_for_state(kit, container_id, RunState.EXITED)).exit_code == 7
+
+
 async def a_session_with_a_terminal_has_one(kit: RuntimeKit) -> None:
     await start_runtime(kit)
     await create_sandbox(kit)
@@ -380,7 +418,10 @@ async def the_environment_reaches_the_program(kit: RuntimeKit) -> None:
 async def a_program_that_is_not_there_does_not_run(kit: RuntimeKit) -> None:
     await start_runtime(kit)
     await create_sandbox(kit)
-    container_id = await run_container(kit, "/no/such/program")
+    image_id = await kit.runtime.ensure_image(kit.image, "IfNotPresent")
+    config = ContainerConfig("app", 0, kit.image, image_id, ("/no/such/program",))
+    container_id = await kit.runtime.create_container(UID, config)
+    assert "/no/such/program" in await kit.runtime.start_container(container_id)
     container = await wait_for_state(kit, container_id, RunState.EXITED)
     assert (container.reason, container.exit_code) == ("StartError", 128)
 
@@ -417,6 +458,9 @@ REAL_PROGRAM_GUARANTEES: tuple[Guarantee, ...] = (
     a_session_carries_input_output_and_status,
     a_session_ends_with_its_program_even_if_input_is_left,
     a_session_with_a_terminal_has_one,
+    a_command_without_a_terminal_outlives_its_session,
+    the_background_process_of_a_command_outlives_the_command,
+    only_the_main_process_gets_the_stop_signal,
     the_environment_reaches_the_program,
     a_program_that_is_not_there_does_not_run,
 )

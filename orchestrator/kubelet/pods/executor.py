@@ -286,7 +286,12 @@ class ActionExecutor:
             container_id = await self._runtime.create_container(pod_state.uid, config)
             self._reporter.normal(pod_state, "Created", f"Container created: {action.name}", action.name)
             local_state = self._reset_for_attempt(pod_state, container, action.attempt)
-            await self._runtime.start_container(container_id)
+            start_error = await self._runtime.start_container(container_id)
+        if start_error is not None:
+            if local_state is not None:
+                local_state.post_start = False
+            self._reporter.warning(pod_state, "Failed", f"Error: {start_error}", action.name)
+            return
         if resize is not None and size is not None:
             self._resizer.record_actuated(pod_state, resize, action.name, size)
         self._reporter.normal(pod_state, "Started", f"Container started: {action.name}", action.name)

@@ -37,7 +37,7 @@ class HookRunner:
         if hook.http_get is not None:
             probe = Probe(http_get=hook.http_get, timeout_seconds=max(int(seconds), 1))
             result = await self._prober.run_probe(container, ProbeKind.STARTUP, probe, container_id=container_id, ip=ip)
-            return "" if result.success else result.message
+            return "" if result.success or result.has_response else result.message
         return ""
 
     async def _run_exec_hook(self, command: list[str], container_id: str, seconds: float) -> str:

@@ -53,7 +53,7 @@ async def _get_following_redirects(
 
 def _result_for_status(status: int, body: bytes) -> ProbeResult:
     if not 200 <= status < 400:
-        return ProbeResult(False, f"HTTP probe failed with statuscode: {status}")
+        return ProbeResult(False, f"HTTP probe failed with statuscode: {status}", has_response=True)
     if status < 300:
         return ProbeResult(True)
     return ProbeResult(True, warning=f"Probe terminated redirects, Response body: {body.decode(errors='replace')}")

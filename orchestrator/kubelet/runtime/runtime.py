@@ -322,7 +322,7 @@ class Session(Protocol):
         """Wait for the exit status."""
 
     async def close(self) -> None:
-        """Release the session. The program of an exec is killed if it still runs."""
+        """Release the session. The program of an exec is killed if it has a terminal; otherwise its input ends."""
 
 
 class Login(msgspec.Struct, frozen=True):
@@ -413,10 +413,11 @@ class Runtime(Protocol):
 
     async def create_container(self, pod_uid: str, config: ContainerConfig) -> str: ...
 
-    async def start_container(self, container_id: str) -> None: ...
+    async def start_container(self, container_id: str) -> str | None:
+        """Start a container. If its program cannot be started, the container has ended and the cause is returned."""
 
     async def stop_container(self, container_id: str) -> None:
-        """Send the stop signal (default SIGTERM) and return without waiting."""
+        """Send the stop signal (default SIGTERM) to the main process and return without waiting."""
 
     async def kill_container(self, container_id: str) -> None: ...
 

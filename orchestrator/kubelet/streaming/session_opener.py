@@ -12,7 +12,7 @@ from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, Runtime, RuntimeContainer
-from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.status.phase import is_initialized, is_terminal
 from orchestrator.kubelet.streaming.dialing import LocalhostDialer, NetworkNamespaceRuntime, connect_to_pod
 from orchestrator.kubelet.streaming.sessions import (
     MAX_SESSIONS,
@@ -104,16 +104,22 @@ def _build_missing_log_error(name: str, pod_state: PodState) -> Refused:
 
 
 def _find_log_container(message: OpenLog, pod_state: PodState) -> RuntimeContainer:
-    name, observed = message.container, pod_state.observed
-    container = observed.previous_containers.get(name) if message.previous else observed.containers.get(name)
-    if container is not None and container.started_at:
-        return container
+    """The attempt whose log is wanted. The previous attempt is the one that ``lastState`` describes."""
+    name, observed, pod = message.container, pod_state.observed, pod_state.pod()
+    current, former = observed.containers.get(name), observed.previous_containers.get(name)
     if message.previous:
-        text = f'previous terminated container "{name}" in pod "{pod_state.name}" not found'
-        raise Refused("not-running", text)
-    if pod_state.pod().container(name) is None:
+        last_run = (pod.last_container_status(name).get("lastState") or {}).get("terminated") or {}
+        if current is not None and str(last_run.get("containerID")).endswith(f"://{current.id}"):
+            return current
+        if former is not None:
+            return former
+        raise Refused("not-running", f'previous terminated container "{name}" in pod "{pod_state.name}" not found')
+    container = current if current is not None and current.started_at else former
+    if container is not None:
+        return container
+    if pod.container(name) is None:
         raise Refused("not-found", f"container {name} is not valid for pod {pod_state.name}")
-    if is_terminal(pod_state.pod()):
+    if is_terminal(pod):
         raise _build_missing_log_error(name, pod_state)
     raise Refused(
         "not-running",
@@ -125,7 +131,7 @@ def _waiting_reason(pod_state: PodState, name: str) -> str:
     local_state = pod_state.observed.container_states.get(name)
     failure = None if local_state is None else local_state.failure
     if failure is None:
-        return "ContainerCreating"
+        return "ContainerCreating" if is_initialized(pod_state.pod(), pod_state.observed) else "PodInitializing"
     is_pull_failure = bool(failure.backoff_reason)
     return f"trying and failing to pull image ({failure.reason})" if is_pull_failure else failure.reason
 

@@ -32,6 +32,7 @@ from tests.kubelet.runtime_conformance import (
     run_container,
     wait_for_state,
 )
+from tests.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
@@ -169,6 +170,28 @@ async def test_background_processes_end_with_their_container(kit: RuntimeKit) ->
     await kit.runtime.kill_container(container_id)
     await wait_for_state(kit, container_id, RunState.EXITED)
     assert start_ticks(int(child)) == 0
+
+
+async def test_no_process_outlives_its_container_while_another_container_runs(kit: RuntimeKit) -> None:
+    await kit.runtime.start(lambda uid: None)
+    await create_sandbox(kit)
+    neighbor = await run_container(kit, name="neighbor")
+    daemon = "(env -i setsid sleep 62 >/dev/null 2>&1 & echo $!)"
+    container_id = await run_container(kit, "sh", "-c", f"{daemon}; exec sleep 60")
+    background = ["sh", "-c", "sleep 63 >/dev/null 2>&1 & echo $!"]
+    session = await kit.runtime.open_exec(container_id, ["sh", "-c", "echo $$; exec sleep 64"], tty=False, stdin=False)
+    outputs = [await read_first_output(kit, container_id), (await anext(session.output()))[1]]
+    outputs.append((await kit.runtime.exec(container_id, background, 20)).output)
+    spared = int((await kit.runtime.exec(neighbor, background, 20)).output)
+    assert all(start_ticks(int(output)) for output in outputs)
+    await kit.runtime.stop_container(container_id)
+
+    async def have_all_ended() -> bool:
+        return not any(start_ticks(int(output)) for output in outputs)
+
+    await wait_until(have_all_ended, timeout_seconds=20, description="the container's processes have ended")
+    await session.close()
+    assert start_ticks(spared)
 
 
 async def test_mounts_are_found_below_the_working_directory(kit: RuntimeKit, tmp_path: Path) -> None:

@@ -406,14 +406,15 @@ class CriRuntime:
         else:
             security.run_as_user.value = int(user or 0)
 
-    async def start_container(self, container_id: str) -> None:
-        """Start a container. If its program cannot be started, it counts as ended, and nothing is raised."""
+    async def start_container(self, container_id: str) -> str | None:
         try:
             request = api.ContainerId(container_id=container_id)
             await self._connected_client.call("StartContainer", request, api.Empty, reason="RunContainerError")
-        except CallFailure:
+        except CallFailure as failure:
             if (await self._runtime_view.fetch_status(container_id)).state != api.EXITED:
                 raise
+            return failure.message
+        return None
 
     async def stop_container(self, container_id: str) -> None:
         with contextlib.suppress(NoSuchContainer):
@@ -486,7 +487,8 @@ class CriRuntime:
         request = api.Exec(container_id=container_id, cmd=command, tty=tty, stdin=stdin, stdout=True, stderr=not tty)
         url = (await self._connected_client.call("Exec", request, api.Url, reason="ExecFailed")).url
         session = await open_session(url, program_stream_headers(tty=tty, stdin=stdin))
-        session.on_abort = lambda: self._kill_exec_process(container_id, command, exec_start)
+        if tty:
+            session.on_abort = lambda: self._kill_exec_process(container_id, command, exec_start)
         return session
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:

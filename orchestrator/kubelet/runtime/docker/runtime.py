@@ -467,16 +467,17 @@ class DockerRuntime:
             text = f"cannot enforce the AppArmor profile {profile!r}: AppArmor is not enabled on the node"
             raise RuntimeFailure("CreateContainerError", text)
 
-    async def start_container(self, container_id: str) -> None:
-        """Start a container. If its program cannot be started, it counts as ended, and nothing is raised."""
+    async def start_container(self, container_id: str) -> str | None:
         try:
             with translate_engine_errors("RunContainerError"):
                 await self._docker_client.containers.container(container_id).start()
-        except RuntimeFailure:
+        except RuntimeFailure as failure:
             self._inspect_cache.invalidate(container_id)  # Podman sends no event after a failed start.
             state = (await self._inspect_container(container_id))["State"]
             if not state.get("ExitCode") and not parsing.has_failed_to_start(state):
                 raise
+            return failure.message
+        return None
 
     async def stop_container(self, container_id: str) -> None:
         async with self._engine.stops.hold_slot():
@@ -520,11 +521,13 @@ class DockerRuntime:
         return inspected
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
-        session = await self.open_exec(container_id, command, tty=False, stdin=False)
+        session = await open_exec(
+            self._docker_client, container_id, command, tty=False, stdin=False, kill_on_close=True
+        )
         return await collect_exec_result(session, command, timeout)
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
-        return await open_exec(self._docker_client, container_id, command, tty=tty, stdin=stdin)
+        return await open_exec(self._docker_client, container_id, command, tty=tty, stdin=stdin, kill_on_close=tty)
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
         async def fetch_exit_code() -> int:

@@ -94,7 +94,7 @@ def _abort_on_eof(stream: Any) -> None:
 
 
 async def open_exec(
-    docker: aiodocker.Docker, container_id: str, command: list[str], *, tty: bool, stdin: bool
+    docker: aiodocker.Docker, container_id: str, command: list[str], *, tty: bool, stdin: bool, kill_on_close: bool
 ) -> DockerSession:
     """Start a program in a container. Raises ``RuntimeFailure``."""
     with translate_engine_errors("ExecFailed"):
@@ -122,7 +122,7 @@ async def open_exec(
         except RuntimeFailure as failure:
             log.warning("a program could not be ended", container=container_id, reason=failure.message)
 
-    return DockerSession(stream, fetch_exit_code, resize_terminal, kill_if_running)
+    return DockerSession(stream, fetch_exit_code, resize_terminal, kill_if_running if kill_on_close else _leave_running)
 
 
 async def open_attach(
@@ -139,7 +139,8 @@ async def open_attach(
         with translate_engine_errors("AttachFailed"):
             await container.resize(h=rows, w=columns)
 
-    async def leave_running() -> None:
-        return None
+    return DockerSession(stream, get_exit_code, resize_terminal, _leave_running)
 
-    return DockerSession(stream, get_exit_code, resize_terminal, leave_running)
+
+async def _leave_running() -> None:
+    return None

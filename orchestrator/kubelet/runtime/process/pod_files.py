@@ -17,6 +17,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
 from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.shim_client import ShimContainerState, is_shim_listening, pack_frame
+from orchestrator.kubelet.runtime.process.shim_tree import kill_tree
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer, Sandbox, SandboxConfig
 from orchestrator.private_files import create_private_directory
 
@@ -103,6 +104,7 @@ def kill_orphaned_containers(states: dict[str, ShimContainerState]) -> dict[str,
     for key, state in states.items():
         if not state["finished"]:
             if state["pid"] and start_ticks(state["pid"]) == state["ticks"]:
+                kill_tree(state["pid"])
                 try:
                     os.killpg(state["pid"], signal.SIGKILL)
                 except ProcessLookupError:

@@ -317,9 +317,10 @@ class ProcessRuntime:
         pod.containers[key] = stored
         return key
 
-    async def start_container(self, container_id: str) -> None:
+    async def start_container(self, container_id: str) -> str | None:
         pod, stored = self._find_container(container_id)
-        await self._call_shim(pod, "start", stored.spec)
+        [state] = await self._call_shim(pod, "start", stored.spec)
+        return state["message"] if state["reason"] == "StartError" else None
 
     async def stop_container(self, container_id: str) -> None:
         _pod, stored = self._find_container(container_id)
@@ -359,14 +360,17 @@ class ProcessRuntime:
         await asyncio.to_thread(shutil.rmtree, pod.folder / f"{container.name}.{container.attempt}", True)
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
-        session = await self.open_exec(container_id, command, tty=False, stdin=False)
+        session = await self._start_command(container_id, command, tty=False, stdin=False)
         return await collect_exec_result(session, command, timeout)
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
+        return await self._start_command(container_id, command, tty=tty, stdin=stdin, outlives_client=not tty)
+
+    async def _start_command(self, container_id: str, command: list[str], **options: bool) -> Session:
         pod, stored = self._find_container(container_id)
         if self._container_phase(pod, container_id) is not Phase.RUNNING:
             raise RuntimeFailure("ContainerNotRunning", f"container {stored.container.name} does not run")
-        spec = {"id": container_id, "argv": command, "tty": tty, "stdin": stdin, "memory": 0, "mounts": []}
+        spec = {"id": container_id, "argv": command, "memory": 0, "mounts": [], **options}
         if pod.kernel is None:
             spec = stored.spec | spec
         return await ProcessSession.open(pod.folder, "exec", spec)

@@ -56,6 +56,8 @@ class ShimConnection:
         shim.watch_fd(sock.fileno(), select.EPOLLIN, self.on_socket_ready)
 
     def send(self, frame: tuple[Any, ...]) -> None:
+        if self.sock is None:
+            return
         data = marshal.dumps(frame, MARSHAL_VERSION)
         self.outgoing += len(data).to_bytes(4, "big") + data
         self.flush()
@@ -168,22 +170,27 @@ class Shim:
                 self.shut_down()  # No process can start in the pod's PID namespace any more.
             for process in list(self.processes.values()):
                 if process.pid == pid and not process.finished:
+                    if process.connection is None:
+                        self.kill_remaining_processes(process)
                     process.on_exit(status)
-                    self.kill_orphans(process)
 
-    def kill_orphans(self, ended: ShimProcess) -> None:
-        """Kill what an ended container left behind in sessions of its own, such as daemons.
+    def kill_remaining_processes(self, ended: ShimProcess) -> None:
+        """Kill the commands of an ended container, and all processes that it left behind, such as daemons.
 
-        Such processes have become children of the shim or of the pod's process 1. ``PODIUM_ROOT`` in their environment
-        identifies their container. A process without that variable is killed when the pod's last container ends.
+        Those processes have become children of the shim or of the pod's process 1. The only other such children were
+        left by the commands of running containers, and have that container's ``PODIUM_ROOT`` in their environment.
         """
-        if ended.connection is not None:
-            return
-        alone = all(process.finished or process.connection is not None for process in self.processes.values())
-        root_variable = b"PODIUM_ROOT=" + os.fsencode(ended.spec["env"].get("PODIUM_ROOT", ""))
-        mains = {process.pid for process in self.processes.values() if not process.finished}
-        for pid in children_of(self.init_pid or os.getpid()) - mains:
-            if alone or root_variable in environment_of(pid):
+        running = [process for process in self.processes.values() if not process.finished and process is not ended]
+        roots = {
+            b"PODIUM_ROOT=" + os.fsencode(process.spec["env"].get("PODIUM_ROOT", ""))
+            for process in running
+            if process.connection is None
+        }
+        for process in running:
+            if process.container is ended and process.pid:
+                kill_tree(process.pid)
+        for pid in children_of(self.init_pid or os.getpid()) - {process.pid for process in running}:
+            if roots.isdisjoint(environment_of(pid)):
                 kill_tree(pid)
 
     def dispatch_frame(self, connection: ShimConnection, frame: tuple[Any, ...]) -> None:
@@ -232,7 +239,7 @@ class Shim:
             return
         self.execs += 1
         process = ShimProcess(self, {**container.spec, **request, "id": f"exec {self.execs}"}, connection)
-        process.namespaces = container.namespaces
+        process.container, process.namespaces = container, container.namespaces
         connection.process = process
         self.processes[process.id] = process
         error = process.start()
@@ -289,7 +296,9 @@ class Shim:
         process = connection.process
         if process is None:
             return
-        if process.connection is connection:
+        if process.connection is connection and process.spec.get("outlives_client"):
+            process.close_input()
+        elif process.connection is connection:
             process.kill(_signal.SIGKILL)
         elif connection in process.watchers:
             process.watchers.remove(connection)

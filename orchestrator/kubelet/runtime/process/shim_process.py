@@ -18,7 +18,7 @@ from orchestrator.kubelet.runtime.process.isolation.beneath import read_file_ben
 from orchestrator.kubelet.runtime.process.isolation.landlock import deny_unix_sockets, restrict_files
 from orchestrator.kubelet.runtime.process.isolation.namespaces import ContainerNamespaces
 from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, LogWriter
-from orchestrator.kubelet.runtime.process.shim_tree import drop_privileges
+from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, drop_privileges
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -43,6 +43,8 @@ if TYPE_CHECKING:
 
 
 CHUNK = 65536
+MAX_LAST_READS = 64
+"""The most reads of a stream after the exit of its program. A background process of an exec may write for ever."""
 MARSHAL_VERSION = 2
 START_FAILED = 128
 MOUNT_SCRIPT = """
@@ -107,6 +109,8 @@ class ShimProcess:
         self.id = spec["id"]
         self.namespaces: ContainerNamespaces | None = None
         """The namespaces of the container, which belong to its main process."""
+        self.container: ShimProcess | None = None
+        """For an exec, the main process of its container."""
         self.watchers: list[Connection] = []
         self.pid = self.ticks = self.finished = self.code = self.signal = 0
         self.reason = self.message = ""
@@ -181,6 +185,8 @@ class ShimProcess:
             drop_privileges(self.spec.get("dropped") or (), bool(self.spec.get("no_new_privileges")))
             self.change_user()
             os.chdir(self.spec["cwd"])
+            if self.connection is None:
+                adopt_orphans()  # As with process 1 of a container, all of the program's descendants stay below it.
             os.execvpe(self.spec["argv"][0], self.spec["argv"], self.spec["env"])
         except FileNotFoundError as failure:
             program = self.spec["argv"][0]
@@ -305,33 +311,28 @@ class ShimProcess:
                 return
 
     def kill(self, number: int) -> None:
-        """Send a signal to the program's process group."""
+        """Send a signal to the program. Only SIGKILL reaches the rest of its process group too."""
         if self.pid and not self.finished:
             try:
-                os.killpg(self.pid, number)
+                (os.killpg if number == _signal.SIGKILL else os.kill)(self.pid, number)
             except ProcessLookupError:
                 pass
 
     def on_exit(self, status: int) -> None:
-        """Handle the exit of the program: kill the rest of its session, read the remaining output, save the state."""
+        """Handle the exit of the program: kill the rest of its session, read the remaining output, save the state.
+
+        The background processes of an exec that was not killed run until their container ends.
+        """
         self.signal = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
         self.code = 128 + self.signal if self.signal else os.WEXITSTATUS(status)
         exited_at = time.time_ns()
-        for pid in session_pids(self.pid):
+        for pid in session_pids(self.pid) if self.connection is None or self.signal == _signal.SIGKILL else ():
             try:
                 os.kill(pid, _signal.SIGKILL)
             except OSError:
                 pass
         for fd in list(self.output_fds):
-            while fd in self.output_fds:
-                try:
-                    ready = bool(select.select([fd], [], [], 0)[0])
-                except (OSError, ValueError):
-                    ready = False
-                if not ready:
-                    self.close_output(fd)
-                    break
-                self.on_output_readable(fd, 0)
+            self.drain_output(fd)
         if self.input is not None:
             self.shim.unwatch_fd(self.input)
             os.close(self.input)
@@ -341,6 +342,18 @@ class ShimProcess:
         self.finished = exited_at  # Set last, because closing the output above would report an incomplete state.
         self.save_state()
         self.report_exit()
+
+    def drain_output(self, fd: int) -> None:
+        """Pass on what a stream holds, and close the stream."""
+        for _ in range(MAX_LAST_READS):
+            try:
+                if fd not in self.output_fds or not select.select([fd], [], [], 0)[0]:
+                    break
+            except (OSError, ValueError):
+                break
+            self.on_output_readable(fd, 0)
+        if fd in self.output_fds:
+            self.close_output(fd)
 
     def release_namespaces(self) -> None:
         if self.namespaces is not None and self.connection is None:
