@@ -1,7 +1,8 @@
-"""The requests that the API server sends to a node: for usage, sessions, images and volumes. None changes a pod."""
+"""The requests that the API server sends to a node: usage, sessions, images, volumes, settings. None changes a pod."""
 
 from __future__ import annotations
 
+from orchestrator.client.nodes.configuration import ReadConfiguration
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog
 from orchestrator.client.nodes.usage import NodeStats, PodStats
@@ -19,4 +20,5 @@ NodeRequest = (
     | LoadImages
     | RemoveImage
     | ManageVolumeDirectory
+    | ReadConfiguration
 )

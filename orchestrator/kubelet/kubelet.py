@@ -66,6 +66,7 @@ from orchestrator.kubelet.pods.observed import TerminationVerdict
 from orchestrator.kubelet.pods.pod import CONFIG_MIRROR, decode_spec, decode_uid
 from orchestrator.kubelet.pods.resize import ResizeState, detect_resize, restore_resize
 from orchestrator.kubelet.pods.resizer import Resizer
+from orchestrator.kubelet.pods.restart import reset_backoffs_of_changed_images
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.wake_queue import WakeQueue
 from orchestrator.kubelet.pods.worker import PodWorker
@@ -533,9 +534,9 @@ class Kubelet(Reflector):
             metadata, status, rest = intern_revision(revision, (metadata, status, rest), previous)
             changed = pod_state.update_object(metadata, status, rest, revision)
             if changed and pod_state.rest != previous[2]:
-                self._set_resize(
-                    pod_state, detect_resize(pod_state.observed.resize, decode_spec(previous[2]), pod_state.pod().spec)
-                )
+                pod, old_spec = pod_state.pod(), decode_spec(previous[2])
+                reset_backoffs_of_changed_images(pod_state.observed, old_spec, pod)
+                self._set_resize(pod_state, detect_resize(pod_state.observed.resize, old_spec, pod.spec))
             return pod_state if changed else None
         metadata, status, rest = intern_revision(revision, (metadata, status, rest))
         pod_state = PodState(metadata, status, rest, revision, self._wall_time())

@@ -9,11 +9,13 @@ import msgspec
 
 from actors import Context
 from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.configuration import ReadConfiguration
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
+from orchestrator.kubelet.node.configuration import build_kubelet_configuration
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
 from orchestrator.kubelet.pods.archive import ContainerArchive
@@ -72,6 +74,8 @@ class NodeRequestHandler(NamedTuple):
                 if not isinstance(self.volume_manager, LocalVolumeManager):
                     return VolumeDirectory()
                 return context.later(self.volume_manager.manage_volume_directory(request), "volume directory")
+            case ReadConfiguration():
+                return build_kubelet_configuration(self.config)
             case _:
                 assert_never(request)
 

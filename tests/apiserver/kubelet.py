@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from actors import Actor, Ref, Refused, temporary
+from orchestrator.client.nodes.configuration import ReadConfiguration
 from orchestrator.client.nodes.sessions import (
     STDOUT,
     Credit,
@@ -64,6 +65,8 @@ class StreamKubelet(Actor):
         match message:
             case NodeStats():
                 return self.usage
+            case ReadConfiguration():
+                return {"maxPods": 7}
             case OpenLog():
                 return await self._open_session(message.subscriber, b"line 1\nline 2\n", None, False)
             case OpenExec(command=["false"]):

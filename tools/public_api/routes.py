@@ -18,6 +18,7 @@ import yaml
 from orchestrator import Cluster
 
 ROUTES = (
+    "GET /api/v1/nodes/{node}/proxy/configz",
     "GET /api/v1/nodes/{node}/proxy/podium/v1/images",
     "GET /api/v1/nodes/{node}/proxy/podium/v1/usage",
     "GET /podium/v1/at/{moment}/api/v1/namespaces",

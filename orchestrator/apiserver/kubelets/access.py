@@ -26,6 +26,7 @@ SUBRESOURCES = {
     "pods": ("pods", "proxy"),
     "runningpods": ("pods", "proxy"),
     "healthz": ("healthz", "proxy"),
+    "configz": ("configz", "proxy"),
     "stats": ("stats",),
     "metrics": ("metrics",),
     "logs": ("log",),

@@ -29,6 +29,7 @@ from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
 from orchestrator.apiserver.streaming.remote import stream_remote_command
 from orchestrator.apiserver.streaming.sink import translate_kubelet_error
+from orchestrator.client.nodes.configuration import CONFIGURATION_KEY, CONFIGURATION_PATH, ReadConfiguration
 from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage
 from orchestrator.client.nodes.volumes import VOLUMES_PATH
@@ -145,6 +146,10 @@ async def _serve_health(kubelet: KubeletRequestContext) -> web.Response:
     return _build_text_response(500, "healthz check failed: the node is not ready")
 
 
+async def _serve_configuration(kubelet: KubeletRequestContext) -> web.Response:
+    return _build_json_response({CONFIGURATION_KEY: await kubelet.ref.ask(ReadConfiguration(), REQUEST_SECONDS)})
+
+
 async def _serve_pods(kubelet: KubeletRequestContext) -> web.Response:
     return _build_json_response(
         {"kind": "PodList", "apiVersion": "v1", "metadata": {}, "items": await kubelet.list_pods()}
@@ -205,6 +210,7 @@ async def _serve_raw_usage(kubelet: KubeletRequestContext) -> web.Response:
 
 DOCUMENTS: Mapping[str, Callable[[KubeletRequestContext], Awaitable[web.Response]]] = {
     "healthz": _serve_health,
+    CONFIGURATION_PATH: _serve_configuration,
     "pods": _serve_pods,
     "runningpods": _serve_running_pods,
     "stats/summary": _serve_summary,

@@ -4,6 +4,7 @@
 |---|---|
 | ``sessions``, ``frames`` | logs, exec, attach and port-forward: as messages, and over a WebSocket |
 | ``usage`` | the resource usage that a kubelet measures |
+| ``configuration`` | the settings of a node |
 | ``images`` | the images of a node |
 | ``volumes`` | the directories of the local volumes of a node |
 | ``isolation`` | a kubelet's request to the network before it starts the containers of a pod |

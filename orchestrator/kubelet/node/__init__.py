@@ -2,5 +2,5 @@
 
 In reading order: ``objects`` (pure: builds the objects), ``reporter`` (writes them), ``registrations`` and
 ``heartbeats`` (shared by the kubelets of a process), ``usage``, ``shutdown`` (pure: the order in which pods end),
-``watchdog`` (notices a silent runtime), ``skewed_clock``.
+``watchdog`` (notices a silent runtime), ``configuration`` (pure: the document at ``/configz``), ``skewed_clock``.
 """

@@ -368,12 +368,8 @@ class ActionExecutor:
         local_state = pod_state.observed.container_state(container.name)
         if attempt > 0:
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
-        local_state.failure, local_state.stopping, local_state.probing, local_state.restart_reason = (
-            None,
-            None,
-            None,
-            "",
-        )
+        local_state.failure = local_state.stopping = local_state.probing = None
+        local_state.restart_reason = ""
         local_state.attempt, local_state.post_start = attempt, has_hook
         sandbox = pod_state.observed.sandbox
         local_state.sandbox_id = "" if sandbox is None else sandbox.id
@@ -402,6 +398,8 @@ class ActionExecutor:
         local_state.stopping = StopProgress(
             now, action.deadline, hook_running=hook is not None and action.deadline > now
         )
+        if container is not None and container.image != current.image and pod_state.observed.terminating_since is None:
+            local_state.replaced_attempt = current.attempt
         self._reporter.normal(pod_state, "Killing", action.message, action.name)
         if action.deadline <= now:
             await self._send_kill_signal(local_state, current.id)
@@ -417,13 +415,17 @@ class ActionExecutor:
         hook, local_state = container.lifecycle.pre_stop, pod_state.observed.container_state(container.name)
         assert hook is not None
         assert local_state.stopping is not None
-        seconds = local_state.stopping.deadline - self._clock.time()
+        # The plan sends the stop signal at the deadline. The hook may go on until its container is killed.
+        attempt, seconds = (
+            local_state.attempt,
+            local_state.stopping.deadline - self._clock.time() + 2 * MIN_GRACE_SECONDS,
+        )
         error = await self._hooks.run(
             container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=seconds
         )
         if error:
             self._reporter.warning(pod_state, "FailedPreStopHook", f"PreStopHook failed: {error}", container.name)
-        if local_state.stopping is not None:
+        if local_state.stopping is not None and local_state.attempt == attempt:
             local_state.stopping = replace(local_state.stopping, hook_running=False)
             self._request_sync(pod_state.uid)
 
@@ -468,6 +470,8 @@ class ActionExecutor:
 
     async def _reset_containers(self, pod_state: PodState, action: ResetContainers) -> None:
         for name, container in pod_state.observed.containers.items():
+            if container.id not in action.container_ids:
+                continue
             local_state = pod_state.observed.container_state(name)
             local_state.next_attempt = container.attempt + 1
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)

@@ -58,6 +58,8 @@ class ContainerState(msgspec.Struct, gc=False):
     probing: ProbingState | None = None
     restart_reason: str = ""
     """Why the container must be restarted; empty if it need not."""
+    replaced_attempt: int = -1
+    """The attempt that was stopped because its image has changed. The next one starts whatever the restart policy."""
     next_attempt: int = 0
     """The attempt number to use next if all earlier attempts were removed from the runtime."""
     reported: int = -1
@@ -93,6 +95,7 @@ class ObservedPod(msgspec.Struct, gc=False):
     """A failure of the pod's volumes or sandbox."""
     verdict: TerminationVerdict | None = None
     terminating_since: float | None = None
+    """When the pod began to end: because it must, or because only its sidecars are left to stop."""
     object_deleted: bool = False
     """The API object no longer exists."""
     resize: ResizeState | None = None
@@ -145,6 +148,11 @@ class ObservedPod(msgspec.Struct, gc=False):
     def is_running(self, name: str) -> bool:
         container = self.containers.get(name)
         return container is not None and container.state is RunState.RUNNING
+
+    def is_replaced(self, name: str) -> bool:
+        """Whether the container's latest attempt was stopped to start one with a new image."""
+        state = self.container_states.get(name)
+        return state is not None and state.replaced_attempt == self.containers[name].attempt
 
     def is_in_current_sandbox(self, name: str) -> bool:
         """Whether the container's latest attempt exists and did not end with an earlier sandbox."""

@@ -19,12 +19,12 @@ from orchestrator.kubelet.pods.restart import (
     find_restart_all_trigger,
     get_restart_policy,
     next_restart_time,
-    should_restart,
+    will_restart,
 )
 from orchestrator.kubelet.pods.termination_plan import plan_container_stop, plan_termination
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
-from orchestrator.kubelet.status.phase import has_ended, is_terminal
+from orchestrator.kubelet.status.phase import has_ended, is_terminal, must_stop_sidecars
 
 DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"
 SANDBOX_LOST = TerminationVerdict(
@@ -70,12 +70,12 @@ def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
     overdue = _check_active_deadline(pod, observed, now, builder)
     if overdue is not None:
         return PodPlan(verdict=overdue)
-    if has_ended(pod, observed):
+    if has_ended(pod, observed) or must_stop_sidecars(pod, observed):
         plan_termination(pod, observed, now, builder)
         return builder.build()
     source = find_restart_all_trigger(pod, observed)
     if source is not None:
-        _plan_reset(source, observed, now, builder)
+        _plan_reset(pod, source, observed, now, builder)
     elif pod.spec.init_containers and _has_lost_initialization(pod, observed):
         return PodPlan(verdict=SANDBOX_LOST)
     else:
@@ -96,20 +96,25 @@ def _has_lost_initialization(pod: Pod, observed: ObservedPod) -> bool:
     )
 
 
-def _plan_reset(source: RuntimeContainer, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
-    """Kill and remove all containers, after the back-off of ``source``, whose exit triggered the pod's restart."""
+def _plan_reset(pod: Pod, source: RuntimeContainer, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
+    """Kill and remove all but the ephemeral containers, after the back-off of ``source``, whose exit asks for that."""
     due = next_restart_time(observed.container_states.get(source.name), source)
     if now < due:
         builder.wake_up_at(due)
         return
-    alive = [container.name for container in observed.containers.values() if container.state is RunState.RUNNING]
+    names = [container.name for container in (*pod.init_containers(), *pod.spec.containers)]
+    alive = [name for name in names if observed.is_running(name)]
     for name in alive:
         plan_container_stop(
             name, observed, now, now, builder, f"Container {name} is restarted with all others of the pod"
         )
     if not alive:
-        all_attempts = (*observed.previous_containers.values(), *observed.containers.values())
-        builder.actions.append(action.ResetContainers(tuple(container.id for container in all_attempts)))
+        # The source comes last, so that it still asks for the restart if a removal fails.
+        others = (attempt for attempt in observed.containers.values() if attempt is not source)
+        all_attempts = (*observed.previous_containers.values(), *others, source)
+        builder.actions.append(
+            action.ResetContainers(tuple(attempt.id for attempt in all_attempts if attempt.name in names))
+        )
 
 
 def _must_end(pod: Pod, observed: ObservedPod) -> bool:
@@ -202,7 +207,7 @@ def _plan_container(
     elif current.state is RunState.EXITED:
         _plan_container_restart(pod, container, observed, now, builder, init=init)
     elif current.state is RunState.RUNNING:
-        _plan_running_container(pod, container, observed, now, builder)
+        _plan_running_container(pod, container, observed, now, builder, init=init)
     elif not current.starting:  # A previous kubelet died after it created the container and before it started it.
         builder.actions.append(action.RemoveContainer(current.id))
         _plan_container_start(container, observed, now, builder, current.attempt)
@@ -214,7 +219,7 @@ def _first_attempt(pod: Pod, container: Container, observed: ObservedPod) -> int
     if local_state is not None and local_state.next_attempt:
         return local_state.next_attempt
     last_status = pod.last_container_status(container.name)
-    return int(last_status.get("restartCount", 0)) + 1 if last_status.get("containerID") else 0
+    return int(last_status.get("restartCount", 0)) + bool(last_status.get("containerID"))
 
 
 def _plan_container_start(
@@ -233,8 +238,7 @@ def _plan_container_restart(
 ) -> None:
     current = observed.containers[container.name]
     local_state = observed.container_states.get(container.name)
-    # The restart policy applies even if the kubelet stopped the container for a changed image or a failed probe.
-    if not should_restart(pod, container, current.exit_code, init=init):
+    if not will_restart(pod, container, observed, init=init):
         return
     due = next_restart_time(local_state, current)
     if now < due:
@@ -251,22 +255,19 @@ def _plan_next_attempt(container: Container, observed: ObservedPod, now: float, 
 
 
 def _plan_running_container(
-    pod: Pod, container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder
+    pod: Pod, container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder, *, init: bool
 ) -> None:
     local_state = observed.container_states.get(container.name)
-    restart_reason = _restart_reason(container, observed, local_state)
+    restart_reason = "" if local_state is None else local_state.restart_reason
+    # An init container that runs to completion finishes with its old image.
+    if observed.containers[container.name].image != container.image and (not init or is_sidecar(container)):
+        restart_reason = f"Container {container.name} definition changed, will be restarted"
     if not restart_reason and observed.resize is not None:
         restart_reason = plan_resize(container, observed.resize, now, builder)
     if restart_reason:
         plan_container_stop(
             container.name, observed, now, now + _restart_grace(pod, container, local_state), builder, restart_reason
         )
-
-
-def _restart_reason(container: Container, observed: ObservedPod, local_state: ContainerState | None) -> str:
-    if observed.containers[container.name].image != container.image:
-        return f"Container {container.name} definition changed, will be restarted"
-    return "" if local_state is None else local_state.restart_reason
 
 
 def _restart_grace(pod: Pod, container: Container, local_state: ContainerState | None) -> float:

@@ -5,9 +5,9 @@ The container's ``restartPolicyRules`` come first, then its ``restartPolicy``, t
 
 from __future__ import annotations
 
-from orchestrator.kubelet.pods.backoff import next_attempt_time
+from orchestrator.kubelet.pods.backoff import Backoff, next_attempt_time
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
-from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
+from orchestrator.kubelet.pods.pod import Container, Pod, PodSpec, is_sidecar
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
 
@@ -25,6 +25,31 @@ def should_restart(pod: Pod, container: Container, exit_code: int, *, init: bool
         return True
     policy = get_restart_policy(pod, container)
     return policy == "Always" or (policy == "OnFailure" and exit_code != 0)
+
+
+def will_restart(pod: Pod, container: Container, observed: ObservedPod, *, init: bool) -> bool:
+    """Whether a container that has exited starts again: by its restart policy, or with a new image."""
+    if observed.is_replaced(container.name):
+        return True
+    return should_restart(pod, container, observed.containers[container.name].exit_code, init=init)
+
+
+def reset_backoffs_of_changed_images(observed: ObservedPod, before: PodSpec, pod: Pod) -> None:
+    """Let a container with a new image start at once. The failures of its old image no longer count."""
+    for old in (*(before.init_containers or ()), *before.containers):
+        new, local_state = pod.container(old.name), observed.container_states.get(old.name)
+        if local_state is not None and new is not None and new.image != old.image:
+            local_state.backoff, local_state.image_backoff, local_state.failure = Backoff(), Backoff(), None
+
+
+def may_restart_all_containers(pod: Pod) -> bool:
+    """Whether a restart rule of the pod has the action ``RestartAllContainers``."""
+    for container in pod.all_containers():
+        if container.restart_policy_rules and any(
+            rule.action == ALL_CONTAINERS for rule in container.restart_policy_rules
+        ):
+            return True
+    return False
 
 
 def get_restart_policy(pod: Pod, container: Container) -> str:
@@ -49,7 +74,7 @@ def restart_rule_action(container: Container, exit_code: int) -> str:
 def find_restart_all_trigger(pod: Pod, observed: ObservedPod) -> RuntimeContainer | None:
     """The exited container whose restart rule restarts the whole pod, init containers included; None if there is
     none."""
-    if not observed.containers:
+    if not observed.containers or observed.terminating_since is not None:
         return None
     for container in pod.all_containers():
         if not container.restart_policy_rules:

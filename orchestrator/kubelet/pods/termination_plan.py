@@ -7,7 +7,7 @@ from typing import Protocol
 from orchestrator.kubelet.pods import action
 from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.observed import ObservedPod
-from orchestrator.kubelet.pods.pod import Pod, is_sidecar
+from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.runtime.runtime import RunState
 
 MIN_GRACE_SECONDS = 2.0
@@ -32,19 +32,19 @@ def plan_termination(pod: Pod, observed: ObservedPod, now: float, builder: PlanS
         deadline = min(deadline, observed.stop_by)
     if observed.verdict is not None and observed.verdict.grace_seconds is not None:
         deadline = min(deadline, since + observed.verdict.grace_seconds)
-    sidecars = [container.name for container in pod.init_containers() if is_sidecar(container)]
+    sidecars = {container.name: container for container in pod.init_containers() if is_sidecar(container)}
     alive = [container.name for container in observed.containers.values() if container.state is RunState.RUNNING]
     mains = [name for name in alive if name not in sidecars]
     for name in mains:
         plan_container_stop(name, observed, now, deadline, builder, f"Stopping container {name}")
-    if mains:
-        if now < deadline:
-            _plan_sidecar_pre_stop(pod, observed, deadline, builder)
-        return
-    last = next((name for name in reversed(sidecars) if name in alive), None)
-    if last is not None:
-        deadline = max(deadline, now + MIN_GRACE_SECONDS) if not observed.object_deleted else now
-        plan_container_stop(last, observed, now, deadline, builder, f"Stopping container {last}")
+    running_sidecars = [name for name in reversed(sidecars) if name in alive]
+    for position, name in enumerate(running_sidecars):
+        if now >= deadline or not (mains or position):  # Once the grace period is over, nobody waits for a turn.
+            own_deadline = now if observed.object_deleted else max(deadline, now + MIN_GRACE_SECONDS)
+            plan_container_stop(name, observed, now, own_deadline, builder, f"Stopping container {name}")
+        else:
+            _plan_waiting_sidecar(sidecars[name], observed, deadline, builder)
+    if alive:
         return
     if pod.deleting or observed.object_deleted:
         builder.actions.append(action.RemovePod())
@@ -54,16 +54,13 @@ def plan_termination(pod: Pod, observed: ObservedPod, now: float, builder: PlanS
         builder.actions.append(action.StopSandbox())
 
 
-def _plan_sidecar_pre_stop(pod: Pod, observed: ObservedPod, deadline: float, builder: PlanSink) -> None:
-    """Run the preStop hooks of sidecars while the main containers stop. The stop signal waits for its turn."""
-    for container in pod.init_containers():
-        local_state = observed.container_states.get(container.name)
-        begun = local_state is not None and local_state.stopping is not None
-        has_hook = container.lifecycle is not None and container.lifecycle.pre_stop is not None
-        if has_hook and not begun and is_sidecar(container) and observed.is_running(container.name):
-            builder.actions.append(
-                action.StopContainer(container.name, deadline, f"Stopping container {container.name}")
-            )
+def _plan_waiting_sidecar(sidecar: Container, observed: ObservedPod, deadline: float, builder: PlanSink) -> None:
+    """Run a sidecar's preStop hook at once, although its stop signal waits for the containers that started later."""
+    local_state = observed.container_states.get(sidecar.name)
+    has_begun = local_state is not None and local_state.stopping is not None
+    if not has_begun and sidecar.lifecycle is not None and sidecar.lifecycle.pre_stop is not None:
+        builder.actions.append(action.StopContainer(sidecar.name, deadline, f"Stopping container {sidecar.name}"))
+    builder.wake_up_at(deadline)
 
 
 def plan_container_stop(

@@ -23,7 +23,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.state_file import STATE_WRITING
 from orchestrator.kubelet.status.container_status import PULL_ERROR_SECONDS
-from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.status.phase import is_terminal, must_stop_sidecars
 from orchestrator.kubelet.status.writer import StatusWriter
 
 MAX_ROUNDS = 32
@@ -157,7 +157,7 @@ class PodWorker:
             await self._archive_containers(self._archive, pod_state)
         self.terminations.count_exits(pod, before, observed.containers)
         ending = observed.is_ending(pod)
-        if ending and observed.terminating_since is None:
+        if observed.terminating_since is None and (ending or must_stop_sidecars(pod, observed)):
             observed.terminating_since = now
         plan = plan_pod(pod, observed, now)
         if plan.verdict is not None:

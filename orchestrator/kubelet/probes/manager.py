@@ -7,6 +7,7 @@ from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.executor import RequestSync, SpawnTask
 from orchestrator.kubelet.pods.observed import ContainerState
 from orchestrator.kubelet.pods.pod import Container
+from orchestrator.kubelet.pods.restart import get_restart_policy
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.probes import schedule
 from orchestrator.kubelet.probes.prober import Prober, ProbeResult
@@ -40,10 +41,12 @@ class ProbeManager:
     async def run(self, pod_state: PodState, now: float) -> tuple[bool, float | None]:
         """Run the due probes. Returns whether the state of a container changed, and the time of the next probe.
 
-        While a deleted pod ends, only readiness is probed: its endpoints say whether it still serves.
+        While a container or its pod ends, only readiness is probed: the pod's endpoints say whether it still serves.
         """
         pod, ending = pod_state.pod(), pod_state.observed.terminating_since is not None
-        if ending and (pod_state.observed.object_deleted or not pod.deleting):
+        if ending and (
+            pod_state.observed.object_deleted or (pod_state.observed.stop_by is not None and not pod.deleting)
+        ):
             return False, None
         changed, wake_at = False, None
         for container in pod.all_containers():
@@ -54,9 +57,10 @@ class ProbeManager:
                 continue
             probing = ensure_probing_state(container, pod_state.observed, now)
             local_state = pod_state.observed.container_state(container.name)
-            if (local_state.stopping is not None and not ending) or local_state.post_start:
+            if local_state.post_start:
                 continue
-            local_state.probing = schedule.keep_only_readiness(probing) if ending else probing
+            is_stopping = ending or local_state.stopping is not None
+            local_state.probing = schedule.keep_only_readiness(probing) if is_stopping else probing
             changed = await self._run_due_probes(pod_state, container, current, local_state, now) or changed
             next_time = schedule.next_probe_time(local_state.probing)
             if next_time is not None and (wake_at is None or next_time < wake_at):
@@ -154,7 +158,8 @@ class ProbeManager:
             text = f"{due.kind.value.capitalize()} probe warning: {result.warning}"
             self._reporter.warning(pod_state, "ProbeWarning", text, container.name)
         if after.unhealthy is not None and before.unhealthy is None:
-            local_state.restart_reason = f"Container {container.name} failed {after.unhealthy} probe, will be restarted"
+            outcome = "" if get_restart_policy(pod_state.pod(), container) == "Never" else ", will be restarted"
+            local_state.restart_reason = f"Container {container.name} failed {after.unhealthy} probe{outcome}"
         return _has_outcome_changed(before, after)
 
 

@@ -82,7 +82,7 @@ def keep_only_readiness(probing: ProbingState) -> ProbingState:
 
 def _active_probes(probing: ProbingState) -> list[ProbeState]:
     if probing.unhealthy is not None:
-        return []
+        return [state for state in probing.probes if state.kind is ProbeKind.READINESS and probing.started]
     return [state for state in probing.probes if (state.kind is ProbeKind.STARTUP) is not probing.started]
 
 

@@ -8,6 +8,7 @@ import msgspec
 
 from actors import Actor, Exit, Refused, temporary
 from orchestrator.client.node_requests import NodeRequest
+from orchestrator.client.nodes.configuration import CONFIGURATION_KEY, CONFIGURATION_PATH, ReadConfiguration
 from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH, OpenSessionMessage
 from orchestrator.client.nodes.images import ListImages, LoadImages, NodeImageList, RemoveImage
 from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, OpenPort, OpenSystemLog, SessionOpened
@@ -38,6 +39,8 @@ class RemoteKubelet(Actor):
                 return self.context.later(self._remove_image(name), "remove image")
             case ManageVolumeDirectory():
                 return self.context.later(self._manage_volume_directory(message), "volume directory")
+            case ReadConfiguration():
+                return self.context.later(self._fetch_configuration(), "configuration")
             case _:
                 assert_never(message)
 
@@ -61,6 +64,10 @@ class RemoteKubelet(Actor):
 
     async def _fetch_pod_usages(self, uid: str) -> list[PodUsage]:
         return [pod for pod in (await self._fetch_node_usage(NodeStats())).pods if uid in ("", pod.uid)]
+
+    async def _fetch_configuration(self) -> dict[str, Any]:
+        body = await self._client.request("GET", CONFIGURATION_PATH)
+        return msgspec.json.decode(body, type=dict[str, dict[str, Any]])[CONFIGURATION_KEY]
 
     async def _list_images(self) -> NodeImageList:
         return msgspec.json.decode(await self._client.request("GET", IMAGES_PATH), type=NodeImageList)

@@ -10,11 +10,13 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.pods import resize
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
+from orchestrator.kubelet.pods.restart import find_restart_all_trigger, may_restart_all_containers
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.status.phase import is_initialized
 
 OWNED_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
 DISRUPTION = "DisruptionTarget"
+RESTARTING = "AllContainersRestarting"
 
 ConditionState = tuple[str, str, str]
 """Status, reason and message of a condition."""
@@ -39,11 +41,14 @@ def build_pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float
         _make_condition(kind, state, before.get(kind), timestamp, generation)
         for kind, state in zip(OWNED_CONDITIONS, states, strict=True)
     ]
+    if may_restart_all_containers(pod):
+        state = _restarting_condition(pod, observed, phase)
+        result.append(_make_condition(RESTARTING, state, before.get(RESTARTING), timestamp, generation))
     if len(before) > 1:
         result += [
             condition
             for kind, condition in before.items()
-            if kind not in OWNED_CONDITIONS and kind not in resize.RESIZE_CONDITIONS
+            if kind not in OWNED_CONDITIONS and kind != RESTARTING and kind not in resize.RESIZE_CONDITIONS
         ]
     if observed.verdict is not None and observed.verdict.disruption:
         state = ("True", "TerminationByKubelet", observed.verdict.message)
@@ -71,6 +76,14 @@ def _make_condition(kind: str, state: ConditionState, before: Object | None, tim
     # The API server would add ``lastProbeTime`` last. The same key order makes stored and written bytes equal.
     condition["lastProbeTime"] = None
     return condition
+
+
+def _restarting_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:
+    if phase in ("Succeeded", "Failed"):
+        return "False", "PodCompleted" if phase == "Succeeded" else "PodFailed", ""
+    if find_restart_all_trigger(pod, observed) is None:
+        return "False", "", ""
+    return "True", "RestartAllContainersStarted", "container exited with restart policy rule"
 
 
 def _initialized_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:

@@ -8,7 +8,7 @@ from orchestrator.kubelet.pods.backoff import format_go_duration
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod
 from orchestrator.kubelet.pods.resize import resources_to_api, without_inherited_limits
-from orchestrator.kubelet.pods.restart import next_restart_time, should_restart
+from orchestrator.kubelet.pods.restart import next_restart_time, will_restart
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as Seen
 from orchestrator.kubelet.status.phase import compute_phase
@@ -17,6 +17,15 @@ LOST_EXIT_CODE = 137
 """The exit code that is reported for a container whose exit was not observed."""
 PULL_ERROR_SECONDS = 2.0
 """A failed pull shows ErrImagePull for this long, then ImagePullBackOff."""
+RESET_REASON = "RestartingAllContainers"
+RESET_STATE: Object = {
+    "exitCode": LOST_EXIT_CODE,
+    "reason": RESET_REASON,
+    "message": "The container is removed because RestartAllContainers in place",
+    "startedAt": None,
+    "finishedAt": None,
+}
+"""How Kubernetes reports the last run of a container that was removed to restart all containers of its pod."""
 
 
 def build_container_status(
@@ -29,12 +38,14 @@ def build_container_status(
     current = observed.containers.get(container.name)
     if current is None:
         local_state, before = observed.container_states.get(container.name), pod.last_container_status(container.name)
+        next_attempt = 0 if local_state is None else local_state.next_attempt
+        last = {"terminated": RESET_STATE} if next_attempt else _lost_container_state(before) if before else {}
         return {
             "name": container.name,
             "state": {"waiting": _waiting_state(local_state, now, waiting)},
-            "lastState": _lost_container_state(before) if before else {},
+            "lastState": last,
             "ready": False,
-            "restartCount": before.get("restartCount", 0),
+            "restartCount": max(before.get("restartCount", 0), next_attempt),
             "image": container.image,
             "imageID": "",
             "started": False,
@@ -45,6 +56,8 @@ def build_container_status(
     )
     if not last and former is not None:
         last = {"terminated": terminated_state(former, runtime)}
+    elif not last and current.attempt and _follows_reset(pod, observed, current):
+        last = {"terminated": RESET_STATE}
     resize = observed.resize
     actuated = allocated = container.resources
     if resize is not None:
@@ -67,7 +80,7 @@ def build_container_status(
         "lastState": last,
         "ready": ready,
         "restartCount": current.attempt,
-        "image": container.image,
+        "image": current.image,
         "imageID": current.repo_digest or current.image_id,
         "containerID": f"{runtime}://{current.id}",
         "started": started,
@@ -76,6 +89,15 @@ def build_container_status(
     if allocated is not None and allocated.requests:
         status["allocatedResources"] = allocated.requests
     return status
+
+
+def _follows_reset(pod: Pod, observed: ObservedPod, current: Seen) -> bool:
+    """Whether an attempt is the first since all containers were restarted. The status tells a restarted kubelet."""
+    local_state = observed.container_states.get(current.name)
+    if local_state is not None and local_state.next_attempt == current.attempt:
+        return True
+    last_state = pod.last_container_status(current.name).get("lastState") or {}
+    return (last_state.get("terminated") or {}).get("reason") == RESET_REASON
 
 
 def _lost_container_state(before: Object) -> Object:
@@ -112,11 +134,10 @@ def _current_and_last_state(
         return end, {}
     if init and compute_phase(pod, observed) in ("Succeeded", "Failed"):  # A finished pod restarts no sidecar.
         return end, {}
-    if local_state is not None and local_state.failure is not None:
+    # A replaced container never shows as terminated, because with restartPolicy Never it could not leave that state.
+    if local_state is not None and (local_state.failure is not None or observed.is_replaced(container.name)):
         return {"waiting": _waiting_state(local_state, now, waiting)}, end
-    if not should_restart(pod, container, current.exit_code, init=init) or now >= next_restart_time(
-        local_state, current
-    ):
+    if not will_restart(pod, container, observed, init=init) or now >= next_restart_time(local_state, current):
         return end, {}
     seconds = local_state.backoff.seconds if local_state is not None else 0.0
     message = (

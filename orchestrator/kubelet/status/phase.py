@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
-from orchestrator.kubelet.pods.restart import should_restart
+from orchestrator.kubelet.pods.restart import find_restart_all_trigger, get_restart_policy, should_restart, will_restart
 from orchestrator.kubelet.runtime.runtime import RunState
 
 TERMINAL_PHASES = ("Succeeded", "Failed")
@@ -35,7 +35,7 @@ def have_main_containers_ended(pod: Pod, observed: ObservedPod) -> bool:
         current = observed.containers.get(container.name)
         if current is None or current.state is not RunState.EXITED:
             return False
-        if should_restart(pod, container, current.exit_code, init=False):
+        if will_restart(pod, container, observed, init=False):
             return False
     return True
 
@@ -44,7 +44,32 @@ def has_ended(pod: Pod, observed: ObservedPod) -> bool:
     """Whether no container except sidecars will run any more."""
     if not observed.containers:
         return False
-    return have_main_containers_ended(pod, observed) or (bool(pod.init_containers()) and has_init_failed(pod, observed))
+    is_over = have_main_containers_ended(pod, observed) or (
+        bool(pod.init_containers()) and has_init_failed(pod, observed)
+    )
+    return is_over and find_restart_all_trigger(pod, observed) is None
+
+
+def must_stop_sidecars(pod: Pod, observed: ObservedPod) -> bool:
+    """Whether the pod has sidecars, and all its other containers have ended for good or are about to."""
+    if not pod.spec.init_containers or not any(map(is_sidecar, pod.spec.init_containers)):
+        return False
+    if find_restart_all_trigger(pod, observed) is not None:
+        return False
+    return has_init_failed(pod, observed) or all(
+        _is_last_run_ending(pod, main, observed) for main in pod.spec.containers
+    )
+
+
+def _is_last_run_ending(pod: Pod, container: Container, observed: ObservedPod) -> bool:
+    """Whether a main container has ended for good, or has failed a probe and may not restart."""
+    current, local_state = observed.containers.get(container.name), observed.container_states.get(container.name)
+    if current is not None and current.state is RunState.EXITED:
+        return not will_restart(pod, container, observed, init=False)
+    if current is None or local_state is None or local_state.probing is None or observed.is_replaced(container.name):
+        return False
+    is_unhealthy = local_state.probing.unhealthy is not None
+    return is_unhealthy and get_restart_policy(pod, container) == "Never" and not container.restart_policy_rules
 
 
 def is_initialized(pod: Pod, observed: ObservedPod) -> bool:
@@ -93,7 +118,7 @@ def _awaits_start(pod: Pod, container: Container, observed: ObservedPod) -> bool
     current = observed.containers[container.name]
     if current.state is RunState.CREATED:
         return current.attempt == 0 or pod.status.get("phase") == "Pending"
-    restarts = should_restart(pod, container, current.exit_code, init=False)
+    restarts = will_restart(pod, container, observed, init=False)
     return restarts and not observed.is_in_current_sandbox(container.name)
 
 

@@ -112,6 +112,14 @@ async def test_a_token_opens_what_its_role_names(tmp_path: Path) -> None:
         assert (await harness.get("/runningpods", reader))[0] == 200
 
 
+async def test_the_configuration_needs_its_own_permission_or_that_of_the_proxy(tmp_path: Path) -> None:
+    async with start_kubelet_port(tmp_path) as harness:
+        for subresource in ("configz", "proxy"):
+            token = await harness.token(subresource, subresource)
+            assert await harness.get("/configz", token) == (200, '{"kubeletconfig":{"maxPods":7}}')
+        assert (await harness.get("/configz", await harness.token("scraper", "metrics")))[0] == 403
+
+
 async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> None:
     async with start_kubelet_port(tmp_path) as harness:
         assert await harness.get("/healthz", admin=True) == (200, "ok")

@@ -56,7 +56,7 @@ def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
     assert isinstance(stop, StopContainer)
     assert (stop.name, stop.deadline) == ("b", NOW)
     state = observed(exited("init", 0), exited("app", 9), exited("b", 137))
-    assert plan_pod(desired, state, NOW).actions == (ResetContainers(("init-0", "app-0", "b-0")),)
+    assert plan_pod(desired, state, NOW).actions == (ResetContainers(("init-0", "b-0", "app-0")),)
     reset = observed(container_states={"init": ContainerState(next_attempt=1)})
     assert plan_pod(desired, reset, NOW).actions == (RunContainer("init", 1),)
 

@@ -60,7 +60,9 @@ async def test_codes_from_200_to_399_are_successes(port: int) -> None:
 
 async def test_a_redirect_on_the_same_host_is_followed(port: int) -> None:
     assert await run_http_probe("/to?/code/200", port) == ProbeResult(True)
-    assert await run_http_probe("/to?/code/500", port) == ProbeResult(False, "HTTP probe failed with statuscode: 500")
+    assert await run_http_probe("/to?/code/500", port) == ProbeResult(
+        False, "HTTP probe failed with statuscode: 500", has_response=True
+    )
     assert (await run_http_probe("/to?/to?/code/200", port)).success
 
 

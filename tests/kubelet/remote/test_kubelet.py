@@ -19,6 +19,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.frontend_messages import Backend
 from orchestrator.apiserver.kubelets.port import KubeletPort
 from orchestrator.apiserver.streaming.sink import KubeletSession
+from orchestrator.client.nodes.configuration import ReadConfiguration
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.client.nodes.sessions import OpenExec, OpenLog, OpenPort, SessionFinished
 from orchestrator.client.nodes.usage import NodeStats, PodStats
@@ -124,6 +125,11 @@ async def test_stats_come_from_the_other_machine(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as harness:
         assert await harness.kubelet.ask(NodeStats(machine=True), 5) == StreamKubelet.usage
         assert await harness.kubelet.ask(PodStats(), 5) == []
+
+
+async def test_the_configuration_comes_from_the_other_machine(tmp_path: Path) -> None:
+    async with start_remote_kubelet(tmp_path) as harness:
+        assert await harness.kubelet.ask(ReadConfiguration(), 5) == {"maxPods": 7}
 
 
 async def test_a_machine_that_the_node_has_not_named_gets_nothing(tmp_path: Path) -> None:

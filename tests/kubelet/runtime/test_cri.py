@@ -132,7 +132,7 @@ async def test_a_command_that_is_given_up_ends_with_what_it_started(kit: Runtime
     with pytest.raises(ExecTimeout):
         await kit.runtime.exec(container_id, ["sh", "-c", "sleep 61 & sleep 62"], 1)
     session = await kit.runtime.open_exec(
-        container_id, ["sh", "-c", "sleep 63 & echo; sleep 64"], tty=False, stdin=False
+        container_id, ["sh", "-c", "sleep 63 & echo; sleep 64"], tty=True, stdin=False
     )
     async with contextlib.aclosing(session.output()) as output:  # type: ignore[type-var]
         async for _ in output:
