@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast
 
@@ -188,6 +189,10 @@ class Job(Generic[R]):
     async def discard(self) -> bool:
         """Delete the job and its result now. Returns False if the job has not ended."""
         return await self.ref.ask(Discard(self.id))
+
+    def __iter__(self) -> Iterator[tuple[str, str]]:
+        """The fields as text, so that ``dict`` and FastAPI can convert the handle."""
+        return iter({"id": self.id, "kind": type_name(self.kind), "ref": self.ref.address.decode()}.items())
 
     def __repr__(self) -> str:
         return f"Job({self.ref!r}, {self.id!r}, {self.kind.__qualname__})"

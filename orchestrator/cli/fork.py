@@ -75,6 +75,11 @@ def run(options: argparse.Namespace) -> int:
     )
 
 
+def _is_mirrored_slice(obj: Object) -> bool:
+    manager = (obj["metadata"].get("labels") or {}).get("endpointslice.kubernetes.io/managed-by")
+    return manager == "endpointslicemirroring-controller.k8s.io"
+
+
 def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[str]]:
     """Every object that the user may list in the whole cluster, and the names of the other resources.
 
@@ -82,11 +87,15 @@ def read_cluster_objects(session: CommandSession) -> tuple[list[Object], list[st
     """
     objects: list[Object] = []
     forbidden = []
-    for resource in session.discovery.list_resources():
+    for resource in sorted(
+        session.discovery.list_resources(), key=lambda resource: resource.plural_name == "endpoints"
+    ):
         if "list" not in resource.verbs or not resource.preferred or resource.plural_name in UNREAD_RESOURCES:
             continue
         if resource.group == "metrics.k8s.io":
             continue
+        if resource.plural_name == "endpoints" and not any(map(_is_mirrored_slice, objects)):
+            continue  # Each read counts as a use of this deprecated API, and only hand-written Endpoints are needed.
         try:
             objects += session.list(resource, "")
         except ApiError as error:

@@ -13,7 +13,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODS, Kind
 from orchestrator.embedding.kind_names import kind_of_object
-from orchestrator.embedding.unmet import Evidence, unready_pods
+from orchestrator.embedding.unmet import Evidence, is_ready, unready_pods
 from orchestrator.store.protocol import CauseStep, Get, GetCauses, StoreRequest, Value
 
 
@@ -48,6 +48,23 @@ def select_related_pods(kind: Kind, obj: Object, pods: Sequence[Object]) -> list
         and label_selector.matches(pod["metadata"].get("labels") or {})
     ]
     return sorted(selected, key=lambda pod: (pod["metadata"]["creationTimestamp"], pod["metadata"]["name"]))
+
+
+async def has_lost_ready_pods(client: Client, kind: Kind, obj: Object) -> bool:
+    """Whether the status of a workload counts more ready pods than there are now."""
+    status = obj.get("status") or {}
+    counted = status.get("readyReplicas") or status.get("numberReady") if kind.group == "apps" else 0
+    if not counted:
+        return False
+    try:
+        pods = (await client.list(PODS, obj["metadata"]["namespace"])).objects()
+    except (StatusError, TransportError):
+        return False
+    counts_terminating = kind.resource in ("statefulsets", "daemonsets")
+    ready = [
+        pod for pod in pods if is_ready(pod) and (counts_terminating or "deletionTimestamp" not in pod["metadata"])
+    ]
+    return len(select_related_pods(kind, obj, ready)) < int(counted)
 
 
 async def _trace_causes(

@@ -27,7 +27,7 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.controllers.framework.reconciler import list_busy_controllers, list_reported_generations
 from orchestrator.embedding import kind_names, watching
 from orchestrator.embedding.errors import NotServed, TimeIsReal
-from orchestrator.embedding.evidence import gather_evidence
+from orchestrator.embedding.evidence import gather_evidence, has_lost_ready_pods
 from orchestrator.embedding.fields import Fields, wrap_as_fields
 from orchestrator.embedding.goal import (
     Goal,
@@ -263,8 +263,11 @@ class ClusterVerbs(ReleasedMembers):
                 obj, obstacle = await self._poll_object(kind, name, namespace or self.namespace)
                 if obj is None and not obstacle and is_met(None):
                     return None
-                if obj is not None and is_met(obj) and not (obstacle and relies_on_status(is_met, obj)):
-                    return obj
+                if obj is not None and is_met(obj):
+                    if not obstacle and await has_lost_ready_pods(self.client, kind, obj):
+                        obstacle = "its status counts pods that are no longer ready"
+                    if not (obstacle and relies_on_status(is_met, obj)):
+                        return obj
                 now = clock.monotonic()
                 if now >= deadline:
                     if not (self.virtual and await extension.wait_for_clients()):

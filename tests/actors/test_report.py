@@ -5,7 +5,9 @@ import pytest
 from fastapi.encoders import jsonable_encoder
 
 from actors import Actor, BlockingPool, JobState, JobStatus, Supervisor, System, child, one_for_all, permanent
+from actors.job import Inspect, Job
 from actors.mailbox import Overflow
+from actors.message import type_name
 from actors.statistics import Node
 
 
@@ -37,3 +39,10 @@ def test_a_setting_that_is_given_by_its_name_takes_effect():
 def test_an_unknown_setting_is_refused(create):
     with pytest.raises(ValueError, match="'always' is not a valid"):
         create("always")
+
+
+async def test_the_handle_of_a_job_can_be_a_response():
+    async with System("web") as system:
+        assert jsonable_encoder([Job(system.ref("jobs"), "1", Inspect)]) == [
+            {"id": "1", "kind": type_name(Inspect), "ref": "web/jobs"}
+        ]

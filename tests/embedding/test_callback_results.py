@@ -5,6 +5,7 @@ from datetime import timedelta
 
 import numpy as np
 import pytest
+from structlog.testing import capture_logs
 
 from orchestrator import Apply, Behaviour, Cluster, Controller, Delete, Emit, RequeueAfter, RequeueAt, Rule, SetStatus
 from orchestrator.client.kinds import CONFIGMAPS
@@ -184,3 +185,18 @@ def test_any_other_result_of_a_scheduler_plugin_is_an_error(method, function):
     add_result_checks(plugin)
     with pytest.raises(TypeError, match=f"^Mine.{method}: expected"):
         getattr(plugin, method)(None, None)
+
+
+async def test_an_owned_object_in_another_namespace_is_refused():
+    class Copier(Controller, kind="configmaps"):
+        def plan(self, obj, observed, now):
+            secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "copy", "namespace": "kube-public"}}
+            return [Apply(secret), BACKUP] if obj.name == "data" else None
+
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        await cluster.run(Copier)
+        await cluster.apply(DATA)
+        with capture_logs() as entries:
+            await cluster.advance(5)
+        assert await cluster.list("secrets", namespace=None) == []
+        assert "pass owned=False" in str(entries)

@@ -117,3 +117,16 @@ async def test_changes_of_a_copy_include_evictions_and_slow_rollouts_or_are_refu
             assert line.startswith("deployment default/web: 2 ready")
             running = [pod for pod in await copy.list("pods") if "deletionTimestamp" not in pod.metadata]
             assert node not in {pod.spec.nodeName for pod in running}
+
+
+async def test_a_workload_is_not_available_with_a_pod_that_was_just_deleted():
+    async with Cluster(clock="virtual") as cluster:
+        await cluster.apply(workload(more="replicas: 1"))
+        await cluster.wait("deployment/web", "Available")
+        (old,) = await cluster.list("pods")
+        await cluster.faults.do(Lag(5.0))
+        await cluster.delete(f"pod/{old.metadata.name}")
+        await cluster.wait("deployment/web", "Available")
+        assert [pod.status.phase for pod in await cluster.list("pods") if pod.metadata.uid != old.metadata.uid] == [
+            "Running"
+        ]

@@ -137,9 +137,12 @@ class Controller(Reconciler):
 
     async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
         metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
-        if owned:
-            metadata["ownerReferences"] = [build_controller_reference(view)]
         kind = self._resolve_kind(obj)
+        if owned:
+            if view.namespace and kind.namespaced and metadata["namespace"] not in (view.namespace, "", None):
+                # The garbage collector would delete the object at once.
+                raise ValueError(f"Apply: {view.key} cannot own an object in another namespace; pass owned=False")
+            metadata["ownerReferences"] = [build_controller_reference(view)]
         written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
         self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
 

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apiserver.storage import StoreClient
-from orchestrator.client.kinds import CONTROLLERREVISIONS, PODS
+from orchestrator.client.kinds import CONTROLLERREVISIONS, NODES, PODS
 from orchestrator.embedding.forks import stored
 from orchestrator.embedding.forks.devices import restore_allocations
 from orchestrator.embedding.forks.inventory import (
@@ -32,7 +32,7 @@ from orchestrator.embedding.forks.recorded import (
     sort_by_dependency,
     strip_generated_fields,
 )
-from orchestrator.embedding.unmet import is_ready
+from orchestrator.embedding.unmet import explain_unready_pod, is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 REVISED_KINDS = ("StatefulSet", "DaemonSet")
@@ -43,7 +43,9 @@ LATE_KINDS = ("Deployment", "CronJob", "HorizontalPodAutoscaler", "PodDisruption
 """Kinds that are created once the pods are ready, because their controllers act on the readiness or on the time."""
 RECORD_KINDS = ("ControllerRevision", "Event", "Lease")
 """Kinds that are stored as they are, unless the copy has made an object of the same name."""
-ORDERED_KINDS = ("Node", "Job", "Pod", *ADOPTING_KINDS, *LATE_KINDS, *RECORD_KINDS)
+ADMISSION_KINDS = ("LimitRange", "ResourceQuota", "MutatingAdmissionPolicyBinding", "ValidatingAdmissionPolicyBinding")
+"""Kinds that are created after the pods, because a pod may be older than the rule that would change or refuse it."""
+ORDERED_KINDS = ("Node", "Job", "Pod", *ADMISSION_KINDS, *ADOPTING_KINDS, *LATE_KINDS, *RECORD_KINDS)
 REVISION_LABEL = "controller-revision-hash"
 TOKEN_VOLUME = "kube-api-access-"
 """The name prefix of the token volume that the API server adds to each pod."""
@@ -85,8 +87,11 @@ async def restore_in_place(cluster: ClusterVerbs, dump: Iterable[Object]) -> lis
     skipped += await _create_pods(cluster, [pod for pod in pods if not has_ended(pod)])
     claims = (obj for obj in everything if get_builtin_kind(obj) == "ResourceClaim")
     skipped += await restore_allocations(cluster, claims)
+    if rules := select(*ADMISSION_KINDS):
+        skipped += await _create_objects(cluster, rules)
+        await cluster.settle()
     skipped += await _create_objects(cluster, select(*ADOPTING_KINDS))
-    await _wait_for_original_readiness(cluster, pods)
+    skipped += await _wait_for_original_readiness(cluster, pods)
     with get_runtime(cluster).let_time_pass():
         await stored.put_objects(storage, jobs, replace=True)
     skipped += await _create_objects(cluster, select(*LATE_KINDS))
@@ -203,15 +208,21 @@ def _remove_token_volume(spec: Object) -> Object:
     return cleaned
 
 
-async def _wait_for_original_readiness(cluster: ClusterVerbs, pods: Sequence[Object]) -> None:
-    """Wait for the pods that are ready in the original: probes and mounts take their time."""
+async def _wait_for_original_readiness(cluster: ClusterVerbs, pods: Sequence[Object]) -> list[Skipped]:
+    """Wait for the pods that are ready in the original: probes and mounts take their time. Lists those that fail."""
     await cluster.settle()
     ready = {format_title(pod): pod for pod in pods if is_ready(pod)}
     end = cluster.age() + START_SECONDS + max(map(sum_probe_delays, ready.values()), default=0)
-    while cluster.age() < end:
-        copies = (await cluster.client.list(PODS)).objects()
-        if all(is_ready(pod) or has_ended(pod) for pod in copies if format_title({**pod, "kind": "Pod"}) in ready):
-            return
+    while True:
+        copies = {format_title({**pod, "kind": "Pod"}): pod for pod in (await cluster.client.list(PODS)).objects()}
+        unready = {title: pod for title, pod in copies.items() if title in ready and not is_ready(pod)}
+        if cluster.age() >= end or all(map(has_ended, unready.values())):
+            nodes = (await cluster.client.list(NODES)).objects() if unready else []
+            return [
+                Skipped(f"the readiness of {title}", explain_unready_pod(pod, nodes, ()))
+                for title, pod in unready.items()
+                if pod["status"].get("phase") != "Succeeded" and "deletionTimestamp" not in pod["metadata"]
+            ]
         await cluster.advance(POLL_SECONDS)
 
 

@@ -178,3 +178,29 @@ async def test_a_foreign_address_is_replaced_and_refused_objects_and_lost_owners
             "StatefulSet default/c",
             "the owner of Secret default/b",
         ]
+
+
+async def test_rules_that_are_newer_than_a_pod_neither_change_nor_refuse_its_copy():
+    async with Cluster(cpu="2", clock="virtual") as cluster:
+        await cluster.apply(build_workload("Deployment", "web", replicas=4))
+        await cluster.wait("deployment/web", "Available")
+        await cluster.apply(
+            build("LimitRange", "cpu", spec={"limits": [{"type": "Container", "default": {"cpu": "1"}}]})
+        )
+        await cluster.apply(build("ResourceQuota", "pods", spec={"hard": {"pods": "2"}}))
+        await cluster.settle()
+        await cluster.apply(build_workload("Deployment", "refused", replicas=1))
+        await cluster.settle()
+        async with cluster.fork() as copy:
+            pods = await copy.list("pods")
+            assert [(pod.status.phase, pod.spec.containers[0].resources) for pod in pods] == [("Running", {})] * 4
+            assert copy.skipped == []
+
+
+async def test_a_pod_that_is_ready_only_in_the_original_is_listed():
+    async with Cluster(clock="virtual") as cluster:
+        await cluster.apply(build("Pod", "web", spec=build_pod_spec()))
+        await cluster.wait("pod/web", "Ready")
+        cluster.behave(Rule(Behaviour(pull_error="gone"), image="app:1"))
+        async with cluster.fork() as copy:
+            assert [entry.what for entry in copy.skipped] == ["the readiness of Pod default/web"]
