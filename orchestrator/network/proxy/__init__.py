@@ -15,7 +15,7 @@ One ``ServiceProxy`` actor per node or daemon owns the listeners; ``orchestrator
 | ``dataplane`` | the interface that executes a plan, with a simulated implementation |
 | ``userspace``, ``tcp``, ``udp``, ``listening`` | the implementation with asyncio forwarders |
 | ``dnat_rules``, ``dnat_installer`` | the kernel's rules that forward from a Service address to an endpoint |
-| ``addresses`` | makes ClusterIPs reachable on this machine |
+| ``addresses``, ``announcer`` | makes ClusterIPs reachable on this machine; tells the neighbours of a new address |
 | ``health`` | serves the health checks of load balancers |
 | ``status`` | serves the health and the mode of the proxy itself |
 | ``actor`` | watches Services and EndpointSlices, plans, executes |

@@ -70,6 +70,7 @@ class RoutedAddresses:
         self.cidr = cidr
         self._metric = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
         self._extra_routes: list[str] = []
+        self._announced: set[str] = set()
         self._lock = asyncio.Lock()
 
     async def prepare(self) -> None:
@@ -80,6 +81,11 @@ class RoutedAddresses:
         async with self._lock:
             self._extra_routes = [str(ipaddress.ip_network(address)) for address in addresses]
             await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *self._extra_routes)
+            added, self._announced = set(addresses) - self._announced, set(addresses)
+            if added:
+                from orchestrator.network.proxy.announcer import announce_addresses
+
+                await asyncio.to_thread(announce_addresses, added)
 
     async def restore(self) -> None:
         """Add the routes that are missing. Other routes stay: a proxy in a worker process may have added them."""
