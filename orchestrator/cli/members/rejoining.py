@@ -24,7 +24,7 @@ from orchestrator.cluster.incarnation.record import (
     is_rolled_back,
     read_incarnation_record,
 )
-from orchestrator.cluster.members.state_file import apply_member_state, read_member_state
+from orchestrator.cluster.members.state_file import SHARED_SETTINGS, apply_member_state, read_member_state
 from orchestrator.cluster.membership import NODE_NAMES_FILE, list_node_names
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind
@@ -47,7 +47,7 @@ class FormerNodes(NamedTuple):
     labels: dict[str, str] = {}  # noqa: RUF012
     taints: list[dict[str, str]] = []  # noqa: RUF012
     settings: dict[str, Any] = {}  # noqa: RUF012
-    """The settings of a joined node that differ from the defaults. A server has its settings in its start options."""
+    """The settings that the machine has had as a joined node. A server has further settings in its start options."""
 
 
 def read_former_nodes(contents: DataDirContents, cluster: ClusterInfo) -> FormerNodes:
@@ -64,8 +64,9 @@ def read_former_nodes(contents: DataDirContents, cluster: ClusterInfo) -> Former
         settings.pop("dataDir", None)
         return FormerNodes((membership.name,), membership.labels, membership.taints, settings)
     state = read_member_state(data_dir)
+    settings = {name: value for name, value in (state.settings if state else {}).items() if name not in SHARED_SETTINGS}
     if state is not None and state.node_name:
-        return FormerNodes((state.node_name,), state.labels, state.taints)
+        return FormerNodes((state.node_name,), state.labels, state.taints, settings)
     start_options = last_start.load_start_options(data_dir)
     arguments = build_start_arguments(data_dir, start_options)
     config_in_group = None if start_options else up.find_config_in_group(arguments, data_dir, with_removed=True)

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 TMPFS_SIZE = "64m"
 """The size of each tmpfs, which is also the size of ``/dev/shm`` in Kubernetes."""
+MISSING_PATH_ERRORS = (FileNotFoundError, NotADirectoryError, PermissionError)
 
 
 def mount_tmpfs(target: str, mode: int) -> None:
@@ -63,7 +64,7 @@ class RootBuilder:
         container's user namespace."""
         try:
             source_fd = open_beneath("/", source)
-        except (FileNotFoundError, PermissionError):
+        except MISSING_PATH_ERRORS:
             if optional:
                 return
             raise
@@ -84,7 +85,7 @@ class RootBuilder:
         """Cover a path with an empty directory or file, if the container would see the path."""
         try:
             descriptor = open_beneath(self._root, target)
-        except (FileNotFoundError, PermissionError):
+        except MISSING_PATH_ERRORS:
             return
         if stat.S_ISDIR(os.fstat(descriptor).st_mode):
             mount_tmpfs(f"/proc/self/fd/{descriptor}", 0o755)

@@ -176,7 +176,7 @@ def _exclude(path: Path, hidden: Collection[Path]) -> Iterator[Path]:
         return
     if not any(hidden_path.is_relative_to(path) for hidden_path in hidden):
         yield path
-    elif os.access(path, os.R_OK):
+    elif os.path.isdir(path) and os.access(path, os.R_OK):
         for entry in path.iterdir():
             yield from _exclude(entry, hidden)
 
