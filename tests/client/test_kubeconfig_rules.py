@@ -199,3 +199,12 @@ class TestAgainstACluster:
             tunnel.join()
         with pytest.raises((CommandError, TransportError), match="proxy"):
             whoami(cluster, user)
+
+
+@pytest.mark.parametrize("server", ["http://127.0.0.1:8001", "127.0.0.1:8001"])
+@pytest.mark.parametrize(
+    "user", [{"token": "t"}, {"tokenFile": "t"}, {"username": "u", "password": "p"}, {"exec": {"command": "login"}}]
+)
+def test_credentials_go_only_to_a_tls_server(server, user):
+    access = parse_kubeconfig(build_document({"server": server}, user), "file")
+    assert not any((access.token, access.token_file, access.user, access.password, access.plugin))

@@ -77,6 +77,9 @@ def parse_kubeconfig(
     )
     server = _read_server(cluster, path, uses_tls=bool(access.authority or access.certificate or access.insecure))
     proxy = select_proxy(server, _read_text(cluster, "proxy-url", path), variables, path)
+    if server.startswith("http://"):  # As in client-go, credentials go only to a TLS server.
+        anonymous = msgspec.structs.replace(access, token="", token_file="", user="", password="")
+        return msgspec.structs.replace(anonymous, server=server, proxy=proxy)
     return _add_plugin(msgspec.structs.replace(access, server=server, proxy=proxy), cluster, user, path, variables)
 
 
