@@ -159,6 +159,8 @@ class Rules:
     check_status: Callable[[Object, Object], list[FieldError]] = no_update_errors
     warn: Callable[[Object], list[str]] | None = None
     """Returns the warnings for a valid object. It is called when the object is new or its generation changes."""
+    warn_before_create: Callable[[Object], list[str]] | None = None
+    """Returns the warnings about the parts of a new object that ``on_create`` converts."""
     warn_status: Callable[[Object], list[str]] | None = None
     """Returns the warnings for an object after a valid write to its status."""
     fill_status: Callable[[Object], None] | None = None

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import json
+
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields import apply as server_side
-from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
+from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED, RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
+from orchestrator.apimachinery.meta import MAX_ANNOTATION_BYTES
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import get_schema_type
 
@@ -14,6 +17,8 @@ RESET_POD_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": {"f:ownerReferences"
 """A write to the status of a pod cannot change its owners, so they stay with their managers."""
 RESET_SIGNING_REQUEST: FieldSet = {**RESET_MAIN, **RESET_STATUS}
 """No write changes the spec of a CertificateSigningRequest, so it has no manager."""
+GO_ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
+"""The characters that Go's JSON encoder escapes, and Python's does not."""
 
 
 def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | None, new: Object) -> None:
@@ -41,7 +46,7 @@ def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | No
 def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, applied: Object) -> Object:
     """Server-side apply: ``live`` with the manager's configuration, its managed fields set."""
     resource = call.resource
-    return server_side.apply(
+    merged = server_side.apply(
         live,
         applied,
         get_schema_type(kinds, resource),
@@ -52,6 +57,21 @@ def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, a
         subresource=call.subresource,
         reset=_get_reset_fields(call),
     )
+    if call.manager == "kubectl" and (merged["metadata"].get("annotations") or {}).get(LAST_APPLIED):
+        return _update_last_applied(merged, applied)
+    return merged
+
+
+def _update_last_applied(merged: Object, applied: Object) -> Object:
+    """Record ``applied`` for a later client-side apply. A record that would exceed the annotations' size is dropped."""
+    metadata = dict(applied["metadata"])
+    if isinstance(sent := metadata.get("annotations"), dict):
+        metadata["annotations"] = {key: value for key, value in sent.items() if key != LAST_APPLIED}
+    record = json.dumps(applied | {"metadata": metadata}, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
+    annotations = merged["metadata"]["annotations"] | {LAST_APPLIED: record.translate(GO_ESCAPES) + "\n"}
+    if sum(len(f"{key}{value}".encode()) for key, value in annotations.items()) > MAX_ANNOTATION_BYTES:
+        del annotations[LAST_APPLIED]
+    return merged | {"metadata": merged["metadata"] | {"annotations": annotations}}
 
 
 def _get_reset_fields(call: Call) -> FieldSet:

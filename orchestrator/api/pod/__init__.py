@@ -2,7 +2,7 @@
 
 Called by ``api.groups``. In reading order:
 
-- Preparation: ``defaults``, ``label_keys`` (``matchLabelKeys``), ``qos``.
+- Preparation: ``defaults``, ``label_keys`` (``matchLabelKeys``), ``app_armor`` (annotations become fields), ``qos``.
 - The pod: ``validation`` (the entry point), ``annotations``, ``resources``, ``placement_validation``,
   ``security_validation``, ``sysctl_validation``, ``part_validation`` (DNS and resource claims), ``size_limits``.
 - Containers: ``container_validation``, ``environment_validation``, ``field_references``, ``resource_validation``,

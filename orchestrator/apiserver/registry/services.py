@@ -118,10 +118,16 @@ def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | 
     needed = spec.get("type") == "NodePort" or spec.get("allocateLoadBalancerNodePorts", True)
     ports = []
     shared: dict[int, int] = {}
+    # In a new Service, the protocols of one port number share the first node port that is named or allocated for it.
+    by_number = {
+        port.get("port"): port["nodePort"] for port in reversed(spec.get("ports") or ()) if port.get("nodePort")
+    }
     for position, port in enumerate(spec.get("ports") or ()):
         port = dict(port)
         ports.append(port)
         wanted = port.get("nodePort") or old_ports.get(_get_port_key(port), 0)
+        if not wanted and needed and old is None:
+            wanted = by_number.get(port.get("port"), 0)
         if wanted in shared.values() and wanted:
             port["nodePort"] = wanted
             continue
@@ -132,6 +138,7 @@ def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | 
         except AllocationError as error:
             return [invalid(SPEC.child("ports").index(position).child("nodePort"), wanted, str(error))]
         shared[position] = port["nodePort"]
+        by_number.setdefault(port.get("port"), port["nodePort"])
     spec["ports"] = ports
     return []
 

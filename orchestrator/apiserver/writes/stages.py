@@ -343,6 +343,8 @@ class WritePipeline:
         assert obj is not None
         rules = rules_of(write.resource)
         if old is None:
+            if rules.warn_before_create is not None:
+                write.call.warnings.extend(rules.warn_before_create(obj))
             rules.prepare_create(obj)
         elif write.call.subresource in ("status", "approval"):
             rules.prepare_status(obj, old)

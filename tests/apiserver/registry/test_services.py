@@ -57,3 +57,17 @@ async def test_a_refused_duplicate_releases_nothing_of_the_existing_service() ->
         assert (await api.create("services", with_node_ports("web", 30001, clusterIP=address))).code == 422
         assert (await api.create("services", with_node_ports("same-port", 30001))).code == 422
         assert (await api.create("services", with_node_ports("same-address", 30002, clusterIP=address))).code == 422
+
+
+@pytest.mark.parametrize(("tcp", "udp"), [({}, {}), ({"nodePort": 30053}, {}), ({}, {"nodePort": 30053})])
+async def test_the_protocols_of_one_port_share_a_node_port(tcp, udp):
+    ports = [{"name": "tcp", "port": 53, **tcp}, {"name": "udp", "port": 53, "protocol": "UDP", **udp}]
+    service = {
+        "metadata": {"name": "dns"},
+        "spec": {"type": "NodePort", "ports": [*ports, {"name": "web", "port": 80}]},
+    }
+    async with start_api_server() as api:
+        first, second, other = (
+            port["nodePort"] for port in body_of(await api.create("services", service))["spec"]["ports"]
+        )
+    assert first == second == (tcp | udp).get("nodePort", first) != other

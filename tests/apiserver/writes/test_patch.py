@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED
 from orchestrator.client.protocol import Options, PatchType
 from tests.apiserver.harness import body_of, config_map, pod, start_api_server
 
@@ -65,3 +66,24 @@ async def test_an_object_with_an_item_without_its_key_stays_open_to_apply() -> N
         await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
         response = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
         assert response.code == 200
+
+
+@pytest.mark.parametrize(
+    ("manager", "value", "expected"),
+    [
+        (
+            "kubectl",
+            "<b>",
+            '{"apiVersion":"v1","data":{"a":"\\u003cb\\u003e"},"kind":"ConfigMap","metadata":{"name":"a"}}\n',
+        ),
+        ("kubectl", "b" * 300_000, None),
+        ("other", "b", "{}"),
+    ],
+    ids=["kubectl", "too-large", "other-manager"],
+)
+async def test_an_apply_by_kubectl_updates_the_last_applied_annotation(manager, value, expected):
+    applied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"a": value}}
+    async with start_api_server() as api:
+        await api.create("configmaps", {"metadata": {"name": "a", "annotations": {LAST_APPLIED: "{}"}}})
+        response = await api.patch("configmaps", "a", applied, PatchType.APPLY, options=Options(field_manager=manager))
+        assert body_of(response)["metadata"].get("annotations", {}).get(LAST_APPLIED) == expected

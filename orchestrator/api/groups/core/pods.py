@@ -10,6 +10,7 @@ import msgspec
 from orchestrator.api.groups.core.pod_table import POD_COLUMNS, build_pod_row, pod_row_conditions
 from orchestrator.api.groups.core.warnings import make_template_warning_collector, pod_warnings
 from orchestrator.api.groups.workload_rules import WorkloadRules
+from orchestrator.api.pod.app_armor import copy_app_armor_annotations, list_copy_warnings
 from orchestrator.api.pod.defaults import default_pod, default_pod_status, default_template
 from orchestrator.api.pod.label_keys import merge_label_keys
 from orchestrator.api.pod.qos import qos_class
@@ -43,6 +44,7 @@ def _build_pending_status(pod: Object) -> Object:
 
 def _prepare_for_create(pod: Object) -> None:
     merge_label_keys(pod)
+    copy_app_armor_annotations(pod)
     if "resources" in (spec := pod["spec"]):
         default_pod_resources(spec)
         pod["status"]["qosClass"] = qos_class(spec)
@@ -147,6 +149,7 @@ RULES = (
         check_new=validate_create_only_rules,
         check_status=validate_pod_status,
         warn=pod_warnings,
+        warn_before_create=list_copy_warnings,
         fill_status=_fill_status_defaults,
         check_update=validate_pod_update,
         read_status_ip=_read_pod_ip,
