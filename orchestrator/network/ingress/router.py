@@ -23,6 +23,7 @@ from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_i
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
+from orchestrator.network.ingress.annotations import list_ignored_annotations, select_access_control
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context
 from orchestrator.network.ingress.forwarder import Forwarder, round_robin
@@ -42,6 +43,13 @@ UPDATE_ALL = ("all",)
 KeyPairFactory = Callable[[], tuple[bytes, bytes]]
 INGRESS_STATUS = BackgroundWork(
     "ingress-status", "Ingresses do not show their address", "check the admission webhooks and policies for Ingresses"
+)
+ACCESS_CONTROL = BackgroundWork(
+    "ingress-access-control",
+    "an Ingress serves everybody, because the built-in router ignores its annotations for access control",
+    "install the controller for which the Ingress was written and set its ingressClassName, or remove the annotations",
+    min_failures=1,
+    min_seconds=0,
 )
 
 
@@ -126,6 +134,7 @@ class IngressRouter(Actor):
         """Update the routing table, certificates, listener and statuses to match the current objects."""
         ingresses = [view for view in self._ingresses.list() if not view.deleting and self._has_our_class(view)]
         self._table = build_table([view.object for view in ingresses])
+        self._report_ignored_annotations(ingresses)
         if not ingresses:
             return  # An open listener stays open, because clients already know its ports.
         if self._listener is None:
@@ -161,26 +170,36 @@ class IngressRouter(Actor):
                 secret = self._secrets.get_key(f"{view.namespace}/{name}") if name else None
                 if secret is None:
                     if name:
-                        self._warn_bad_certificate(
-                            view, f"secret/{name} does not exist; its hosts get another certificate"
+                        self._warn_once(
+                            view, "BadCertificate", f"secret/{name} does not exist; its hosts get another certificate"
                         )
                     continue
                 key = secret.key, secret.revision
                 try:
                     context = cached.get(key) or context_from_secret(secret.object)
                 except ValueError as error:
-                    self._warn_bad_certificate(view, f"secret/{name} cannot be used: {error}")
+                    self._warn_once(view, "BadCertificate", f"secret/{name} cannot be used: {error}")
                     continue
                 self._contexts[key] = context
                 hosts = tls.get("hosts") or [rule.get("host", "") for rule in view.spec.get("rules") or ()]
                 yield from ((host.lower(), context) for host in hosts if host)
 
-    def _warn_bad_certificate(self, view: View, text: str) -> None:
+    def _report_ignored_annotations(self, ingresses: Sequence[View]) -> None:
+        unprotected = []
+        for view in ingresses:
+            if ignored := list_ignored_annotations(view.annotations):
+                self._warn_once(view, "IgnoredAnnotations", f"the built-in router ignores {', '.join(ignored)}")
+            if keys := select_access_control(ignored):
+                unprotected.append(f"{view.key} has {keys[0]}")
+        if unprotected:
+            ACCESS_CONTROL.report_failure("; ".join(unprotected))
+        else:
+            ACCESS_CONTROL.report_success()
+
+    def _warn_once(self, view: View, reason: str, text: str) -> None:
         if (view.key, text) not in self._reported:
             self._reported.add((view.key, text))
-            self._recorder.event(
-                build_involved_object(INGRESSES, view), WARNING, "BadCertificate", text, action="Serving"
-            )
+            self._recorder.event(build_involved_object(INGRESSES, view), WARNING, reason, text, action="Serving")
 
     async def _write_status(self, view: View) -> None:
         assert self._listener is not None
