@@ -452,6 +452,11 @@ def get_runtime(cluster: ClusterVerbs) -> EmbeddedRuntime:
     return cluster._runtime
 
 
+async def read_revisions(cluster: ClusterVerbs) -> dict[str, int]:
+    """The revision of each key in the store of ``cluster`` except heartbeats, for Podium's own tools."""
+    return await cluster._read_revisions()
+
+
 def _as_fields(obj: Object) -> Fields:
     wrapped = wrap_as_fields(obj)
     assert isinstance(wrapped, Fields), "an object is a mapping"

@@ -34,9 +34,9 @@ class DelayedWatcher(Actor):
         """When the newest delayed frame is due."""
 
     async def start(self) -> None:
+        self._inner.context = self.context  # ``stop`` needs it after a failed start too.
         if self._start_fails():
             raise RuntimeError(f"{self.context.path} was told not to start")
-        self._inner.context = self.context
         await self._inner.start()
 
     async def receive(self, message: object) -> Any:
