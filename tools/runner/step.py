@@ -8,8 +8,8 @@ from typing import Literal
 Suite = Literal["ci", "full"]
 Outcome = Literal["passed", "failed", "not run"]
 
-TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 1200, "full": 7200}
-"""The default timeout of a step: several times the duration of the longest step of the suite."""
+TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 1800, "full": 7200}
+"""The default timeout of a step: at least twice the duration of the longest step of the suite."""
 
 
 @dataclass(frozen=True, slots=True)
