@@ -6,7 +6,8 @@ In reading order: ``access`` (the result), ``files`` (finds and merges the files
 ``plugin`` (runs credential plugins), ``proxy`` (selects a proxy), ``connector`` (the only module that imports aiohttp).
 """
 
-from actors.deprecation.modules import deprecate_names
+from collections.abc import Callable
+
 from orchestrator.client.kubeconfig.access import ClusterAccess
 from orchestrator.client.kubeconfig.files import list_kubeconfig_paths
 from orchestrator.client.kubeconfig.reader import (
@@ -16,8 +17,6 @@ from orchestrator.client.kubeconfig.reader import (
     parse_kubeconfig,
 )
 
-deprecate_names(__name__, load="load_kubeconfig")
-
 __all__ = [
     "SERVERS_EXTENSION",
     "ClusterAccess",
@@ -26,3 +25,13 @@ __all__ = [
     "load_kubeconfig",
     "parse_kubeconfig",
 ]
+
+
+def __getattr__(name: str) -> Callable[..., ClusterAccess]:
+    """Serve the released name ``load``. ``deprecate_names`` would slow every command by importing ``actors``."""
+    if name != "load":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from actors.deprecation.warning import warn_deprecated
+
+    warn_deprecated(f"{__name__}.load", "load_kubeconfig")
+    return load_kubeconfig
