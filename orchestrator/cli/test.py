@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.behaviour import Rule
     from orchestrator.testing.companion import BackgroundCluster
 
+KEY_WRITING_SECONDS = 30.0
+"""How long to wait for a cluster that is still starting: it writes keys into the directory that is removed next."""
 FORWARDED_SIGNALS = tuple(getattr(signal, name) for name in ("SIGTERM", "SIGHUP") if hasattr(signal, name))
 NOT_FOUND = 127
 NOT_EXECUTABLE = 126
@@ -85,7 +87,7 @@ def run(options: argparse.Namespace) -> int:
         code = _run_with_cluster(Path(name), options)
     sys.stdout.flush()
     sys.stderr.flush()
-    # The cluster is in the memory of this process and may still start in another thread: there is nothing to stop.
+    # The cluster is in the memory of this process: there is nothing to stop.
     os._exit(code)
 
 
@@ -135,7 +137,10 @@ def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:
         environment = build_environment(kubeconfig, variables, os.environ)
         if not hasattr(os, "getloadavg") or os.getloadavg()[0] < BUSY_LOAD_PER_CORE * (os.cpu_count() or 1):
             command = _start_command(options.after, environment)
-            return _wait_and_report(command, _start_companion_cluster(listener, options, command.terminate), options)
+            companion = _start_companion_cluster(listener, options, command.terminate)
+            code = _wait_and_report(command, companion, options)
+            companion.started.wait(KEY_WRITING_SECONDS)
+            return code
         companion = _start_companion_cluster(listener, options, lambda: None)
         companion.started.wait()
         if companion.failure:
