@@ -373,4 +373,6 @@ async def test_each_background_task_of_a_joined_node_restarts_its_actor(joined_f
     config = ClusterConfig(**parse_settings(membership.settings) | {"data_dir": joined_folder})
     async with JoinedNode(joined_folder, config, membership, leave=pytest.fail) as node:
         await node.follow_addresses(restart=pytest.fail)
-        await check_supervision(node.system, [], ["MembershipWatcher._check_membership"])
+        watch = "HttpTransport._forward_watch_events"
+        await wait_for_task(("nodes/second", watch))
+        await check_supervision(node.system, [watch], ["MembershipWatcher._check_membership"])
