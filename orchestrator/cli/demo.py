@@ -48,7 +48,6 @@ async def _apply_and_wait(
     try:
         client = Client(transport)
         began = time.monotonic()
-        await _wait_for_service_account(client)
         ports = [port for document in documents for port in _list_node_ports(document)]
         is_loopback_free = not is_named and all(is_port_free(LOOPBACK, port) for port in ports)
         for document in documents:
@@ -66,20 +65,6 @@ async def _apply_and_wait(
         raise CommandError(f"{manifest}: {error}") from error
     finally:
         await transport.close()
-
-
-async def _wait_for_service_account(client: Client) -> None:
-    """Wait for the ServiceAccount ``default``: pods are refused until its controller has created it."""
-    from orchestrator.client.kinds import SERVICEACCOUNTS
-
-    deadline = time.monotonic() + RESPONSE_SECONDS
-    while time.monotonic() < deadline:
-        try:
-            await client.get(SERVICEACCOUNTS, "default", "default")
-        except StatusError:
-            await asyncio.sleep(POLL_SECONDS)
-        else:
-            return
 
 
 def _resolve_kind(document: Object) -> Kind:

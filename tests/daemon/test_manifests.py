@@ -69,6 +69,14 @@ async def test_objects_may_come_before_their_namespace_and_definition(cluster, t
     assert await cluster.find("widget/first", namespace="shop")
 
 
+async def test_a_pod_waits_for_the_service_account_of_its_new_namespace(cluster, tmp_path):
+    pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: shop}\nspec: {containers: [{name: a, image: a}]}"
+    (tmp_path / "a.yaml").write_text(f"{NAMESPACE_SHOP}---\n{pod}")
+    await cluster.faults.delay(2.0, verb="create", path="serviceaccounts")
+    assert await start_applier(cluster, tmp_path, Events()) == []
+    assert await cluster.find("pod/web", namespace="shop")
+
+
 async def test_a_changed_file_is_applied_and_a_deleted_file_leaves_its_objects(cluster, tmp_path):
     file, events = tmp_path / "a.yaml", Events()
     file.write_text(CONFIG_MAP % ("default", "{a: one, b: two}"))

@@ -6,7 +6,9 @@ or a webhook. Objects are never deleted: a folder that is briefly missing must n
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -21,17 +23,21 @@ from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, SERVICEACCOUNTS, Kind
 from orchestrator.client.protocol import Options
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
 from orchestrator.daemon.manifests.files import FileVersion
 from orchestrator.embedding import kind_names
+from orchestrator.embedding.goal import find_condition
 
 FIELD_MANAGER = "podium-manifests"
 SCAN_SECONDS = 1.0
 MAX_RETRY_SECONDS = 60.0
-SETTLE_SECONDS = 0.3
+USABLE_SECONDS = 10.0
 """The time that a new namespace or definition gets to become usable, before its objects count as refused."""
+POLL_SECONDS = 0.02
+SETTLE_SECONDS = 0.3
+"""The time that the API server gets to serve a definition that has just been established."""
 PREREQUISITE_KINDS = ("Namespace", "CustomResourceDefinition")
 APPLY_OPTIONS = Options(field_manager=FIELD_MANAGER, force=True, field_validation="Strict")
 EVENT_SUBJECT = InvolvedObject("v1", "Namespace", "", "kube-system", uid="")
@@ -53,6 +59,22 @@ class FileState:
     problems: list[str] = field(default_factory=list)
     retry_seconds: float = SCAN_SECONDS
     next_attempt: float = 0.0
+
+
+async def wait_until_usable(client: Client, prerequisites: list[tuple[str, str]]) -> None:
+    """Wait until objects can be created in these namespaces and of these definitions, given by kind and name."""
+    with suppress(TimeoutError, StatusError, TransportError):  # The creation of the objects reports the cause.
+        async with asyncio.timeout(USABLE_SECONDS):
+            for kind, name in prerequisites:
+                while not await _is_usable(client, kind, name):  # noqa: ASYNC110
+                    await asyncio.sleep(POLL_SECONDS)
+
+
+async def _is_usable(client: Client, kind: str, name: str) -> bool:
+    if kind == "Namespace":  # Pods are refused until a controller has created their ServiceAccount.
+        return bool((await client.list(SERVICEACCOUNTS, name, fields="metadata.name=default")).items)
+    established = find_condition(await client.get(CUSTOMRESOURCEDEFINITIONS, name), "Established")
+    return established is not None and established.get("status") == "True"
 
 
 class ManifestApplier(Actor):
@@ -115,9 +137,10 @@ class ManifestApplier(Actor):
 
     async def _apply_prerequisites(self, manifests: list[Manifest]) -> None:
         prerequisites = [manifest for manifest in manifests if manifest.object["kind"] in PREREQUISITE_KINDS]
-        for manifest in prerequisites:
-            await self._apply_manifest(manifest)  # A problem is reported when the manifest's file has its turn.
-        if prerequisites:
+        # A problem is reported when the manifest's file has its turn.
+        applied = [manifest.object for manifest in prerequisites if not await self._apply_manifest(manifest)]
+        await wait_until_usable(self._client, [(obj["kind"], obj["metadata"]["name"]) for obj in applied])
+        if applied:
             await self.context.clock.sleep(SETTLE_SECONDS)
 
     async def _apply_file(self, path: Path, state: FileState) -> None:

@@ -15,7 +15,7 @@ from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
-from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier
+from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier, wait_until_usable
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
 from orchestrator.health import BackgroundWork
@@ -35,9 +35,10 @@ LOCAL_REGISTRY = BackgroundWork(
 
 
 async def apply_startup_objects(cluster: ClusterRuntime) -> None:
-    """Publish the local registry, and start applying the manifests."""
+    """Wait until pods can be created, publish the local registry, and start applying the manifests."""
     config, client = cluster.config, cluster.client_for(ADMIN_IDENTITY)
     assert config.data_dir is not None
+    await wait_until_usable(client, [("Namespace", "default"), ("Namespace", "kube-system")])
     if config.local_registry or not config.joins:  # A member that joined later need not repeat the setting.
         try:
             await publish_local_registry(client, config.local_registry)
