@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from orchestrator.network.proxy.errors import RulesError
-from orchestrator.network.proxy.nftables.loader import NftWorkerClient
+from orchestrator.network.proxy.nftables.loader import COMMAND_SECONDS, NftWorkerClient
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, Ruleset, build_diff_commands, build_replace_commands
 from orchestrator.network.proxy.nftables.worker import ON_EXIT
 
@@ -67,7 +67,12 @@ async def _run_nft(commands: str, *options: str) -> str:
     with contextlib.suppress(RuntimeError):  # uvloop raises this error if nft has already exited.
         process.stdin.write(commands.encode())
     process.stdin.close()
-    output, stderr = await process.communicate()
+    try:
+        output, stderr = await asyncio.wait_for(process.communicate(), COMMAND_SECONDS)
+    except TimeoutError:
+        process.kill()
+        await process.wait()
+        raise RulesError(f"{PROGRAM} did not end within {COMMAND_SECONDS:g} seconds") from None
     if process.returncode:
         first_line = stderr.decode(errors="replace").partition("\n")[0]
         raise RulesError(f"{PROGRAM} ended with {process.returncode}: {first_line}")

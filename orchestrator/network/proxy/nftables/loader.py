@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import selectors
 import subprocess
 import sys
 from threading import Lock
 
 from orchestrator.network.proxy.nftables import worker
+
+COMMAND_SECONDS = 120.0
+"""The time that nftables gets for one transaction."""
 
 
 class NftWorkerClient:
@@ -24,8 +28,8 @@ class NftWorkerClient:
     def execute(self, commands: str) -> str | None:
         """Run the commands in the worker process.
 
-        Returns the error, or "" on success. Returns None if the worker has exited; it may have run the commands before
-        that.
+        Returns the error, or "" on success. Returns None if the worker has exited or was killed for its silence; it
+        may have run the commands before that.
         """
         with self._lock:
             if self._worker_unavailable:
@@ -44,6 +48,10 @@ class NftWorkerClient:
             assert process.stdout is not None
             try:
                 worker.send_message(process.stdin.fileno(), commands.encode())
+                with selectors.DefaultSelector() as selector:
+                    selector.register(process.stdout, selectors.EVENT_READ)
+                    if not selector.select(COMMAND_SECONDS):
+                        process.kill()
                 response = worker.receive_message(process.stdout.fileno())
             except BrokenPipeError:
                 response = None

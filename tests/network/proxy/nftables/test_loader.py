@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 import threading
 
 from orchestrator.network.proxy.nftables import worker
@@ -33,3 +34,13 @@ def test_an_ended_process_is_not_asked_again() -> None:
     for end in (process.stdin, process.stdout):
         assert end is not None
         end.close()
+
+
+def test_a_silent_process_is_killed(monkeypatch) -> None:
+    loader = NftWorkerClient()
+    loader.execute("list tables")
+    with loader._process as process:
+        process.send_signal(signal.SIGSTOP)
+        monkeypatch.setattr("orchestrator.network.proxy.nftables.loader.COMMAND_SECONDS", 0)
+        assert loader.execute("list tables") is None
+        assert process.wait() == -signal.SIGKILL
