@@ -255,7 +255,8 @@ def pytest_pyfunc_call(pyfuncitem: pytest.Function) -> bool | None:
     setup = get_setup(pyfuncitem)
     values = {name: pyfuncitem.funcargs[name] for name in pyfuncitem._fixtureinfo.argnames}
     if setup.shared or setup.options["serve"] or setup.options["clock"] == "real":
-        asyncio.run(pyfuncitem.obj(**values))
+        with asyncio.Runner(loop_factory=asyncio.SelectorEventLoop) as runner:  # Windows' default cannot serve.
+            runner.run(pyfuncitem.obj(**values))
         return True
     from actors.testing import run
 

@@ -10,7 +10,11 @@ import pytest
 pytestmark = pytest.mark.slow
 WITHOUT_LINUX = [sys.executable, str(Path(__file__).with_name("without_linux.py"))]
 TESTS = """
+import asyncio
+
 import pytest
+
+from orchestrator import Cluster
 
 DEPLOYMENT = {
     "apiVersion": "apps/v1",
@@ -30,6 +34,15 @@ async def test_in_virtual_time(cluster):
 def test_shared_and_served(cluster, kubeconfig):
     cluster.apply(DEPLOYMENT)
     cluster.wait("deployment/web", "available")
+
+def test_with_a_data_directory(tmp_path):
+    async def restart():
+        async with Cluster(data_dir=tmp_path) as cluster:
+            await cluster.apply(DEPLOYMENT)
+        async with Cluster(data_dir=tmp_path) as cluster:
+            await cluster.wait("deployment/web", "available")
+
+    asyncio.run(restart())
 """
 
 
@@ -39,7 +52,8 @@ def test_the_plugin_runs_clusters(system, tmp_path):
     command = [*WITHOUT_LINUX, system, "pytest", "-p", "orchestrator.testing.plugin", "-Werror", "--basetemp=tmp"]
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     process = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert "2 passed" in process.stdout, process.stdout + process.stderr
+    expected = ["3 passed"] if system == "macos" else ["1 failed, 2 passed", "a data directory needs Linux or macOS"]
+    assert all(text in process.stdout for text in expected), process.stdout + process.stderr
 
 
 @pytest.mark.parametrize("system", ["macos", "windows"])

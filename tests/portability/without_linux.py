@@ -6,7 +6,7 @@
 import asyncio  # noqa: F401  These modules choose their implementation by ``sys.platform``, which stays "linux".
 import importlib
 import runpy
-import shutil  # noqa: F401
+import shutil
 import socket
 import sys
 import tempfile  # noqa: F401
@@ -38,6 +38,8 @@ MISSING_MODULES = {"macos": "pyroute2", "windows": "pyroute2 uvloop fcntl resour
 
 def remove_names(system):
     socket.socketpair = partial(socket.socketpair, socket.AF_UNIX)  # Windows has its own implementation.
+    usage = shutil.disk_usage(".")
+    shutil.disk_usage = lambda path: usage  # So has this function.
     for names_by_module in MISSING_NAMES[system]:
         for module_name, names in names_by_module.items():
             for name in names.split():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shutil
 from contextlib import suppress
 from pathlib import Path
 
@@ -45,7 +46,10 @@ class DiskReserve:
                     return False
                 create_private_directory(self._path.parent)
                 with self._path.open("wb") as file:
-                    os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
+                    if hasattr(os, "posix_fallocate"):
+                        os.posix_fallocate(file.fileno(), 0, RESERVE_BYTES)
+                    else:  # macOS and Windows. Random bytes take their space even if the file system compresses.
+                        file.write(os.urandom(RESERVE_BYTES))
         except OSError:
             # Some file systems cannot allocate space. The cluster then runs without a reserve.
             return not is_disk_full(self._data_dir)
@@ -55,6 +59,8 @@ class DiskReserve:
 def is_disk_full(directory: Path, needed_bytes: int = FULL_BYTES) -> bool:
     """Whether this user has less than ``needed_bytes``, or no inode, left on the disk of ``directory``."""
     try:
+        if not hasattr(os, "statvfs"):  # Windows
+            return shutil.disk_usage(directory).free < needed_bytes
         usage = os.statvfs(directory)
     except OSError:
         return False

@@ -16,7 +16,10 @@ class FileLock:
 
     def acquire(self, log_path: str) -> None:
         """Acquires the lock. Raises ``LogLocked`` for ``log_path`` if another process has it."""
-        import fcntl
+        try:
+            import fcntl
+        except ImportError:
+            raise OSError("a data directory needs Linux or macOS; on Windows, use WSL 2") from None
 
         file = open_private_file(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
         try:
