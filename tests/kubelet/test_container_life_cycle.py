@@ -258,3 +258,11 @@ async def test_a_program_that_cannot_start_is_reported_as_failed_and_gets_no_hoo
     assert [event[1] for event in events] == ["Pulled", "Created", "Failed"]
     assert events[-1] == ("Warning", "Failed", "Error: no such file")
     assert ("hook", "app") not in node.runtime.times
+
+
+async def test_an_unhealthy_container_that_exits_with_0_restarts_on_failure(node):
+    node.unhealthy = ("app",)
+    await node.create(container(livenessProbe=PROBE | {"initialDelaySeconds": 10}), restartPolicy="OnFailure")
+    status = await node.status(after=15)
+    [entry] = status["containerStatuses"]
+    assert (status["phase"], entry["restartCount"], entry["lastState"]["terminated"]["exitCode"]) == ("Running", 1, 0)

@@ -34,6 +34,7 @@ class StopContainer(Action, frozen=True):
     name: str
     deadline: float
     message: str
+    runs_hook: bool = True
 
 
 class SignalContainer(Action, frozen=True):

@@ -33,11 +33,17 @@ from orchestrator.kubelet.pods.action import (
 from orchestrator.kubelet.pods.backoff import increase_backoff
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.hook import HookRunner
-from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, StartFailure, StopProgress
+from orchestrator.kubelet.pods.observed import (
+    ContainerState,
+    ObservedPod,
+    StartFailure,
+    StopProgress,
+    TerminationVerdict,
+)
 from orchestrator.kubelet.pods.pod import Container
 from orchestrator.kubelet.pods.resize import POD_LEVEL, with_granted_resources
 from orchestrator.kubelet.pods.resizer import Resizer
-from orchestrator.kubelet.pods.restart import next_restart_time, should_restart
+from orchestrator.kubelet.pods.restart import next_restart_time, will_restart
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
@@ -178,6 +184,9 @@ class ActionExecutor:
         local_state.failure = StartFailure(failure.reason, failure.message, now, retry_at=now + RETRY_SECONDS)
         self._reporter.warning(pod_state, "Failed", f"Error: {failure.message}", name)
 
+    def report_verdict(self, pod_state: PodState, verdict: TerminationVerdict) -> None:
+        self._reporter.normal(pod_state, verdict.reason, verdict.message)
+
     def report_back_off(self, pod_state: PodState, now: float) -> None:
         """Record one Event for each exit after which the container's restart is delayed."""
         pod, observed = pod_state.pod(), pod_state.observed
@@ -191,9 +200,7 @@ class ActionExecutor:
             ):
                 continue
             init = container in pod.init_containers()
-            if now < next_restart_time(local_state, current) and should_restart(
-                pod, container, current.exit_code, init=init
-            ):
+            if now < next_restart_time(local_state, current) and will_restart(pod, container, observed, init=init):
                 local_state.reported = current.attempt
                 pod_text = f"{pod_state.name}_{pod_state.namespace}({pod_state.uid})"
                 message = f"Back-off restarting failed container {name} in pod {pod_text}"
@@ -284,7 +291,7 @@ class ActionExecutor:
             if self._runtime.does_io and self._is_pod_ending(pod_state):
                 return
             container_id = await self._runtime.create_container(pod_state.uid, config)
-            self._reporter.normal(pod_state, "Created", f"Container created: {action.name}", action.name)
+            self._reporter.normal(pod_state, "Created", "Container created", action.name)
             local_state = self._reset_for_attempt(pod_state, container, action.attempt)
             start_error = await self._runtime.start_container(container_id)
         if start_error is not None:
@@ -294,7 +301,7 @@ class ActionExecutor:
             return
         if resize is not None and size is not None:
             self._resizer.record_actuated(pod_state, resize, action.name, size)
-        self._reporter.normal(pod_state, "Started", f"Container started: {action.name}", action.name)
+        self._reporter.normal(pod_state, "Started", "Container started", action.name)
         if local_state is not None and local_state.post_start:
             self._spawn(
                 self._run_post_start_hook(pod_state, container, container_id),
@@ -366,7 +373,9 @@ class ActionExecutor:
         if attempt == 0 and not has_hook and container.name not in pod_state.observed.container_states:
             return None
         local_state = pod_state.observed.container_state(container.name)
-        if attempt > 0:
+        # As in Kubernetes, the first restart does not count if the kubelet itself has stopped the container.
+        was_stopped = local_state.replaced_attempt == 0 or pod_state.observed.is_unhealthy(container.name)
+        if attempt not in (0, local_state.next_attempt) and not (attempt == 1 and was_stopped):
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
         local_state.failure = local_state.stopping = local_state.probing = None
         local_state.restart_reason = ""
@@ -383,7 +392,7 @@ class ActionExecutor:
             container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=HOOK_SECONDS
         )
         local_state = pod_state.observed.container_state(container.name)
-        local_state.post_start = False
+        local_state.post_start = bool(error)
         if error:
             self._reporter.warning(pod_state, "FailedPostStartHook", f"PostStartHook failed: {error}", container.name)
             local_state.restart_reason = "FailedPostStartHook"
@@ -394,7 +403,8 @@ class ActionExecutor:
         container = pod_state.pod().container(action.name)
         current = pod_state.observed.containers[action.name]
         local_state = pod_state.observed.container_state(action.name)
-        hook = container.lifecycle.pre_stop if container is not None and container.lifecycle is not None else None
+        lifecycle = container.lifecycle if container is not None and action.runs_hook else None
+        hook = None if lifecycle is None else lifecycle.pre_stop
         local_state.stopping = StopProgress(
             now, action.deadline, hook_running=hook is not None and action.deadline > now
         )
@@ -470,11 +480,8 @@ class ActionExecutor:
 
     async def _reset_containers(self, pod_state: PodState, action: ResetContainers) -> None:
         for name, container in pod_state.observed.containers.items():
-            if container.id not in action.container_ids:
-                continue
-            local_state = pod_state.observed.container_state(name)
-            local_state.next_attempt = container.attempt + 1
-            local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
+            if container.id in action.container_ids:
+                pod_state.observed.container_state(name).next_attempt = container.attempt + 1
         for container_id in action.container_ids:
             await self._remove_attempt(pod_state.observed, container_id)
 
@@ -482,8 +489,10 @@ class ActionExecutor:
         if not pod_state.observed.object_deleted and (
             self._runtime.does_io or self._reporter.is_detailed or _needs_last_status(pod_state)
         ):
+            observed = pod_state.observed
+            stopped = replace(observed, sandbox=observed.sandbox and replace(observed.sandbox, ready=False))
             pod_state.final_status = encode_part(
-                build_pod_status(pod_state.pod(), pod_state.observed, self._host, self._clock.time())
+                build_pod_status(pod_state.pod(), stopped, self._host, self._clock.time())
             )
         await self._runtime.remove_pod(pod_state.uid)
         await self._volume_manager.remove_volumes(pod_state.uid)

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from typing import Protocol
 
+import msgspec
+
 from actors import Clock
-from orchestrator.kubelet.pods.pod import Container, LifecycleHandler, Probe
+from orchestrator.kubelet.pods.pod import Container, HttpGet, LifecycleHandler, Probe
+from orchestrator.kubelet.probes.http_probe import USER_AGENT
 from orchestrator.kubelet.probes.prober import Prober
 from orchestrator.kubelet.probes.schedule import ProbeKind
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -14,6 +17,13 @@ from orchestrator.kubelet.runtime.runtime import ExecResult
 
 class CommandExecutor(Protocol):
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult: ...
+
+
+def _add_user_agent(get: HttpGet) -> HttpGet:
+    if any(header["name"].lower() == "user-agent" for header in get.http_headers):
+        return get
+    header = {"name": "User-Agent", "value": USER_AGENT.replace("probe", "lifecycle")}
+    return msgspec.structs.replace(get, http_headers=[*get.http_headers, header])
 
 
 class HookRunner:
@@ -35,7 +45,7 @@ class HookRunner:
         if hook.exec is not None:
             return await self._run_exec_hook(hook.exec.command, container_id, seconds)
         if hook.http_get is not None:
-            probe = Probe(http_get=hook.http_get, timeout_seconds=max(int(seconds), 1))
+            probe = Probe(http_get=_add_user_agent(hook.http_get), timeout_seconds=max(int(seconds), 1))
             result = await self._prober.run_probe(container, ProbeKind.STARTUP, probe, container_id=container_id, ip=ip)
             return "" if result.success or result.has_response else result.message
         return ""

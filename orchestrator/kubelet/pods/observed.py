@@ -54,7 +54,7 @@ class ContainerState(msgspec.Struct, gc=False):
     attempt: int = 0
     stopping: StopProgress | None = None
     post_start: bool = False
-    """The postStart hook is still running."""
+    """The postStart hook is still running, or has failed."""
     probing: ProbingState | None = None
     restart_reason: str = ""
     """Why the container must be restarted; empty if it need not."""
@@ -153,6 +153,11 @@ class ObservedPod(msgspec.Struct, gc=False):
         """Whether the container's latest attempt was stopped to start one with a new image."""
         state = self.container_states.get(name)
         return state is not None and state.replaced_attempt == self.containers[name].attempt
+
+    def is_unhealthy(self, name: str) -> bool:
+        """Whether the container's latest attempt has failed its startup or liveness probe."""
+        state = self.container_states.get(name)
+        return state is not None and state.probing is not None and state.probing.unhealthy is not None
 
     def is_in_current_sandbox(self, name: str) -> bool:
         """Whether the container's latest attempt exists and did not end with an earlier sandbox."""

@@ -21,12 +21,14 @@ from orchestrator.kubelet.pods.restart import (
     next_restart_time,
     will_restart,
 )
-from orchestrator.kubelet.pods.termination_plan import plan_container_stop, plan_termination
+from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS, plan_container_stop, plan_termination
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
 from orchestrator.kubelet.status.phase import has_ended, is_terminal, must_stop_sidecars
 
 DEADLINE_MESSAGE = "Pod was active on the node longer than the specified deadline"
+MIN_RUN_SECONDS = 1.0
+"""A restart of all containers has no back-off, but waits until the container that asks for it is this old."""
 SANDBOX_LOST = TerminationVerdict(
     "SandboxLost",
     "The pod's sandbox ended after an init container had run, and restartPolicy Never forbids a second run",
@@ -97,18 +99,20 @@ def _has_lost_initialization(pod: Pod, observed: ObservedPod) -> bool:
 
 
 def _plan_reset(pod: Pod, source: RuntimeContainer, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
-    """Kill and remove all but the ephemeral containers, after the back-off of ``source``, whose exit asks for that."""
-    due = next_restart_time(observed.container_states.get(source.name), source)
-    if now < due:
+    """Stop and remove all but the ephemeral containers, because the exit of ``source`` asks for that.
+
+    The containers are stopped one after another, each with the shortest grace period and without its preStop hook.
+    """
+    due = source.created_at + MIN_RUN_SECONDS
+    if source.created_at <= now < due:
         builder.wake_up_at(due)
         return
-    names = [container.name for container in (*pod.init_containers(), *pod.spec.containers)]
+    names = [container.name for container in (*pod.spec.containers, *pod.init_containers())]
     alive = [name for name in names if observed.is_running(name)]
-    for name in alive:
-        plan_container_stop(
-            name, observed, now, now, builder, f"Container {name} is restarted with all others of the pod"
-        )
-    if not alive:
+    if alive:
+        message = f"Container {alive[0]} is restarted with all others of the pod"
+        plan_container_stop(alive[0], observed, now, now + MIN_GRACE_SECONDS, builder, message, runs_hook=False)
+    else:
         # The source comes last, so that it still asks for the restart if a removal fails.
         others = (attempt for attempt in observed.containers.values() if attempt is not source)
         all_attempts = (*observed.previous_containers.values(), *others, source)
@@ -151,9 +155,9 @@ def _plan_running(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBui
     if _plan_init(pod, observed, now, builder):
         for container in pod.spec.containers:
             _plan_container(pod, container, observed, now, builder)
-        for container in pod.ephemeral_containers():
-            if container.name not in observed.containers:
-                _plan_container_start(container, observed, now, builder)
+    for container in pod.ephemeral_containers():  # These also serve to debug an init container.
+        if container.name not in observed.containers:
+            _plan_container_start(container, observed, now, builder)
     if observed.resize is not None and sandbox is not None and sandbox.ready:
         plan_pod_level_resize(observed.resize, now, builder)
 

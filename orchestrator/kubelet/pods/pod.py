@@ -115,6 +115,13 @@ class Volume(SpecStruct, frozen=True):
     name: str
 
 
+class VolumeMount(SpecStruct, frozen=True):
+    name: str
+    mount_path: str = ""
+    read_only: bool = False
+    recursive_read_only: str | None = None
+
+
 class ExitCodes(SpecStruct, frozen=True):
     operator: str = "In"
     values: list[int] = []
@@ -149,6 +156,7 @@ class Container(SpecStruct, frozen=True):
     args: list[str] | None = None
     env: list[EnvVar] | None = None
     env_from: list[dict[str, Any]] | None = None
+    volume_mounts: list[VolumeMount] | None = None
     termination_message_path: str = "/dev/termination-log"
     termination_message_policy: str = "File"
     security_context: SecurityContext | None = None

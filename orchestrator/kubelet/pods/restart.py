@@ -28,8 +28,11 @@ def should_restart(pod: Pod, container: Container, exit_code: int, *, init: bool
 
 
 def will_restart(pod: Pod, container: Container, observed: ObservedPod, *, init: bool) -> bool:
-    """Whether a container that has exited starts again: by its restart policy, or with a new image."""
+    """Whether a container that has exited starts again: by its restart policy, with a new image, or because it
+    failed a probe, whatever its exit code was then."""
     if observed.is_replaced(container.name):
+        return True
+    if observed.is_unhealthy(container.name) and get_restart_policy(pod, container) != "Never":
         return True
     return should_restart(pod, container, observed.containers[container.name].exit_code, init=init)
 
@@ -87,5 +90,13 @@ def find_restart_all_trigger(pod: Pod, observed: ObservedPod) -> RuntimeContaine
 
 
 def next_restart_time(local_state: ContainerState | None, ended: RuntimeContainer) -> float:
-    """When an ended container may start again; 0.0: at once, whatever the clock says."""
-    return 0.0 if local_state is None else next_attempt_time(local_state.backoff, ended.finished_at)
+    """When an ended container may start again; 0.0: at once, whatever the clock says.
+
+    A container that failed a probe has served its back-off if it ran for as long.
+    """
+    if local_state is None:
+        return 0.0
+    backoff, probing = local_state.backoff, local_state.probing
+    if probing is not None and probing.unhealthy is not None and ended.finished_at >= backoff.updated + backoff.seconds:
+        return 0.0
+    return next_attempt_time(backoff, ended.finished_at)

@@ -64,13 +64,20 @@ def _plan_waiting_sidecar(sidecar: Container, observed: ObservedPod, deadline: f
 
 
 def plan_container_stop(
-    name: str, observed: ObservedPod, now: float, deadline: float, builder: PlanSink, message: str
+    name: str,
+    observed: ObservedPod,
+    now: float,
+    deadline: float,
+    builder: PlanSink,
+    message: str,
+    *,
+    runs_hook: bool = True,
 ) -> None:
     """Plan the next step to stop a running container. If it is already stopping, the earlier deadline applies."""
     local_state = observed.container_states.get(name)
     stopping = None if local_state is None else local_state.stopping
     if stopping is None:
-        builder.actions.append(action.StopContainer(name, deadline, message))
+        builder.actions.append(action.StopContainer(name, deadline, message, runs_hook))
         return
     deadline = max(min(deadline, stopping.deadline), stopping.spared_until) + stopping.signal_delay_seconds
     if stopping.killed:

@@ -162,6 +162,7 @@ class PodWorker:
         plan = plan_pod(pod, observed, now)
         if plan.verdict is not None:
             observed.verdict = plan.verdict
+            self._executor.report_verdict(pod_state, plan.verdict)
             return True
         if plan.actions:
             if self._runtime.does_io and not ending and "containerStatuses" not in pod.status:
@@ -181,7 +182,7 @@ class PodWorker:
             pod_state.wake_at = wake_at
         if wake_at is not None and not ending:
             pod_state.probed = tuple(container for container in pod.all_containers() if has_probes(container))
-        if observed.container_states and not ending:
+        if observed.container_states and observed.terminating_since is None:
             self._executor.report_back_off(pod_state, now)
         return pod_state.needs_resync or (changed and _needs_plan(pod_state, wake_at, now))
 

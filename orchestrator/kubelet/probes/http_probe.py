@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import os
 from typing import TYPE_CHECKING
+from urllib.parse import quote
 
 from orchestrator.kubelet.pods.pod import HttpGet
 from orchestrator.kubelet.probes.prober import ProbeResult
@@ -16,6 +18,8 @@ MAX_BODY_BYTES = 10 * 1024
 MAX_REDIRECTS = 10
 REDIRECT_CODES = (301, 302, 303, 307, 308)
 USER_AGENT = "kube-probe/1.37"
+URL_CHARACTERS = "%/?=&:@!$'()*+,;[]"
+"""These characters of a path and query are sent as they are written."""
 
 
 async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
@@ -25,13 +29,29 @@ async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
 
     host = get.host or ip
     path = get.path if get.path.startswith("/") else f"/{get.path}"
-    url = URL(f"{get.scheme.lower()}://{f'[{host}]' if ':' in host else host}:{port}{path}")
+    target = quote(path.partition("#")[0], safe=URL_CHARACTERS)
+    url = URL(f"{get.scheme.lower()}://{_join_host_port(host, port)}{target}", encoded=True)
     connector = aiohttp.TCPConnector(ssl=False, force_close=True)
     try:
-        async with aiohttp.ClientSession(connector=connector) as session:
+        async with aiohttp.ClientSession(
+            connector=connector, skip_auto_headers=("Accept", "Accept-Encoding")
+        ) as session:
             return await _get_following_redirects(session, url, probe_headers(get))
+    except aiohttp.ClientConnectorError as failure:
+        return ProbeResult(False, f'Get "{url}": {explain_connect_error(failure.os_error, host, port)}')
     except (aiohttp.ClientError, ValueError) as failure:
         return ProbeResult(False, f'Get "{url}": {failure}')
+
+
+def _join_host_port(host: str, port: int) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+def explain_connect_error(error: OSError, host: str, port: int) -> str:
+    """The text of a failed connection in the form that Kubernetes' Events have."""
+    is_system_error = error.errno and type(error).__module__ == "builtins"  # TLS and DNS have their own numbers.
+    cause = f"connect: {os.strerror(error.errno or 0).lower()}" if is_system_error else error.strerror or error
+    return f"dial tcp {_join_host_port(host, port)}: {cause}"
 
 
 async def _get_following_redirects(
@@ -63,7 +83,7 @@ def probe_headers(get: HttpGet) -> CIMultiDict[str]:
     """The configured headers and the defaults. An empty ``Accept`` removes that header."""
     from multidict import CIMultiDict
 
-    headers = CIMultiDict((header["name"], header.get("value", "")) for header in get.http_headers)
+    headers = CIMultiDict((header["name"].title(), header.get("value", "")) for header in get.http_headers)
     headers.setdefault("User-Agent", USER_AGENT)
     if headers.setdefault("Accept", "*/*") == "":
         del headers["Accept"]

@@ -9,7 +9,7 @@ from collections.abc import AsyncIterator
 from orchestrator.kubelet.container_config.environment import expand_arguments
 from orchestrator.kubelet.pods.hook import CommandExecutor
 from orchestrator.kubelet.pods.pod import Container, Probe
-from orchestrator.kubelet.probes.http_probe import probe_http
+from orchestrator.kubelet.probes.http_probe import explain_connect_error, probe_http
 from orchestrator.kubelet.probes.prober import ProbeResult
 from orchestrator.kubelet.probes.schedule import ProbeKind, resolve_port
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
@@ -63,8 +63,11 @@ class NetworkProber:
         if probe.http_get is not None:
             return await probe_http(probe.http_get, resolve_port(container, probe.http_get.port), ip)
         if probe.tcp_socket is not None:
-            target = probe.tcp_socket.host or ip
-            _, writer = await asyncio.open_connection(target, resolve_port(container, probe.tcp_socket.port))
+            host, port = probe.tcp_socket.host or ip, resolve_port(container, probe.tcp_socket.port)
+            try:
+                _, writer = await asyncio.open_connection(host, port)
+            except OSError as error:
+                return ProbeResult(False, explain_connect_error(error, host, port))
             writer.close()
             return ProbeResult(True)
         if probe.grpc is not None:

@@ -58,7 +58,7 @@ class SimulatedProber:
         path = (probe.http_get.path or "/") if probe.http_get is not None else ""
         healthy = self._runtime.passes_probe(container_id, readiness=kind is not ProbeKind.LIVENESS, path=path)
         if not healthy:
-            return ProbeResult(False, "the simulated container says no")
+            return ProbeResult(False, "the simulated container says no", has_response=True)
         return ProbeResult(
             True, until=self._runtime.healthy_until(container_id, readiness=kind is not ProbeKind.LIVENESS)
         )

@@ -372,6 +372,8 @@ class SimulatedRuntime:
         self._world.from_logs.discard(container_id)
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
+        if container_id in self._plays:
+            await asyncio.sleep(0)  # A postStart hook must find the commands that the coroutine sets at its start.
         code, output = self._run_command(container_id, command)
         return ExecResult(code, output.encode())
 

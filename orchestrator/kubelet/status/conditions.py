@@ -29,8 +29,8 @@ def build_pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float
     before: dict[str, Object] = {condition["type"]: condition for condition in pod.status.get("conditions") or ()}
     containers = _containers_ready_condition(pod, observed, phase)
     states = (
-        TRUE if observed.sandbox is not None and observed.sandbox.ready else ("False", "", ""),
-        _initialized_condition(pod, observed, phase),
+        _sandbox_condition(observed, phase),
+        _initialized_condition(pod, observed, phase, before),
         _ready_condition(pod, before, containers),
         containers,
         TRUE,
@@ -44,6 +44,7 @@ def build_pod_conditions(pod: Pod, observed: ObservedPod, phase: str, now: float
     if may_restart_all_containers(pod):
         state = _restarting_condition(pod, observed, phase)
         result.append(_make_condition(RESTARTING, state, before.get(RESTARTING), timestamp, generation))
+        del result[-1]["observedGeneration"]
     if len(before) > 1:
         result += [
             condition
@@ -86,15 +87,21 @@ def _restarting_condition(pod: Pod, observed: ObservedPod, phase: str) -> Condit
     return "True", "RestartAllContainersStarted", "container exited with restart policy rule"
 
 
-def _initialized_condition(pod: Pod, observed: ObservedPod, phase: str) -> ConditionState:
-    if not pod.spec.init_containers:
+def _sandbox_condition(observed: ObservedPod, phase: str) -> ConditionState:
+    if observed.sandbox is not None and observed.sandbox.ready:
         return TRUE
+    is_new = observed.sandbox is None and phase == "Pending"  # Some runtimes remove a sandbox to stop it.
+    return "False", "PodSandboxNotReady", "no pod sandbox exists" if is_new else "pod sandbox is not ready"
+
+
+def _initialized_condition(pod: Pod, observed: ObservedPod, phase: str, before: dict[str, Object]) -> ConditionState:
+    """The condition stays true when the init containers run again."""
     if phase == "Succeeded":
         return "True", "PodCompleted", ""
-    if is_initialized(pod, observed):
+    if is_initialized(pod, observed) or before.get("Initialized", {}).get("status") == "True":
         return TRUE
     waiting = [
-        container.name for container in pod.spec.init_containers if not _is_init_container_done(container, observed)
+        container.name for container in pod.init_containers() if not _is_init_container_done(container, observed)
     ]
     return "False", "ContainersNotInitialized", f"containers with incomplete status: [{' '.join(waiting)}]"
 
@@ -111,13 +118,10 @@ def _containers_ready_condition(pod: Pod, observed: ObservedPod, phase: str) -> 
         return "False", "PodCompleted", ""
     if phase == "Failed":
         return "False", "PodFailed", ""
-    unready = [container.name for container in pod.spec.containers if not observed.is_ready(container)]
+    containers = pod.spec.containers
     if pod.spec.init_containers:
-        unready += [
-            container.name
-            for container in pod.spec.init_containers
-            if is_sidecar(container) and not observed.is_ready(container)
-        ]
+        containers = [*filter(is_sidecar, pod.spec.init_containers), *containers]
+    unready = [container.name for container in containers if not observed.is_ready(container)]
     if unready:
         return "False", "ContainersNotReady", f"containers with unready status: [{' '.join(unready)}]"
     return TRUE

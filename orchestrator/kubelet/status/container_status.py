@@ -6,7 +6,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.pods.backoff import format_go_duration
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod
-from orchestrator.kubelet.pods.pod import Container, Pod
+from orchestrator.kubelet.pods.pod import Container, Pod, VolumeMount
 from orchestrator.kubelet.pods.resize import resources_to_api, without_inherited_limits
 from orchestrator.kubelet.pods.restart import next_restart_time, will_restart
 from orchestrator.kubelet.runtime.runtime import RunState
@@ -26,6 +26,11 @@ RESET_STATE: Object = {
     "finishedAt": None,
 }
 """How Kubernetes reports the last run of a container that was removed to restart all containers of its pod."""
+UNKNOWN_STATE: Object = RESET_STATE | {
+    "reason": "ContainerStatusUnknown",
+    "message": "The container could not be located when the pod was terminated",
+}
+"""How Kubernetes reports a container that was still waiting when its pod ended."""
 
 
 def build_container_status(
@@ -40,7 +45,7 @@ def build_container_status(
         local_state, before = observed.container_states.get(container.name), pod.last_container_status(container.name)
         next_attempt = 0 if local_state is None else local_state.next_attempt
         last = {"terminated": RESET_STATE} if next_attempt else _lost_container_state(before) if before else {}
-        return {
+        status: Object = {
             "name": container.name,
             "state": {"waiting": _waiting_state(local_state, now, waiting)},
             "lastState": last,
@@ -50,6 +55,7 @@ def build_container_status(
             "imageID": "",
             "started": False,
         }
+        return _add_volume_mounts(status, container)
     former = observed.previous_containers.get(container.name)
     state, last = _current_and_last_state(
         pod, container, observed, current, now, runtime=runtime, waiting=waiting, init=init
@@ -74,7 +80,7 @@ def build_container_status(
         if runs_to_completion
         else started and observed.passes_readiness(container)
     )
-    status: Object = {
+    status = {
         "name": container.name,
         "state": state,
         "lastState": last,
@@ -88,6 +94,21 @@ def build_container_status(
     }
     if allocated is not None and allocated.requests:
         status["allocatedResources"] = allocated.requests
+    return _add_volume_mounts(status, container)
+
+
+def _add_volume_mounts(status: Object, container: Container) -> Object:
+    if container.volume_mounts:
+        status["volumeMounts"] = [_build_mount_status(mount) for mount in container.volume_mounts]
+    return status
+
+
+def _build_mount_status(mount: VolumeMount) -> Object:
+    """A runtime that cannot make a mount recursively read-only refuses ``Enabled``, and none tries ``IfPossible``."""
+    status: Object = {"name": mount.name, "mountPath": mount.mount_path}
+    if mount.read_only:
+        status["readOnly"] = True
+        status["recursiveReadOnly"] = "Enabled" if mount.recursive_read_only == "Enabled" else "Disabled"
     return status
 
 
@@ -106,8 +127,7 @@ def _lost_container_state(before: Object) -> Object:
     if "running" not in state:
         return {"terminated": state["terminated"]} if "terminated" in state else before.get("lastState") or {}
     text = "The container could not be located when the pod was started again.  The container used to be Running"
-    ended = {"exitCode": LOST_EXIT_CODE, "reason": "ContainerStatusUnknown", "message": text, "startedAt": None}
-    return {"terminated": {**ended, "finishedAt": None}}
+    return {"terminated": UNKNOWN_STATE | {"message": text}}
 
 
 def _current_and_last_state(
@@ -168,8 +188,6 @@ def terminated_state(ended: Seen, runtime: str) -> Object:
         "finishedAt": rfc3339(ended.finished_at),
         "containerID": f"{runtime}://{ended.id}",
     }
-    if ended.signal:
-        state["signal"] = ended.signal
     if ended.message:
         state["message"] = ended.message
     return state

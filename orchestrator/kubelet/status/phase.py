@@ -63,13 +63,12 @@ def must_stop_sidecars(pod: Pod, observed: ObservedPod) -> bool:
 
 def _is_last_run_ending(pod: Pod, container: Container, observed: ObservedPod) -> bool:
     """Whether a main container has ended for good, or has failed a probe and may not restart."""
-    current, local_state = observed.containers.get(container.name), observed.container_states.get(container.name)
+    current = observed.containers.get(container.name)
     if current is not None and current.state is RunState.EXITED:
         return not will_restart(pod, container, observed, init=False)
-    if current is None or local_state is None or local_state.probing is None or observed.is_replaced(container.name):
+    if current is None or not observed.is_unhealthy(container.name) or observed.is_replaced(container.name):
         return False
-    is_unhealthy = local_state.probing.unhealthy is not None
-    return is_unhealthy and get_restart_policy(pod, container) == "Never" and not container.restart_policy_rules
+    return get_restart_policy(pod, container) == "Never" and not container.restart_policy_rules
 
 
 def is_initialized(pod: Pod, observed: ObservedPod) -> bool:
@@ -124,10 +123,10 @@ def _awaits_start(pod: Pod, container: Container, observed: ObservedPod) -> bool
 
 def _phase_of_deleted(pod: Pod, observed: ObservedPod, *, alive: bool) -> str:
     """A deleted pod restarts no container, so its exit codes decide the phase once all have ended."""
-    mains = [observed.containers.get(container.name) for container in pod.spec.containers]
-    if alive or not all(mains):
+    if alive:
         return str(pod.status.get("phase") or "Pending")
-    return "Failed" if _has_failed_container(pod, observed) else "Succeeded"
+    have_all_run = all(container.name in observed.containers for container in pod.spec.containers)
+    return "Succeeded" if have_all_run and not _has_failed_container(pod, observed) else "Failed"
 
 
 def _has_failed_container(pod: Pod, observed: ObservedPod) -> bool:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from operator import itemgetter
 from typing import Any
 
 import msgspec
@@ -13,8 +14,8 @@ from orchestrator.kubelet.pods.pod import Container, Pod
 from orchestrator.kubelet.pods.qos import qos_class
 from orchestrator.kubelet.pods.resize import pod_level_status
 from orchestrator.kubelet.status.conditions import build_pod_conditions
-from orchestrator.kubelet.status.container_status import build_container_status
-from orchestrator.kubelet.status.phase import compute_phase, is_initialized
+from orchestrator.kubelet.status.container_status import UNKNOWN_STATE, build_container_status
+from orchestrator.kubelet.status.phase import compute_phase, is_terminal
 
 FOREIGN_STATUS_FIELDS = (
     "nominatedNodeName",
@@ -37,6 +38,8 @@ class HostInfo(msgspec.Struct, frozen=True):
 
 def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
     """The complete status. Timestamps change only with what they describe, so an unchanged pod needs no write."""
+    if _is_status_final(pod):
+        return pod.status
     phase = compute_phase(pod, observed)
     status: Object = {"observedGeneration": pod.metadata.generation, "phase": phase}
     status["conditions"] = build_pod_conditions(pod, observed, phase, now)
@@ -54,12 +57,23 @@ def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float
     # A pod that failed before its start has no containers. kubectl would show them as waiting in place of its reason.
     if phase != "Failed" or observed.containers or "containerStatuses" in pod.status:
         _add_container_statuses(status, pod, observed, now, host.runtime)
+        if phase == "Failed" and not observed.has_running_container():
+            _end_waiting_containers(status, pod, observed)
     for field in FOREIGN_STATUS_FIELDS:
         if field in pod.status:
             status[field] = pod.status[field]
     if pod.spec.resources is not None:
         status |= pod_level_status(pod.spec, observed.resize)
     return status
+
+
+def _is_status_final(pod: Pod) -> bool:
+    """Whether the status says that the pod, its containers and its sandbox have ended. Such a status is kept."""
+    if not is_terminal(pod):
+        return False
+    conditions = {entry["type"]: entry.get("status") for entry in pod.status.get("conditions") or ()}
+    is_running = any("running" in (entry.get("state") or ()) for entry in pod.status.get("containerStatuses") or ())
+    return conditions.get("PodReadyToStartContainers") == "False" and not is_running
 
 
 def _pod_ip(pod: Pod, observed: ObservedPod, host: HostInfo) -> str:
@@ -89,8 +103,24 @@ def _add_reason_and_message(status: Object, pod: Pod, observed: ObservedPod, pha
             status[field] = pod.status[field]
 
 
+def get_waiting_reason(pod: Pod) -> str:
+    """The reason of a container that waits for its turn."""
+    return "PodInitializing" if pod.spec.init_containers else "ContainerCreating"
+
+
+def _end_waiting_containers(status: Object, pod: Pod, observed: ObservedPod) -> None:
+    """In a pod that has ended, only the containers whose turn never came remain waiting."""
+    tried = observed.containers.keys() | observed.container_states.keys()
+    initialized = not pod.spec.init_containers or any(main.name in tried for main in pod.spec.containers)
+    init = status.get("initContainerStatuses", [])
+    reached = [number for number, entry in enumerate(init) if entry["lastState"] or "waiting" not in entry["state"]]
+    for entry in (*init[: max(reached, default=0) + 1], *(status["containerStatuses"] if initialized else ())):
+        if "waiting" in entry["state"]:
+            entry["state"] = {"terminated": UNKNOWN_STATE}
+
+
 def _add_container_statuses(status: Object, pod: Pod, observed: ObservedPod, now: float, runtime: str) -> None:
-    waiting = "ContainerCreating" if is_initialized(pod, observed) else "PodInitializing"
+    waiting = get_waiting_reason(pod)
 
     def build_statuses(containers: list[Container], **options: Any) -> list[Object]:
         return [
@@ -100,6 +130,11 @@ def _add_container_statuses(status: Object, pod: Pod, observed: ObservedPod, now
 
     if pod.spec.init_containers:
         status["initContainerStatuses"] = build_statuses(pod.spec.init_containers, init=True)
-    status["containerStatuses"] = build_statuses(pod.spec.containers)
+    status["containerStatuses"] = sorted(build_statuses(pod.spec.containers), key=itemgetter("name"))
     if pod.spec.ephemeral_containers:
-        status["ephemeralContainerStatuses"] = build_statuses(pod.spec.ephemeral_containers)
+        status["ephemeralContainerStatuses"] = sorted(
+            build_statuses(pod.ephemeral_containers()), key=itemgetter("name")
+        )
+        for entry in status["ephemeralContainerStatuses"]:  # An ephemeral container is not probed.
+            entry["ready"] = False
+            del entry["started"]

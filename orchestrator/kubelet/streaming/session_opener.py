@@ -12,7 +12,8 @@ from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, Runtime, RuntimeContainer
-from orchestrator.kubelet.status.phase import is_initialized, is_terminal
+from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.status.pod_status import get_waiting_reason
 from orchestrator.kubelet.streaming.dialing import LocalhostDialer, NetworkNamespaceRuntime, connect_to_pod
 from orchestrator.kubelet.streaming.sessions import (
     MAX_SESSIONS,
@@ -119,7 +120,10 @@ def _find_log_container(message: OpenLog, pod_state: PodState) -> RuntimeContain
         return container
     if pod.container(name) is None:
         raise Refused("not-found", f"container {name} is not valid for pod {pod_state.name}")
-    if is_terminal(pod):
+    statuses = (*pod.status.get("initContainerStatuses", ()), *pod.status.get("containerStatuses", ()))
+    if is_terminal(pod) and not any(
+        entry["name"] == name and "waiting" in entry.get("state", ()) for entry in statuses
+    ):
         raise _build_missing_log_error(name, pod_state)
     raise Refused(
         "not-running",
@@ -131,7 +135,7 @@ def _waiting_reason(pod_state: PodState, name: str) -> str:
     local_state = pod_state.observed.container_states.get(name)
     failure = None if local_state is None else local_state.failure
     if failure is None:
-        return "ContainerCreating" if is_initialized(pod_state.pod(), pod_state.observed) else "PodInitializing"
+        return get_waiting_reason(pod_state.pod())
     is_pull_failure = bool(failure.backoff_reason)
     return f"trying and failing to pull image ({failure.reason})" if is_pull_failure else failure.reason
 

@@ -54,17 +54,19 @@ def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
     state = observed(exited("init", 0), exited("app", 9), running("b"))
     [stop] = plan_pod(desired, state, NOW).actions
     assert isinstance(stop, StopContainer)
-    assert (stop.name, stop.deadline) == ("b", NOW)
+    assert (stop.name, stop.deadline, stop.runs_hook) == ("b", NOW + 2, False)
     state = observed(exited("init", 0), exited("app", 9), exited("b", 137))
     assert plan_pod(desired, state, NOW).actions == (ResetContainers(("init-0", "b-0", "app-0")),)
     reset = observed(container_states={"init": ContainerState(next_attempt=1)})
     assert plan_pod(desired, reset, NOW).actions == (RunContainer("init", 1),)
 
 
-def test_all_containers_wait_for_the_back_off_of_the_one_that_ended() -> None:
+def test_all_containers_restart_without_back_off_but_at_most_once_a_second() -> None:
     state = observed(exited("app", 9, attempt=1), container_states={"app": ContainerState(backoff=Backoff(10.0, NOW))})
-    plan = plan_pod(pod(RESETTING), state, NOW + 1)
-    assert (plan.actions, plan.wake_at) == ((), NOW + 10)
+    created_at = state.containers["app"].created_at
+    plan = plan_pod(pod(RESETTING), state, created_at + 0.5)
+    assert (plan.actions, plan.wake_at) == ((), created_at + 1)
+    assert plan_pod(pod(RESETTING), state, created_at + 1).actions == (ResetContainers(("app-1",)),)
 
 
 def make_rebooted_pod() -> Pod:

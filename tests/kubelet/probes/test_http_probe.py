@@ -24,6 +24,8 @@ async def handle_probe_request(request: web.Request) -> web.Response:
         return web.Response(status=302, headers={"Location": request.query_string}, text="moved")
     if request.path == "/circle":
         return web.Response(status=307, headers={"Location": "/circle"})
+    if request.path == "/echo":
+        return web.Response(status=300, text=f"{request.raw_path} {sorted(request.headers)}")
     if request.path == "/host":
         return web.Response(status=200 if request.headers["Host"] == "web.example" else 400)
     return web.Response(status=int(request.path.rpartition("/")[2]))
@@ -72,6 +74,19 @@ async def test_a_redirect_to_another_host_is_a_success_with_a_warning(port: int)
     assert await run_http_probe(f"/to?http://localhost:{port}/code/500", port) == ProbeResult(True, warning=warning)
 
 
+async def test_a_request_has_the_path_as_written_and_only_the_headers_of_kubernetes(port: int) -> None:
+    result = await run_http_probe("echo?a=b%2Fc d", port, http_headers=[{"name": "Accept", "value": ""}])
+    assert result.warning.endswith("/echo?a=b%2Fc%20d ['Connection', 'Host', 'User-Agent']")
+
+
+async def test_a_closed_port_is_reported_as_a_refused_connection() -> None:
+    runner, port = await serve()
+    await runner.cleanup()
+    address = f"127.0.0.1:{port}"
+    message = f'Get "http://{address}/": dial tcp {address}: connect: connection refused'
+    assert await run_http_probe("/", port) == ProbeResult(False, message)
+
+
 async def test_a_circle_of_redirects_fails(port: int) -> None:
     url = f"http://127.0.0.1:{port}/circle"
     assert await run_http_probe("/circle", port) == ProbeResult(False, f'Get "{url}": stopped after 10 redirects')
@@ -98,7 +113,7 @@ def test_headers_have_defaults_that_can_be_replaced() -> None:
     assert dict(probe_headers(HttpGet())) == {"User-Agent": "kube-probe/1.37", "Accept": "*/*"}
     own = [{"name": "accept", "value": ""}, {"name": "user-agent", "value": "me"}, {"name": "A", "value": "1"}]
     assert list(probe_headers(HttpGet(http_headers=[*own, {"name": "A", "value": "2"}])).items()) == [
-        ("user-agent", "me"),
+        ("User-Agent", "me"),
         ("A", "1"),
         ("A", "2"),
     ]
