@@ -1,0 +1,52 @@
+"""Podium's nodes do what a real kubelet did. The real runtimes replay a sample; ``__main__`` replays all."""
+
+import asyncio
+
+import pytest
+
+from tests.differential.pods.__main__ import replay_on_daemon, replay_simulated
+from tests.differential.pods.play import can_replay, compare_observations
+from tests.differential.pods.scenario import RECORDINGS, read_recordings
+from tests.e2e.conftest import containerd, newest_kubectl, runtime  # noqa: F401
+from tests.e2e.daemon import Daemon
+
+SAMPLE = {"docker": range(6), "cri": range(6, 12), "process": range(12, 18)}
+
+
+def select_recordings(runtime_name, seeds):
+    recordings = [each for each in read_recordings(RECORDINGS) if each.scenario.seed in seeds]
+    return [each for each in recordings if can_replay(each.scenario, runtime_name)]
+
+
+@pytest.fixture
+def daemon(runtime, newest_kubectl, tmp_path_factory):  # noqa: F811
+    daemon = Daemon(tmp_path_factory.mktemp("podium"), runtime, newest_kubectl)
+    config = daemon.data_dir / "podium.yaml"
+    config.write_text("images: {busybox: [busybox]}")
+    daemon.up("--config", str(config))
+    yield daemon
+    daemon.down("--grace-period", "0")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("first", range(0, 100, 10))
+async def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):
+    comparisons = [await replay_simulated(each) for each in select_recordings("simulated", range(first, first + 10))]
+    assert comparisons
+    assert [str(comparison) for comparison in comparisons if comparison.unlisted] == []
+
+
+@pytest.mark.e2e
+@pytest.mark.parametrize("runtime", SAMPLE, indirect=True)
+def test_real_containers_behave_as_with_a_real_kubelet(daemon, tmp_path):
+    recordings = select_recordings(daemon.runtime, SAMPLE[daemon.runtime])
+    comparisons = asyncio.run(replay_on_daemon(daemon.kubeconfig, tmp_path, daemon.runtime, recordings, jobs=6))
+    assert comparisons
+    assert [str(comparison) for comparison in comparisons if comparison.unlisted] == []
+
+
+def test_an_extra_event_is_a_difference_unless_the_real_kubelet_dropped_events_of_its_type():
+    expected = {"status": None, "events": {}, "throttled": ["Normal"]}
+    actual = {"status": None, "events": {"Normal Killing": True, "Warning Failed": True}, "throttled": []}
+    unlisted, _ = compare_observations(expected, actual, "docker")
+    assert unlisted == ["docker: events.Warning Failed: Kubernetes absent, Podium True"]
