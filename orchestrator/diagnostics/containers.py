@@ -37,6 +37,10 @@ LONGEST_LINE = 200
 HOOK_FAILED = "FailedPostStartHook"
 SETTLING_SECONDS, STABLE_SECONDS = 30.0, 600.0
 """The least and the most time that a container must run before its last failure no longer counts."""
+PROCESS_REMEDY = (
+    "The process runtime runs the programs of the machine, not those of the image. Correct the command, install the "
+    "program, or use a cluster with real containers: podium up NAME --runtime docker"
+)
 PULL_OUTCOMES = ("Pulled", "Failed", "UsingLocalImage")
 SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
 
@@ -56,6 +60,22 @@ def iter_containers(pod: Object) -> Iterator[tuple[Object, Object]]:
         status_by_name = {container_status["name"]: container_status for container_status in status.get(statuses) or ()}
         for container in pod["spec"].get(field) or ():
             yield container, status_by_name.get(container["name"], {})
+
+
+def get_runtime_name(pod: Object) -> str:
+    """The runtime that has created the pod's containers, such as ``process``; "" before the first container."""
+    identifiers = (status.get("containerID") for _, status in iter_containers(pod))
+    return str(next(filter(None, identifiers), "")).partition("://")[0]
+
+
+def explain_last_failure(pod: Object) -> Search[RootCause | None]:
+    """Why a container does not run, or else how its previous run failed, however long ago that was."""
+    if cause := (yield from explain_not_running(pod)):
+        return cause
+    for container, status in iter_containers(pod):
+        if ((status.get("lastState") or {}).get("terminated") or {}).get("exitCode"):
+            return (yield from _explain_crash(pod, container, status, {}))
+    return None
 
 
 def explain_not_running(pod: Object) -> Search[RootCause | None]:
@@ -169,7 +189,7 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
     if waiting["reason"] == "ErrImageNeverPull":
         return RootCause(
             f"{name}: the {where} is not on the node, and imagePullPolicy is Never",
-            "Load the image on the node, or set imagePullPolicy: IfNotPresent.",
+            f"Set imagePullPolicy: IfNotPresent, or load the image: podium image load {image}",
         )
     detail = BACK_OFF.sub("", to_clause(waiting.get("message", "")))
     if "the process runtime has no program" in detail:
@@ -230,10 +250,12 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
             f"{name} is ended because lifecycle.postStart fails: {to_clause(hook.get('message', ''))}{times}",
             "Correct the hook, or remove it.",
         )
+    is_missing_program = code is None or code in EXIT_CODE_MEANINGS or ended.get("reason") == "StartError"
+    runtime_remedy = PROCESS_REMEDY if is_missing_program and get_runtime_name(pod) == "process" else ""
     if code is None:
         return RootCause(
             f"{name} cannot be started: {to_clause(waiting.get('message') or waiting.get('reason', ''))}",
-            "Correct command and args, or use an image that has the program.",
+            runtime_remedy or "Correct command and args, or use an image that has the program.",
         )
     may_be_killed = code in (KILLED, 143, 0) or ended.get("reason") == "Completed"
     if may_be_killed and (killed := (yield from _explain_killed_run(pod, container, run_start, code, times))):
@@ -252,7 +274,7 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
     details = "".join(f": {text}" for text in (meaning, last_message) if text)
     never_ran = ended.get("reason") == "StartError"
     remedy = "Correct its command, image or mounts." if never_ran else f"Read its log: {logs}"
-    return RootCause(f"{name} ended with exit code {code}{details}{times}", remedy)
+    return RootCause(f"{name} ended with exit code {code}{details}{times}", runtime_remedy or remedy)
 
 
 def _explain_killed_run(pod: Object, container: Object, start: str, code: int, times: str) -> Search[RootCause | None]:

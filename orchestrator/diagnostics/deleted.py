@@ -12,7 +12,7 @@ from orchestrator.client import kinds
 from orchestrator.client.kinds import DEPLOYMENTS, NODES, Kind
 from orchestrator.diagnostics.pod import DISRUPTION_TEXTS
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
-from orchestrator.diagnostics.text import describe_writer, find_condition, format_namespace_flag
+from orchestrator.diagnostics.text import describe_writer, find_condition, format_namespace_flag, suggest_replacement
 
 BUILT_IN_KINDS = {kind.kind: kind for kind in vars(kinds).values() if isinstance(kind, Kind)}
 
@@ -45,7 +45,7 @@ def explain_deleted(title: str, where: str, versions: Sequence[Object]) -> Searc
     if disrupted is not None and disrupted["status"] == "True":
         return RootCause(
             f"{prefix}. It {DISRUPTION_TEXTS.get(disrupted.get('reason', ''), 'was disrupted')}",
-            "Its workload replaces it, if it has one; otherwise create it again.",
+            suggest_replacement(last["object"]),
         )
     owners = meta.get("ownerReferences") or ()
     owner = next((reference for reference in owners if reference.get("controller")), next(iter(owners), None))

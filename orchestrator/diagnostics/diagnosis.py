@@ -37,6 +37,7 @@ from orchestrator.diagnostics.deleted import explain_deleted
 from orchestrator.diagnostics.devices import explain_resource_claim
 from orchestrator.diagnostics.node import explain_static_pods
 from orchestrator.diagnostics.other import explain_certificate_request, explain_conditions, explain_quota
+from orchestrator.diagnostics.owners import adapt_advice
 from orchestrator.diagnostics.permissions import report_forbidden_reads
 from orchestrator.diagnostics.pod import explain_pod
 from orchestrator.diagnostics.policy import explain_network_policy
@@ -44,6 +45,7 @@ from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS, ex
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing, list_objects, list_versions
 from orchestrator.diagnostics.service import explain_endpoints, explain_ingress, explain_service
 from orchestrator.diagnostics.storage import explain_claim, explain_volume
+from orchestrator.diagnostics.surprises import SURPRISE_FINDERS
 from orchestrator.diagnostics.text import event_timestamp, object_title, to_clause
 from orchestrator.diagnostics.workloads.autoscaler import explain_autoscaler
 from orchestrator.diagnostics.workloads.budget import explain_budget, explain_drain
@@ -131,7 +133,11 @@ def _diagnose_object(kind: Kind, name: str, namespace: str) -> Search[RootCause 
     if obj["metadata"].get("deletionTimestamp"):
         return (yield from explain_deletion(kind, obj))
     diagnoser = DIAGNOSERS.get(kind)
-    return explain_conditions(kind, obj) if diagnoser is None else (yield from diagnoser(obj))
+    if diagnoser is None:
+        return explain_conditions(kind, obj)
+    if cause := (yield from diagnoser(obj)):
+        return (yield from adapt_advice(kind, obj, cause))
+    return (yield from SURPRISE_FINDERS[kind](obj)) if kind in SURPRISE_FINDERS else None
 
 
 def _explain_missing_object(kind: Kind, name: str, namespace: str) -> Search[RootCause]:

@@ -85,7 +85,7 @@ def explain_unobserved(name: str) -> RootCause:
 
 
 def _explain_failing_condition(kind: Kind, obj: Object) -> RootCause | None:
-    failing = {entry["type"]: entry for entry in _iter_conditions(obj) if entry.get("status") != "True"}
+    failing = {entry["type"]: entry for entry in iter_conditions(obj) if entry.get("status") != "True"}
     for type in HEALTHY_CONDITIONS:
         if type in failing:
             entry = failing[type]
@@ -96,7 +96,7 @@ def _explain_failing_condition(kind: Kind, obj: Object) -> RootCause | None:
                 "Correct what it names, or read the log of its controller: "
                 f"kubectl describe{format_namespace_flag(obj)} {name}",
             )
-    for entry in _iter_conditions(obj):
+    for entry in iter_conditions(obj):
         is_true = entry.get("status") == "True"
         if entry["type"].endswith(FAILURE_CONDITION_SUFFIXES if is_true else HEALTHY_CONDITIONS):
             return explain_unknown(kind, obj, f"is {'' if is_true else 'not '}{entry['type']}")
@@ -105,7 +105,7 @@ def _explain_failing_condition(kind: Kind, obj: Object) -> RootCause | None:
 
 def explain_unknown(kind: Kind, obj: Object, symptom: str) -> RootCause:
     """Say that the cause of ``symptom`` is not known, and show the object's conditions."""
-    name, conditions = object_title(kind, obj), "; ".join(map(_format_condition, _iter_conditions(obj)))
+    name, conditions = object_title(kind, obj), "; ".join(map(_format_condition, iter_conditions(obj)))
     evidence = f"its conditions are {conditions}" if conditions else "it has no conditions"
     command = f"kubectl describe{format_namespace_flag(obj)} {shlex.quote(name)}"
     remedy = f"Ask again in a moment, or read its events: {command}"
@@ -117,7 +117,7 @@ def _format_condition(condition: Object) -> str:
     return f"{condition['type']}={condition.get('status')}" + (f" ({details})" if details else "")
 
 
-def _iter_conditions(obj: Object) -> Iterator[Object]:
+def iter_conditions(obj: Object) -> Iterator[Object]:
     """The conditions of the object, and those that each parent of a route has set."""
     status = obj.get("status")
     if not isinstance(status, dict):

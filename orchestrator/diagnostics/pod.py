@@ -17,6 +17,7 @@ from orchestrator.diagnostics.text import (
     is_condition_true,
     object_title,
     quote_event,
+    suggest_replacement,
     to_clause,
 )
 
@@ -78,7 +79,7 @@ def _suggest_failure_remedy(reason: str, pod: Object) -> str:
     if reason.startswith("OutOf") or reason in REJECTION_REASONS:
         node = pod["spec"].get("nodeName")
         return f"{node} refused it. Leave spec.nodeName to the scheduler, or name a node that fits, in a new pod."
-    return FAILURE_REMEDIES.get(reason, "Its workload replaces it, if it has one; otherwise create it again.")
+    return FAILURE_REMEDIES.get(reason, suggest_replacement(pod))
 
 
 def _explain_pending_resize(name: str, pod: Object) -> RootCause | None:
@@ -98,9 +99,7 @@ def _explain_disruption(name: str, pod: Object) -> RootCause | None:
     if target is None or target["status"] != "True":
         return None
     description = DISRUPTION_TEXTS.get(target.get("reason", ""), "was disrupted")
-    return RootCause(
-        f"{name} {description}: {to_clause(target.get('message', ''))}", "Its workload replaces it, if it has one."
-    )
+    return RootCause(f"{name} {description}: {to_clause(target.get('message', ''))}", suggest_replacement(pod))
 
 
 def _suggest_out_of_service_taint(pod: Object) -> str:

@@ -14,6 +14,8 @@ from orchestrator.client.view import PartDecoder, View
 Result = TypeVar("Result")
 MAX_EVALUATED = 10_000
 """The most objects of one kind on which a plan or the scheduler is evaluated, which takes about a second of CPU."""
+LOG_LINES, LOG_BYTES = 30, 16_384
+"""How much of a log's tail is searched for the cause of a crash."""
 FORBIDDEN = object()
 """The response to a ``ReadObjects``, ``ReadAll`` or ``CheckMissing`` that is forbidden. See ``permissions``."""
 
@@ -158,8 +160,8 @@ def read_time() -> Search[float]:
     return now
 
 
-def list_versions(kind: Kind, name: str, namespace: str = "") -> Search[list[Object]]:
-    versions: list[Object] = yield ReadVersions(kind, namespace, name)
+def list_versions(kind: Kind, name: str, namespace: str = "", limit: int = 5) -> Search[list[Object]]:
+    versions: list[Object] = yield ReadVersions(kind, namespace, name, limit)
     return versions
 
 

@@ -148,7 +148,7 @@ def _explain_unmatched_selector(
 
 
 def _explain_port_mismatch(name: str, ports: Sequence[Object], pods: Sequence[Object]) -> RootCause | None:
-    declared = [port for pod in pods for port in _list_container_ports(pod)]
+    declared = [port for pod in pods for port in list_container_ports(pod)]
     names, numbers = {port.get("name") for port in declared}, {port["containerPort"] for port in declared}
     for port in ports:
         target = port.get("targetPort", port["port"])
@@ -187,10 +187,10 @@ def _explain_port_mismatch(name: str, ports: Sequence[Object], pods: Sequence[Ob
 
 
 def _has_port(pod: Object, name: str) -> bool:
-    return any(port.get("name") == name for port in _list_container_ports(pod))
+    return any(port.get("name") == name for port in list_container_ports(pod))
 
 
-def _list_container_ports(pod: Object) -> list[Object]:
+def list_container_ports(pod: Object) -> list[Object]:
     """The ports of all containers, including init containers, because sidecars are init containers."""
     containers = (*pod["spec"]["containers"], *(pod["spec"].get("initContainers") or ()))
     return [port for container in containers for port in container.get("ports") or ()]

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Mapping
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.kinds import EVENTS, Kind
 from orchestrator.diagnostics.search import Search, list_objects
 
@@ -13,6 +15,24 @@ from orchestrator.diagnostics.search import Search, list_objects
 def object_title(kind: Kind, obj: Object) -> str:
     """The object's kind and name, such as ``deployment/web``."""
     return f"{kind.kind.lower()}/{obj['metadata']['name']}"
+
+
+def name_workload(pod: Object) -> str:
+    """The title of the workload that made the pod, or of the pod itself if it has no controller."""
+    owner, suffix = controller_of(pod["metadata"]), f"-{get_labels(pod).get('pod-template-hash')}"
+    if owner is None:
+        return f"pod/{pod['metadata']['name']}"
+    if owner["kind"] == "ReplicaSet" and owner["name"].endswith(suffix):
+        return f"deployment/{owner['name'].removesuffix(suffix)}"
+    return f"{owner['kind'].lower()}/{owner['name']}"
+
+
+def suggest_replacement(pod: Object) -> str:
+    """The next step for a pod that has ended for good."""
+    owner = name_workload(pod)
+    if owner.startswith("pod/"):
+        return "No workload replaces it, so create it again."
+    return f"See whether its owner has replaced it: podium why{format_namespace_flag(pod)} {shlex.quote(owner)}"
 
 
 def format_namespace_flag(obj: Object) -> str:

@@ -6,7 +6,7 @@ import builtins
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable, Coroutine
 from contextlib import aclosing
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self
@@ -178,27 +178,28 @@ class ClusterVerbs(ReleasedMembers):
     async def why(self, what: str, name: str = "", *, namespace: str = "", chain: bool = False) -> str:
         """The root cause of the object's state and the next step, as the first line of ``podium why``.
 
-        "" if nothing is wrong. With ``chain`` the other lines follow: the writes that led to the state.
+        "" if nothing is wrong. With ``chain``, as with ``--history``, the writes that led to the state follow, and
+        the first line of an object without a problem has the facts that decide its behaviour.
         """
         from orchestrator.diagnostics.other import explain_unobserved
-        from orchestrator.embedding.diagnosis import causal_chain_lines, find_reason
+        from orchestrator.embedding.diagnosis import causal_chain_lines, find_reason, read_cluster_log, summarize_facts
 
         kind, name = await self._resolve_kind_and_name(what, name)
         scope = (namespace or self.namespace) if kind.namespaced else ""
         obj, obstacle = await self._wait_for_status(kind, name, scope)
-        now = self.system.clock.time()
+        now, api = self.system.clock.time(), self._runtime.api
+        read_log = partial(read_cluster_log, self.system, api)
         with self._runtime.request_time_context():
-            reason = await find_reason(self.client, self._runtime.api, ADMIN_IDENTITY, kind, name, scope, now)
+            reason = await find_reason(self.client, api, ADMIN_IDENTITY, kind, name, scope, now, read_log)
         if reason is None and obj is not None and obstacle:
             reason = explain_unobserved(kind_names.object_title(kind, name))
         first_line = "" if reason is None else reason.line
         if not chain:
             return first_line
         with self._runtime.request_time_context():
-            other_lines = await causal_chain_lines(
-                self._runtime.api, self.config, kind, name, scope, self.system.clock.time()
-            )
-        return "\n".join([first_line, *other_lines]).lstrip()
+            first_line = first_line or await summarize_facts(api, kind, name, scope, now)
+            other_lines = await causal_chain_lines(api, self.config, kind, name, scope, self.system.clock.time())
+        return "\n".join([first_line, *other_lines])
 
     async def _wait_for_status(self, kind: Kind, name: str, namespace: str) -> tuple[Fields | None, str]:
         """Give the object's controller a moment to report on the last change. Returns what ``_poll_object`` does."""

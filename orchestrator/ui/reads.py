@@ -30,16 +30,23 @@ from orchestrator.diagnostics.search import (
     Subject,
 )
 from orchestrator.ui.history import encode_version, parse_object_path
+from orchestrator.ui.log_tail import LogReader
 
 REQUEST_SECONDS = 30.0
 MAX_OBJECTS = 5000
 """The maximum number of objects that one read of a diagnosis returns."""
 
 
-async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQuery, now: float | None = None) -> Any:
+async def perform_read(
+    api: Ref[ServerRequest],
+    identity: Identity,
+    query: ReadQuery,
+    now: float | None = None,
+    read_log: LogReader | None = None,
+) -> Any:
     """Perform one read of a diagnosis as the user ``identity``.
 
-    ``now`` is the cluster's time. It defaults to the time of the event loop.
+    ``now`` is the cluster's time. It defaults to the time of the event loop. Without ``read_log``, logs are empty.
     """
     match query:
         case ReadObjects() if query.name:
@@ -80,7 +87,7 @@ async def perform_read(api: Ref[ServerRequest], identity: Identity, query: ReadQ
             for change in timeline.changes[:1]:
                 audit_additional_read(api, change.target)
             return next((_to_subject(change.target, change.kind) for change in timeline.changes), None)
-    return ""  # No log is returned, because the web page shows logs itself.
+    return "" if read_log is None else await read_log(query)
 
 
 async def send_read(api: Ref[ServerRequest], identity: Identity, request: Request) -> Response:

@@ -14,7 +14,9 @@ from orchestrator.client.protocol import Identity, Options
 from orchestrator.client.requests import list_
 from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.diagnosis import explain_object
+from orchestrator.diagnostics.facts import summarize_object
 from orchestrator.diagnostics.search import ReadQuery, Result, RootCause, Search, Subject, run_search_async
+from orchestrator.ui.log_tail import LogReader
 from orchestrator.ui.reads import perform_read, send_read
 
 ReplayScheduling = Callable[[str, str, Mapping[str, Sequence[EncodedObject]]], Awaitable[Object]]
@@ -41,10 +43,17 @@ async def build_why_response(
     *,
     offloader: Offloader | None = None,
     now: float | None = None,
+    read_log: LogReader | None = None,
+    with_facts: bool = False,
 ) -> Object:
-    """The root cause and the next step; empty strings if nothing is wrong."""
-    diagnosis = await _diagnose_subject(api, identity, subject, offloader, now) or RootCause("")
-    return {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
+    """The root cause and the next step. If nothing is wrong, these are empty, and ``with_facts`` adds the facts."""
+    search = explain_object(subject.kind, subject.name, subject.namespace)
+    diagnosis = await _perform_search(api, identity, search, offloader, now, read_log) or RootCause("")
+    response: Object = {"sentence": diagnosis.sentence, "next": diagnosis.next, "path": list(diagnosis.path)}
+    if with_facts and not diagnosis.sentence:
+        summary = summarize_object(subject.kind, subject.name, subject.namespace)
+        response["facts"] = await _perform_search(api, identity, summary, offloader, now)
+    return response
 
 
 async def build_chain_response(
@@ -57,7 +66,8 @@ async def build_chain_response(
     now: float | None = None,
 ) -> Object:
     """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
-    subject = find_cause_subject(requested, await _diagnose_subject(api, identity, requested, offloader, now))
+    diagnosis = explain_object(requested.kind, requested.name, requested.namespace)
+    subject = find_cause_subject(requested, await _perform_search(api, identity, diagnosis, offloader, now))
     steps = await _perform_search(api, identity, trace_chain(subject), offloader, now)
     binding_step = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
     placement = (
@@ -66,19 +76,16 @@ async def build_chain_response(
     return {"steps": [_encode_step(step) for step in steps], "placement": placement}
 
 
-async def _diagnose_subject(
-    api: Ref[ServerRequest], identity: Identity, subject: Subject, offloader: Offloader | None, now: float | None
-) -> RootCause | None:
-    return await _perform_search(
-        api, identity, explain_object(subject.kind, subject.name, subject.namespace), offloader, now
-    )
-
-
 async def _perform_search(
-    api: Ref[ServerRequest], identity: Identity, search: Search[Result], offloader: Offloader | None, now: float | None
+    api: Ref[ServerRequest],
+    identity: Identity,
+    search: Search[Result],
+    offloader: Offloader | None,
+    now: float | None,
+    read_log: LogReader | None = None,
 ) -> Result:
     """With an ``offloader``, the search computes in a worker thread, because it may compare very large objects."""
-    read = partial(perform_read, api, identity, now=now)
+    read = partial(perform_read, api, identity, now=now, read_log=read_log)
     if offloader is None:
         return await run_search_async(search, read)
     step = await offloader.run_in_thread(_advance_search, search, None)

@@ -95,13 +95,22 @@ async def _close_session(exchange: Exchange) -> web.Response:
 
 async def serve_why(exchange: Exchange) -> web.Response:
     """Serve the root cause of an object's state."""
+    from orchestrator.ui.log_tail import read_log_tail
     from orchestrator.ui.reads import parse_subject
     from orchestrator.ui.reasons import build_why_response
 
     subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
     server = exchange.server
     now = server.actor.context.clock.time()
-    cause = await build_why_response(server.api, exchange.user, subject, offloader=server.offloader, now=now)
+    cause = await build_why_response(
+        server.api,
+        exchange.user,
+        subject,
+        offloader=server.offloader,
+        now=now,
+        read_log=partial(read_log_tail, server.actor, server.api, exchange.user),
+        with_facts=exchange.request.query.get("facts") == "true",
+    )
     return json_response(cause)
 
 

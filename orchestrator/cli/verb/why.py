@@ -4,21 +4,30 @@ from __future__ import annotations
 
 import argparse
 import json
+import sys
+from collections.abc import Callable, Sequence
+from functools import partial
 from typing import Any
 
 from orchestrator.api.reason import EXPLAINING_MANAGER
 from orchestrator.apimachinery.encoded import EncodedObject, encode
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
+from orchestrator.cli.remote.discovery import find_by_name
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.status import fetch_degradations
+from orchestrator.client import kinds
 from orchestrator.client.kinds import PODS, Kind
 from orchestrator.diagnostics.diagnosis import explain_object
+from orchestrator.diagnostics.facts import summarize_object
 from orchestrator.diagnostics.report import format_chain
 from orchestrator.diagnostics.search import (
     FORBIDDEN,
+    LOG_BYTES,
+    LOG_LINES,
     MAX_EVALUATED,
     CheckMissing,
     DryRun,
@@ -29,36 +38,43 @@ from orchestrator.diagnostics.search import (
     ReadTime,
     ReadVersions,
     RootCause,
+    Subject,
 )
 from orchestrator.diagnostics.search import run_search as search
 
 HISTORY_PATH = "/podium/v1/history"
 CHAIN_PATH = "/podium/v1/chain"
 NO_CHAIN: dict[str, Any] = {"steps": [], "placement": None}
-LOG_LINES, LOG_BYTES = 30, 16_384
-"""How much of a log's tail is searched for the cause of a crash."""
+NAMED_KINDS = (
+    *(kinds.DEPLOYMENTS, kinds.STATEFULSETS, kinds.DAEMONSETS, kinds.CRONJOBS, kinds.JOBS, kinds.PODS),
+    *(kinds.SERVICES, kinds.INGRESSES, kinds.PERSISTENTVOLUMECLAIMS, kinds.HORIZONTALPODAUTOSCALERS),
+    *(kinds.REPLICASETS, kinds.PODDISRUPTIONBUDGETS, kinds.NETWORKPOLICIES, kinds.CONFIGMAPS, kinds.SECRETS),
+    *(kinds.NODES, kinds.NAMESPACES, kinds.PERSISTENTVOLUMES),
+)
+"""The kinds in which a name without a kind is looked up, in the order of preference."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="+", help="pod/web-1 · deployment web")
-    parser.add_argument("--json", action="store_true", help="print the same as JSON")
+    parser.add_argument("what", nargs="+", help="web · pod/web-1 · deployment web")
+    parser.add_argument("--history", action="store_true", help="also print the writes that led to the state")
+    parser.add_argument("--json", action="store_true", help="print the answer and its history as JSON")
     parser.add_argument("--short", action="store_true", help="print only the root cause and the next step")
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
-        resource, name = words.select_one_object(session, options.what)
-        kind = Kind(resource.group, resource.version, resource.resource, resource.kind, resource.namespaced)
-        namespace = session.resolve_namespace(resource)
-        root_cause = search(explain_object(kind, name, namespace), lambda request: _perform_read(session, request))
+        read, subjects = partial(_perform_read, session), _select_subjects(session, options.what)
+        subject, root_cause = _diagnose_first_problem(subjects, read)
+        if others := [other.title for other in subjects if other != subject]:
+            print(f"this is about {subject.title}; the name also matches {', '.join(others)}", file=sys.stderr)
+        kind, namespace, name = subject.kind, subject.namespace, subject.name
         if not options.json:
-            print(
-                f"{resource.format_name(name)} is as it should be" if root_cause is None else root_cause.line,
-                flush=True,
-            )
+            print(root_cause.line if root_cause else search(summarize_object(kind, name, namespace), read), flush=True)
         degradations = [] if options.short and not options.json else fetch_degradations(session.connection)
-        cause_chain = NO_CHAIN if options.short else _fetch_cause_chain(session, resource.build_path(namespace, name))
+        has_chain = (options.history or options.json) and not options.short
+        path = _kind_to_resource(kind).build_path(namespace, name)
+        cause_chain = _fetch_cause_chain(session, path) if has_chain else NO_CHAIN
         if options.json:
             reason = root_cause or RootCause("")
             result = {"sentence": reason.sentence, "next": reason.next, "path": list(reason.path), **cause_chain}
@@ -75,6 +91,38 @@ def run(options: argparse.Namespace) -> int:
         for line in format_chain(cause_chain, session.now):
             print(line)
     return 0
+
+
+def _select_subjects(session: CommandSession, args: Sequence[str]) -> list[Subject]:
+    """The object that the arguments select, or for a name without a kind all objects of that name."""
+    if len(args) == 1 and args[0] and "/" not in args[0]:
+        named = [Subject(kind, session.own_namespace if kind.namespaced else "", args[0]) for kind in NAMED_KINDS]
+        if found := [subject for subject in named if _exists(session, subject)]:
+            return found
+        if "," not in args[0] and not (
+            find_by_name(session.discovery.list_resources(), args[0]) or session.discovery.list_category(args[0])
+        ):
+            raise CommandError(
+                f"found no object named {args[0]!r} in {session.own_namespace}; -n selects another namespace, and "
+                "KIND/NAME a deleted object or one of a rarer kind"
+            )
+    resource, name = words.select_one_object(session, args)
+    kind = Kind(resource.group, resource.version, resource.resource, resource.kind, resource.namespaced)
+    return [Subject(kind, session.resolve_namespace(resource), name)]
+
+
+def _exists(session: CommandSession, subject: Subject) -> bool:
+    return _perform_read(session, ReadObjects(subject.kind, subject.namespace, subject.name)) not in (None, FORBIDDEN)
+
+
+def _diagnose_first_problem(
+    subjects: Sequence[Subject], read: Callable[[ReadQuery], Any]
+) -> tuple[Subject, RootCause | None]:
+    """The first subject that has a problem, with its cause; else the first subject."""
+    for subject in subjects:
+        if root_cause := search(explain_object(subject.kind, subject.name, subject.namespace), read):
+            return subject, root_cause
+    return subjects[0], None
 
 
 def _fetch_cause_chain(session: CommandSession, path: str) -> dict[str, Any]:

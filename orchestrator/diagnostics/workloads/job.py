@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.api.reason import Reason
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
     JOBS,
@@ -18,16 +19,18 @@ from orchestrator.controllers.jobs.plan import plan_job, take_snapshot
 from orchestrator.controllers.jobs.pod import build_job_pod, get_end_time, read_job_info
 from orchestrator.controllers.jobs.result import FAILED, JobResult, explain_failure
 from orchestrator.diagnostics.admission import explain_refusal
-from orchestrator.diagnostics.containers import has_recovered
+from orchestrator.diagnostics.containers import explain_last_failure, has_recovered
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
     RootCause,
     Search,
+    list_versions,
     read_time,
     to_view,
 )
 from orchestrator.diagnostics.text import (
     find_condition,
+    find_latest_event,
     is_condition_true,
     object_title,
     to_clause,
@@ -42,6 +45,9 @@ from orchestrator.diagnostics.workloads.pods import (
     report_reason,
 )
 
+SEARCHED_VERSIONS = 12
+"""The number of versions of a deleted pod that are searched for the last one before its deletion."""
+
 
 def explain_job(obj: Object) -> Search[RootCause | None]:
     job, name = to_view(obj), object_title(JOBS, obj)
@@ -52,8 +58,7 @@ def explain_job(obj: Object) -> Search[RootCause | None]:
     for condition in filter(None, (find_condition(obj, "Failed"), find_condition(obj, "FailureTarget"))):
         if condition["status"] == "True":
             result = JobResult(FAILED, condition.get("reason", ""), to_clause(condition.get("message", "")))
-            cause = yield from explain_unready_pods([pod.object for pod in pods])
-            return report_reason(name, explain_failure(result, job.spec), cause)
+            return (yield from _explain_failed_job(obj, explain_failure(result, job.spec), pods))
     if read_job_info(job).managed_elsewhere:
         if not job.status.get("startTime"):
             manager = job.spec["managedBy"]
@@ -67,6 +72,29 @@ def explain_job(obj: Object) -> Search[RootCause | None]:
     if cause is None and not job.status.get("active") and not job.status.get("succeeded"):
         return explain_unknown(JOBS, obj, "has no active pods")
     return cause
+
+
+def _explain_failed_job(job: Object, reason: Reason, pods: Sequence[View]) -> Search[RootCause]:
+    """A Job deletes its active pods when it fails, so the cause may be only in the history of such a pod."""
+    name = object_title(JOBS, job)
+    if cause := (yield from explain_unready_pods([pod.object for pod in pods if not pod.deleting])):
+        return report_reason(name, reason, cause)
+    event = yield from find_latest_event(job, "SuccessfulDelete")
+    deleted = [pod.name for pod in pods if pod.deleting] or (event["message"].split()[-1:] if event else [])
+    for pod_name in deleted[:1]:
+        versions = yield from list_versions(PODS, pod_name, job["metadata"]["namespace"], SEARCHED_VERSIONS)
+        earlier = [entry["object"] for entry in versions if not entry["object"]["metadata"].get("deletionTimestamp")]
+        if earlier and (sentence := (yield from _describe_deleted_pod(earlier[-1]))):
+            return report_reason(name, reason, RootCause(f"before the Job deleted its pod, {sentence}", reason.remedy))
+    return RootCause(f"{name} {reason.clause}", reason.remedy, (name,))
+
+
+def _describe_deleted_pod(pod: Object) -> Search[str]:
+    scheduled = find_condition(pod, "PodScheduled")
+    if scheduled is not None and scheduled["status"] == "False":
+        return f"no node took {object_title(PODS, pod)}: {to_clause(scheduled.get('message', ''))}"
+    cause = yield from explain_last_failure(pod)
+    return "" if cause is None else cause.sentence
 
 
 def _evaluate_plan(job: View, pods: list[View]) -> Search[RootCause | None]:

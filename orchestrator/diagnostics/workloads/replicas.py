@@ -25,7 +25,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.pods import get_pod_info, is_pod_active
 from orchestrator.controllers.workloads import daemonset_plan, daemonset_pod, statefulset_plan, statefulset_pod
-from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL, plan_history
+from orchestrator.controllers.workloads.controller_revisions import plan_history
 from orchestrator.controllers.workloads.deployment_plan import plan_deployment
 from orchestrator.controllers.workloads.deployment_revisions import find_new_replicaset
 from orchestrator.controllers.workloads.template import pod_from_template
@@ -145,11 +145,6 @@ def _explain_statefulset(statefulset: View, pods: Sequence[View]) -> Search[Root
     if planned.reason is None:
         return None
     cause = yield from explain_awaited_pod(planned.reason, pods)
-    for pod in pods:
-        is_outdated = pod.labels.get(HASH_LABEL) != revision and not pod.deleting
-        if cause is not None and is_outdated and planned.reason.awaited == f"pod/{pod.name}":
-            command = f"kubectl delete{format_namespace_flag(pod.object)} pod/{pod.name}"
-            cause = RootCause(f"{cause.sentence}; that pod has an older template", command, cause.path)
     return report_reason(name, planned.reason, cause or _explain_min_ready_seconds(statefulset))
 
 
