@@ -1,4 +1,4 @@
-"""Every command of ``podium``, in the order in which ``podium help`` lists them."""
+"""Every command of ``podium``, in the order in which ``podium help`` lists them after ``FIRST_COMMANDS``."""
 
 from __future__ import annotations
 
@@ -17,12 +17,24 @@ class Command(NamedTuple):
 
 CLUSTER_GROUP = "the cluster on this machine"
 OBJECTS_GROUP = "objects of any cluster"
+FIRST_COMMANDS = ("up", "status", "apply", "get", "describe", "logs", "exec", "why", "ui", "down")
+"""The commands that a newcomer needs."""
+FOREIGN_COMMANDS = {
+    "start": "`podium up [NAME]` starts a cluster",
+    "stop": "`podium down [NAME]` stops a cluster",
+    "restart": "`podium down [NAME]` stops a cluster, and `podium up [NAME]` starts it again",
+    "create cluster": "`podium up [NAME]` creates a cluster",
+    "cluster": "`podium up [NAME]` creates a cluster, `podium list` lists them, and `podium reset [NAME]` deletes one",
+    "load": "`podium image load IMAGE` loads an image",
+    "dashboard": "`podium ui` opens the web page",
+}
+"""Commands of kind, k3d and minikube, with what to use instead."""
 
 COMMANDS: tuple[Command, ...] = (
-    Command("up", "up", "start Podium", CLUSTER_GROUP),
-    Command("down", "down", "stop Podium", CLUSTER_GROUP),
+    Command("up", "up", "start a cluster, and create it if it is new", CLUSTER_GROUP),
+    Command("down", "down", "stop a cluster, and keep its data", CLUSTER_GROUP),
     Command("list", "clusters.listing", "list the clusters of this machine", CLUSTER_GROUP),
-    Command("status", "status", "show the health of each component and actor", CLUSTER_GROUP),
+    Command("status", "status", "show the cluster's address, components and problems", CLUSTER_GROUP),
     Command("profile", "profile", "write a flame graph of the CPU time of each actor", CLUSTER_GROUP),
     Command("doctor", "doctor", "check this machine and a cluster, and suggest remedies", CLUSTER_GROUP),
     Command("service", "service", "install or uninstall a systemd unit that runs Podium", CLUSTER_GROUP),

@@ -7,9 +7,10 @@ import contextlib
 import importlib
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 
-from orchestrator.cli.commands import COMMANDS, VERBS, Command
+from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
+from orchestrator.cli.commands import COMMANDS, FIRST_COMMANDS, FOREIGN_COMMANDS, VERBS, Command
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
 from orchestrator.daemon.joining.errors import JoinError
@@ -21,9 +22,13 @@ def index_commands() -> dict[str, Command]:
 
 def format_usage(commands: dict[str, Command]) -> str:
     lines = ["usage: podium COMMAND [options]      (podium COMMAND --help lists the options)"]
-    for group in dict.fromkeys(command.group for command in commands.values()):
+    groups = {"first steps": [commands[name] for name in FIRST_COMMANDS]}
+    for command in commands.values():
+        if command.name not in FIRST_COMMANDS:
+            groups.setdefault(command.group, []).append(command)
+    for group, members in groups.items():
         lines.append(f"\n{group}:")
-        lines.extend(f"  {c.name:<14} {c.help}" for c in commands.values() if c.group == group)
+        lines.extend(f"  {command.name:<14} {command.help}" for command in members)
     return "\n".join(lines)
 
 
@@ -117,6 +122,9 @@ def _run_command(name: str, argv: list[str]) -> int:
     if name in ("-h", "--help", "help"):
         print(format_usage(commands))
         return 0
+    for words in (name, " ".join((name, *argv[:1]))):
+        if words in FOREIGN_COMMANDS:
+            raise CommandError(f"podium: unknown command {words!r}; {FOREIGN_COMMANDS[words]}", code=2)
     command = commands.get(name)
     if command is None:
         problem = f"no command follows {name}" if name.startswith("-") else f"unknown command {name!r}"
@@ -127,7 +135,21 @@ def _run_command(name: str, argv: list[str]) -> int:
     options = parse_arguments(parser, argv)
     options.command = name
     wrap_standard_streams()  # Not earlier, because argparse may print its help in colour.
-    code: int = module.run(options)
+    return _run_with_suggestion(module.run, options)
+
+
+def _run_with_suggestion(run: Callable[[argparse.Namespace], int], options: argparse.Namespace) -> int:
+    """Run a command. If it has used the default cluster, which did not run, name the other clusters afterwards."""
+    suggestion = suggest_instead_of_default(options)
+    try:
+        code = run(options)
+    except CommandError as error:
+        if not suggestion:
+            raise
+        raise CommandError(f"{error}\n{suggestion}", error.exit_code) from error
+    if suggestion:
+        _flush_stdout()
+        print(suggestion, file=sys.stderr)
     return code
 
 

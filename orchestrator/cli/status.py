@@ -1,10 +1,11 @@
-"""``podium status``: the health of the cluster on this machine, by component and by actor."""
+"""``podium status``: the health of the cluster on this machine, by component or by actor."""
 
 from __future__ import annotations
 
 import argparse
 import shutil
 import sys
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
@@ -12,9 +13,9 @@ from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation, refuse_impersonation
-from orchestrator.cli.status_view import render_status
+from orchestrator.cli.status_view import Object, render_status
 from orchestrator.cluster.degradation import Degradation
-from orchestrator.daemon import datadir
+from orchestrator.daemon import datadir, named_clusters
 
 STATUS_PATH = "/podium/v1/status"
 
@@ -22,6 +23,7 @@ STATUS_PATH = "/podium/v1/status"
 def arguments(parser: argparse.ArgumentParser) -> None:
     add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--kubeconfig", metavar="FILE", help="show the Podium cluster of this kubeconfig instead")
+    parser.add_argument("--actors", action="store_true", help="also show the busiest queues and the tree of actors")
     parser.add_argument("-o", "--output", choices=("json",), default="")
     add_impersonation_arguments(parser)
 
@@ -53,6 +55,7 @@ def run(options: argparse.Namespace) -> int:
     connection = ApiConnection(apply_impersonation(access.load_access(file, None, {}, Path.home()), options))
     try:
         status = connection.get(STATUS_PATH)
+        heading = "" if options.output else _describe_cluster(options, connection, records.get(daemon_dir), status)
     except CommandError as error:
         if isinstance(error, ApiError) and error.code == 404:
             raise CommandError(f"{connection.access.server} is not Podium: it does not serve {STATUS_PATH}") from error
@@ -69,12 +72,28 @@ def run(options: argparse.Namespace) -> int:
 
         print(json.dumps(status, indent=2))
     else:
-        print("\n".join(render_status(status, shutil.get_terminal_size((120, 24)).columns)))
+        width = shutil.get_terminal_size((120, 24)).columns
+        print("\n".join([heading, *render_status(status, width, with_actors=options.actors)]))
         if status.get("members") and not status["store"].get("leader") and not options.kubeconfig:
             from orchestrator.cli.stopped_status import format_recovery_hint
 
             print(f"\nno majority: {format_recovery_hint(daemon_dir)}")
     return 0
+
+
+def _describe_cluster(
+    options: argparse.Namespace, connection: ApiConnection, record: datadir.DaemonRecord | None, status: Object
+) -> str:
+    """The cluster's name, address and runtime. Without the daemon's ``record``, a node tells the runtime."""
+    data_dir, runtime = options.data_dir.expanduser().absolute(), record.runtime if record else ""
+    if not runtime and (status.get("nodes") or {}).get("total"):
+        with suppress(CommandError):
+            for node in connection.get("/api/v1/nodes", {"limit": 1})["items"]:
+                runtime = node["status"].get("nodeInfo", {}).get("containerRuntimeVersion", "").partition(":")[0]
+    is_default = data_dir == named_clusters.get_data_dir(named_clusters.DEFAULT_NAME)
+    name = named_clusters.DEFAULT_NAME if is_default else named_clusters.get_cluster_name(data_dir) or str(data_dir)
+    parts = ("" if options.kubeconfig else name, connection.access.server, runtime and f"{runtime} runtime")
+    return " · ".join(filter(None, parts))
 
 
 def fetch_degradations(connection: ApiConnection) -> list[Degradation]:

@@ -1,4 +1,4 @@
-"""Formats the output of ``podium status``: a summary, one line per component, then the tree of actors. Pure."""
+"""Formats the output of ``podium status``: a summary, the components and problems, or also all actors. Pure."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ ALIVE_STATES = ("running", "starting", "idle", "working")
 SHARED_LINE_CHILDREN = 6
 """The minimum number of healthy sibling actors of one kind that share a line, so 1,000 kubelets print one line."""
 NAME_WIDTH = 15
+MAIN_COMPONENTS = ("store", "apiserver", "server", "control-plane", "scheduler", "controllers", "network", "nodes")
 MAX_UNREADY_LISTED = 3
 COLUMNS = ("MAILBOX", "MSG/S", "HANDLED", "RESTARTS")
 QUEUE_COLUMNS = ("WAITING", "OLDEST", "CPU")
@@ -26,23 +27,22 @@ BACKLOG_SECONDS = 1.0
 """A component whose oldest key has waited this long is named as being behind."""
 
 
-def render_status(status: Object, width: int) -> list[str]:
-    """The lines, each at most ``width`` characters long."""
+def render_status(status: Object, width: int, *, with_actors: bool = False) -> list[str]:
+    """The lines, each at most ``width`` characters long. ``with_actors`` adds all components, queues and actors."""
     status = {**status, "tree": name_actors_for_people(status["tree"])}
     unready = format_unready_nodes(status.get("unready") or [], width)
     lines = [
         format_summary(status),
-        *format_components(status),
+        *format_components(status, is_complete=with_actors),
         *format_backlogs(status["tree"]),
         *format_member_problems(status),
         *format_degradations(status, width),
         *format_certificates(status.get("certificates"), with_problem=not is_renewal_degraded(status)),
         *format_identity(status),
         *unready,
-        "",
-        *format_queues(status["tree"]),
-        *format_actor_tree(status["tree"], width),
     ]
+    if with_actors:
+        lines += ["", *format_queues(status["tree"]), *format_actor_tree(status["tree"], width)]
     return [line if len(line) <= width else line[: width - 1] + "…" for line in lines]
 
 
@@ -138,8 +138,11 @@ def format_certificates(certificates: Object | None, *, with_problem: bool = Tru
         yield f"{RENEWAL_PROBLEM}: {certificates['problem']}"
 
 
-def format_components(status: Object) -> Iterator[str]:
-    """One line per component. Store, API server and nodes show their own stats, the others their actors."""
+def format_components(status: Object, *, is_complete: bool) -> Iterator[str]:
+    """One line per component. Store, API server and nodes show their own stats, the others their actors.
+
+    Unless the list ``is_complete``, the healthy components that are not among ``MAIN_COMPONENTS`` share a line.
+    """
     store, nodes = status.get("store") or {}, status.get("nodes") or {}
     store_stats = [format_count(store.get("keys", 0), "key"), f"log {format_bytes(store.get('log_bytes', 0))}"]
     server_stats = [
@@ -153,15 +156,22 @@ def format_components(status: Object) -> Iterator[str]:
         "nodes": [f"{format_thousands(nodes.get('ready', 0))} of {format_thousands(nodes.get('total', 0))} ready"],
     }
     seen: set[str] = set()
+    omitted = 0
     for branch in status["tree"].get("children") or ():
         name = get_component_name(branch["name"])
         seen.add(name)
+        health = compute_health(branch)
+        if not is_complete and name not in MAIN_COMPONENTS and health.alive == health.total and health.worst is None:
+            omitted += 1
+            continue
         yield format_component_line(
             name, branch, stats_by_component.get(name), nodes_missing=name == "nodes" and has_unready_nodes(nodes)
         )
     if "nodes" not in seen:
         symbol = DEGRADED if has_unready_nodes(nodes) else HEALTHY
         yield f"{'nodes'.ljust(NAME_WIDTH)}{symbol}  {' · '.join(stats_by_component['nodes'])}"
+    if omitted:
+        yield f"{f'{omitted} more'.ljust(NAME_WIDTH)}{HEALTHY}  --actors lists them"
 
 
 def format_unready_nodes(nodes: Sequence[Object], width: int) -> Iterator[str]:

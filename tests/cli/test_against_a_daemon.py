@@ -217,6 +217,16 @@ def test_why_names_the_cause_and_the_next_step(podium: PodiumCli) -> None:
     assert step.startswith("Correct spec.selector")
 
 
+def test_why_prefers_the_object_of_a_name_that_has_a_problem(podium: PodiumCli) -> None:
+    pod = "{apiVersion: v1, kind: Pod, metadata: {name: twin}, spec: {containers: [{name: main, image: app}]}}"
+    service = "{apiVersion: v1, kind: Service, metadata: {name: twin}, spec: {selector: {a: b}, ports: [{port: 80}]}}"
+    podium.says("apply", "-f", "-", stdin=f"{pod}\n---\n{service}")
+    podium.says("wait", "pod/twin", "--for=condition=Ready")
+    assert podium.says("why", "twin", "--short").startswith("service/twin has no endpoints")
+    podium.says("delete", "pod/twin", "service/twin")
+    assert "found no object named 'twin' in default" in podium.refuses("why", "twin")
+
+
 def test_why_asks_admission_and_the_scheduler(podium: PodiumCli) -> None:
     containers = "containers: [{name: main, image: app}]"
     pod = f"{{apiVersion: v1, kind: Pod, metadata: {{name: picky}}, spec: {{nodeSelector: {{a: b}}, {containers}}}}}"
@@ -231,8 +241,9 @@ def test_why_asks_admission_and_the_scheduler(podium: PodiumCli) -> None:
 @pytest.mark.usefixtures("web")
 def test_why_tells_who_made_a_pod_and_why_it_has_its_node(podium: PodiumCli) -> None:
     name = podium.says("get", "pods", "-l", "app=web", "-o", "name").split()[0]
-    first, *others = podium.says("why", name).splitlines()
-    assert first == f"{name} is as it should be"
+    first, *others = podium.says("why", name, "--history").splitlines()
+    assert first.startswith(f"{name} shows no problem: it is ready at ")
+    assert podium.says("why", name.removeprefix("pod/")).splitlines() == [first]
     assert any(line.endswith(f"the replicaset controller created {name}") for line in others), others
     explanation = json.loads(podium.says("why", name, "--json"))
     assert explanation["steps"][0]["object"] == "deployment/web"

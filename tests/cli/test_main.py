@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cli.commands import VERBS
-from orchestrator.cli.main import main, parse_arguments, split_command_line
+from orchestrator.cli.main import index_commands, main, parse_arguments, split_command_line
 from orchestrator.version import __version__
 
 HEAVY = ("asyncio", "aiohttp", "orjson", "rich", "cryptography", "numpy", "actors", "orchestrator.store")
@@ -88,3 +88,16 @@ def test_an_option_before_a_subcommand_is_kept() -> None:
 def test_the_version_flag_needs_no_cluster(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--version"]) == 0
     assert capsys.readouterr().out == f"podium {__version__}\n"
+
+
+def test_the_help_begins_with_ten_commands_and_lists_every_command_once(capsys):
+    assert main(["--help"]) == 0
+    groups = [[line.split()[0] for line in text.splitlines()[1:]] for text in capsys.readouterr().out.split("\n\n")[1:]]
+    assert groups[0] == ["up", "status", "apply", "get", "describe", "logs", "exec", "why", "ui", "down"]
+    assert sorted(name for group in groups for name in group) == sorted(index_commands())
+
+
+@pytest.mark.parametrize(("line", "command"), [("start", "up"), ("stop dev", "down"), ("create cluster dev", "up")])
+def test_a_command_of_a_similar_tool_points_to_the_right_command(line, command, capsys):
+    assert main(line.split()) == 2
+    assert f"`podium {command} [NAME]`" in capsys.readouterr().err

@@ -155,3 +155,28 @@ def test_doctor_gives_a_remedy_for_each_finding(tmp_path, monkeypatch, capsys):
     remedies = {finding["subject"]: finding["remedy"] for finding in findings if finding["severity"] == "error"}
     assert remedies["Docker"] == "start Docker"
     assert remedies["daemon"] == "read `podium logs --daemon --cluster dev`, then run `podium up dev`"
+
+
+@pytest.mark.parametrize(
+    ("line", "usage"),
+    [
+        *((command, f"run `podium {command} dev`") for command in ("status", "down", "doctor", "kubeconfig", "reset")),
+        *((line, "add `--cluster dev`") for line in ("certificate check", "backup list", "logs --daemon", "get pods")),
+    ],
+)
+def test_a_command_without_a_name_points_to_the_named_clusters(line, usage, tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/missing")
+    monkeypatch.setenv("KUBECONFIG", str(tmp_path / "absent"))
+    create_cluster("dev")
+    main(line.split())
+    captured = capsys.readouterr()
+    assert f"Named clusters on this machine: dev (stopped). To use dev, {usage}." in captured.err
+    assert "no cluster yet" not in captured.out
+
+
+def test_other_clusters_are_not_mentioned_if_one_is_selected_or_the_default_one_is_deleted(capsys):
+    create_cluster("dev")
+    create_cluster("default")
+    for line in ("status dev", "status default", f"down --data-dir {get_data_dir('default')}", "reset --yes"):
+        main(line.split())
+    assert "Named clusters" not in capsys.readouterr().err

@@ -45,7 +45,7 @@ def shop(served_cluster):
         ("admin", "auth can-i get namespace/default", 1, "no"),
         ("admin", "top nodes", 1, "forbidden"),
         ("admin", "get pods --at 1", 1, "the present namespace did not exist then"),
-        ("view", "why service/web", 0, "is as it should be"),
+        ("view", "why service/web", 0, "shows no problem"),
         ("view", "why secret/web", 0, "you may not read"),
         ("view", "undelete secret/web", 1, "cannot get"),
         ("list", "history deployment/web", 1, "cannot get"),

@@ -1,8 +1,11 @@
 from __future__ import annotations
 
+from functools import partial
 from typing import Any
 
-from orchestrator.cli.status_view import render_status
+from orchestrator.cli import status_view
+
+render_status = partial(status_view.render_status, with_actors=True)
 
 
 def actor(name: str, *children: dict[str, Any], **fields: Any) -> dict[str, Any]:
@@ -96,3 +99,10 @@ def test_a_child_that_restarted_has_its_own_line() -> None:
 def test_no_line_is_wider_than_the_terminal() -> None:
     deep = actor("a" * 60, actor("b" * 60, lastRestartReason="x" * 300, restarts=1))
     assert max(len(line) for line in render_status(status(deep), 80)) <= 80
+
+
+def test_without_actors_only_the_main_components_and_those_with_problems_have_a_line() -> None:
+    others = [actor(f"helper-{number}") for number in range(30)]
+    report = status(actor("network"), actor("backups", restarts=1), actor("addons", state="stopped"), *others)
+    lines = status_view.render_status(report, 120)[1:]
+    assert [line[:15].strip() for line in lines] == ["network", "backups", "addons", "nodes", "30 more"]

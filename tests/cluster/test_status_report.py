@@ -21,7 +21,7 @@ async def test_a_report_has_the_node_counts_and_every_actor() -> None:
         status = await build_report()
         assert status["nodes"] == {"ready": 2, "total": 2}
         assert {branch["name"] for branch in status["tree"]["children"]} >= {"server", "control-plane", "nodes"}
-        lines = render_status(status, 100)
+        lines = render_status(status, 100, with_actors=True)
         assert "2 nodes" in lines[0]
         assert any("scheduler" in line for line in lines)
 

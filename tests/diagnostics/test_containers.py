@@ -64,3 +64,15 @@ def test_a_long_line_is_cut() -> None:
 )
 def test_only_a_failed_volume_is_blamed_on_volumes(reason: str, message: str, advice: str) -> None:
     assert advice in suggest_setup_remedy(reason, message)
+
+
+@pytest.mark.parametrize(("runtime", "text"), [("process", "programs of the machine"), ("docker", "Read its log")])
+def test_the_advice_for_a_missing_program_depends_on_the_runtime(runtime, text):
+    ended = {"exitCode": 127, "message": "psql: not found"}
+    status = {"name": "main", "containerID": f"{runtime}://1", "state": {"terminated": ended}}
+    pod = {
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": {"containers": [{"name": "main"}]},
+        "status": {"phase": "Failed", "containerStatuses": [status]},
+    }
+    assert text in run_search(explain_not_running(pod), lambda query: []).next

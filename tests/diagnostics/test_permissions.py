@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import pytest
 
 from orchestrator import Behaviour, Rule
@@ -9,6 +11,8 @@ from orchestrator.api.reason import EXPLAINING_MANAGER
 from orchestrator.client import kinds
 from orchestrator.client.protocol import Options
 from orchestrator.diagnostics.search import Subject
+from orchestrator.embedding.diagnosis import LogSessionOwner
+from orchestrator.ui.log_tail import read_log_tail
 from orchestrator.ui.reasons import build_why_response
 from tests.apiserver import harness
 from tests.diagnostics.situations import pod, workload
@@ -63,3 +67,23 @@ async def test_a_dry_run_names_a_limit_range_only_to_a_user_who_may_list_limit_r
             status = harness.body_of(await api.as_("bob").create("pods", harness.pod("web"), options=options))
             assert "maximum cpu" in status["message"]
             assert ("limitrange/bounds" in str(status)) is is_named
+
+
+async def test_the_log_is_quoted_only_for_a_user_who_may_read_it(cluster):
+    cluster.behave(Rule(Behaviour(run_seconds=2, exit_code=1, log_lines=("error: no database",)), image="app:1"))
+    for manifest in (pod(), build_cluster_role("reader", ["get"], ["pods"]), build_binding("reader")):
+        await cluster.apply(manifest)
+    await cluster.advance(25)
+    assert "exit code 1: error: no database" in await cluster.why("pod/web")
+
+    async def ask_as_user(actor):
+        api, subject = cluster._runtime.api, Subject(kinds.PODS, "default", "web")
+        response = await build_why_response(api, BOB, subject, read_log=partial(read_log_tail, actor, api, BOB))
+        return response["sentence"]
+
+    owners = []
+    await cluster.system.spawn(LogSessionOwner, owners.append)
+    assert "database" not in await ask_as_user(*owners)
+    await cluster.apply(build_cluster_role("reader", ["get"], ["pods", "pods/log"]))
+    await cluster.advance(1)
+    assert "exit code 1: error: no database" in await ask_as_user(*owners)

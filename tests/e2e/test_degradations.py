@@ -28,6 +28,7 @@ def test_a_failing_renewal_shows_everywhere_until_it_succeeds(tmp_path, newest_k
         assert entry["problem"].startswith(PROBLEM)
         assert str(keyring) in entry["problem"]
         status = " ".join(daemon.podium("status", *data_dir).split())
+        assert status.startswith(f"{daemon.data_dir} · {daemon.record().url} · {daemon.record().runtime} runtime")
         assert (status.count(PROBLEM), status.count(REMEDY)) == (1, 1)
         with pytest.raises(CommandFailed) as doctor:
             daemon.podium("doctor", *data_dir)

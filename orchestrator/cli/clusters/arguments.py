@@ -19,6 +19,7 @@ def add_data_dir_arguments(
     ``positional`` also accepts the name without ``--cluster``. The name must exist, unless the command ``creates``
     a cluster.
     """
+    parser.set_defaults(needs_cluster=not creates)
     parse_name = _parse_name if creates else _parse_existing_name
     selection: dict[str, Any] = {"action": _SelectDataDir, "default": argparse.SUPPRESS, "metavar": "NAME"}
     if positional:

@@ -22,7 +22,7 @@ from orchestrator.cli.status_view import (
     is_renewal_degraded,
     name_actors_for_people,
 )
-from orchestrator.daemon import datadir, kubeconfig_files
+from orchestrator.daemon import datadir, kubeconfig_files, named_clusters
 from orchestrator.daemon.api_port import find_reusable_port, read_last_port
 from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
 from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
@@ -42,7 +42,7 @@ def check_cluster(data_dir: Path) -> Iterator[Finding]:
     if contents.kind is DataDirKind.RESTORING:
         yield report_error("cluster", f"{data_dir} holds {contents.kind.value}", "run `podium backup restore` again")
     elif contents.kind is DataDirKind.EMPTY and not records:
-        yield report_ok("cluster", f"there is no cluster yet; `{format_podium_command('up', data_dir)}` creates it")
+        yield report_missing_cluster(data_dir)
     else:
         for daemon_dir in contents.daemon_dirs:
             record = records.get(daemon_dir)
@@ -55,6 +55,13 @@ def check_cluster(data_dir: Path) -> Iterator[Finding]:
         yield from check_api(first_dir)
         yield from (report_error("cluster", *entry) for entry in list_recorded_degradations(records, first_dir))
         yield check_kubeconfig(data_dir)
+
+
+def report_missing_cluster(data_dir: Path) -> Finding:
+    up, names = format_podium_command("up", data_dir), ", ".join(named_clusters.list_clusters())
+    if names and data_dir == named_clusters.get_data_dir(named_clusters.DEFAULT_NAME):
+        return report_ok("cluster", f"the default cluster does not exist, only {names}; `{up}` creates it")
+    return report_ok("cluster", f"there is no cluster yet; `{up}` creates it")
 
 
 def _check_stopped_daemon(data_dir: Path) -> Iterator[Finding]:

@@ -9,7 +9,7 @@ from orchestrator.cli.container.daemon import RUNNING, DaemonContainer
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.container.engine import Engine, EngineError
 from orchestrator.cli.container.image import DaemonImage
-from orchestrator.cli.doctor.cluster import check_api, check_kubeconfig
+from orchestrator.cli.doctor.cluster import check_api, check_kubeconfig, report_missing_cluster
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
 from orchestrator.cli.hints import format_podium_command
 
@@ -21,7 +21,7 @@ def check_container_cluster(data_dir: Path) -> Iterator[Finding]:
         [version] = engine.query("version", "--format={{.Server.Version}}")
         yield report_ok("Docker", f"version {version} answers at {engine.address.url}; the daemon needs a container")
         if container is None:
-            yield report_ok("cluster", f"there is no cluster yet; `{format_podium_command('up', data_dir)}` creates it")
+            yield report_missing_cluster(data_dir)
         else:
             yield from _check_container(container)
     except EngineError as error:

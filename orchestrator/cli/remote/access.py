@@ -6,6 +6,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
+from orchestrator.cli.clusters.alternatives import add_named_clusters
 from orchestrator.cli.errors import CommandError
 from orchestrator.client import kubeconfig
 from orchestrator.client.errors import KubeconfigError
@@ -26,7 +27,7 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
             return load_access(str(datadir.default_data_dir() / "kubeconfig"), None, environment, home)
         searched = ", ".join(map(str, files))
         missing = f"there is no kubeconfig at {searched}; `podium up` makes one, --kubeconfig selects another"
-        raise CommandError(str(error) if has_file else missing) from error
+        raise CommandError(str(error) if has_file else add_named_clusters(missing)) from error
 
 
 def _should_use_default_cluster(user_file: Path) -> bool:

@@ -13,6 +13,7 @@ from urllib.parse import urlencode, urlsplit
 import msgspec
 
 from orchestrator.apimachinery.status_error import StatusError
+from orchestrator.cli.clusters.alternatives import add_named_clusters
 from orchestrator.cli.errors import CommandError
 from orchestrator.client.credentials import create_tls_context, list_identity_headers
 from orchestrator.client.errors import KubeconfigError
@@ -216,7 +217,7 @@ class ApiConnection:
             reason = (
                 (failure.strerror if isinstance(failure, OSError) else "") or str(failure) or type(failure).__name__
             )
-            advice = "`podium up` starts a cluster, --kubeconfig selects another"
+            advice = add_named_clusters("`podium up` starts a cluster, --kubeconfig selects another")
         return f"cannot reach {self.access.server}: {reason.lower()}; {advice}"
 
     def _connect_with_failover(self, timeout: float | None) -> http.client.HTTPConnection:

@@ -61,7 +61,10 @@ class Discovery:
         """
         resource = find_by_name(self.list_resources(), name) or find_by_name(self.list_resources(fresh=True), name)
         if resource is None:
-            raise CommandError(f"the server has no resource type {name!r}; `podium api-resources` lists them")
+            advice = "`podium api-resources` lists them"
+            if name in ("cluster", "clusters"):  # As in `kind delete cluster`. An operator may define such a kind.
+                advice = "`podium list` lists the clusters, and `podium reset [NAME]` deletes a stopped one"
+            raise CommandError(f"the server has no resource type {name!r}; {advice}")
         return resource
 
     def record_write(self, obj: Object) -> None:

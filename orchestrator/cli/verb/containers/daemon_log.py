@@ -11,6 +11,7 @@ from contextlib import suppress
 from datetime import datetime
 from pathlib import Path
 
+from orchestrator.cli.clusters.alternatives import add_named_clusters
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.impersonation import refuse_impersonation
@@ -37,7 +38,8 @@ def print_daemon_log(options: argparse.Namespace) -> int:
     if datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.GROUP:
         raise CommandError(f"podium logs: each member has its own log; use --data-dir {data_dir / 'member-1'}", code=2)
     if not (data_dir / LOG_FILES[0]).exists():
-        raise CommandError(f"podium logs: there is no {data_dir / LOG_FILES[0]}; --data-dir selects another cluster")
+        message = f"podium logs: there is no {data_dir / LOG_FILES[0]}; --data-dir selects another cluster"
+        raise CommandError(message if options.data_dir or options.cluster else add_named_clusters(message))
     start_time = parse_start_time(options)
     rotated_text = b"".join(path.read_bytes() for name in LOG_FILES[:0:-1] if (path := data_dir / name).exists())
     chunks = iter_appended_data(data_dir / LOG_FILES[0])
