@@ -12,24 +12,26 @@ export interface Why {
   next: string;
   /** The objects that led to the cause, beginning with the one that was asked about. */
   path: string[];
+  /** What decides the behaviour of an object without a problem. */
+  facts?: string;
 }
 
 /**
  * The explanation of the object at `path`; asked again when `version` changes.
  *
- * Null where nothing is wrong, undefined where there is no answer.
+ * Its `sentence` is empty where nothing is wrong. Undefined where there is no answer.
  */
-export function useWhy(path: string, version = ""): Why | null | undefined {
-  const [found, setFound] = useState<Why | null>();
+export function useWhy(path: string, version = ""): Why | undefined {
+  const [found, setFound] = useState<Why>();
   useEffect(() => {
     let current = true;
     let timer: number | undefined;
     // The cause of a problem can change while the object does not, as during the pull of an image.
     const ask = () =>
-      request<Why>(`/podium/v1/why?path=${encodeURIComponent(path)}`).then(
+      request<Why>(`/podium/v1/why?facts=true&path=${encodeURIComponent(path)}`).then(
         (answer) => {
           if (!current) return;
-          setFound(answer.sentence ? answer : null);
+          setFound(answer);
           if (answer.sentence) askLater();
         },
         () => current && setFound(undefined),

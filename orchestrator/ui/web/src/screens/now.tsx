@@ -155,7 +155,7 @@ function Row({ kind, item, health }: Trouble) {
           {kind.kind} {namespace ? `${namespace}/` : ""}
           {name}
         </Link>
-        <p>{why?.sentence ?? health.message}</p>
+        <p>{why?.sentence || health.message}</p>
         {why?.next && <p class="quiet">{why.next}</p>}
       </div>
       <Age since={creationTimestamp} />

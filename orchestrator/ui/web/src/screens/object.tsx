@@ -56,7 +56,7 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
       <main>
         <h1>{title}</h1>
         {feed?.state === "refused" ? <Refusal feeds={[feed]} /> : <Problem text={`${namespace ? `${namespace}/` : ""}${name} does not exist, or no longer.`} />}
-        {feed?.state !== "refused" && why && <p>{`${why.sentence}. ${why.next}`}</p>}
+        {feed?.state !== "refused" && why?.sentence && <p>{`${why.sentence}. ${why.next}`}</p>}
         <Link to={listAddress(kind)}>All {kind.resource}</Link>
         {feed?.state !== "refused" && <Chain path={path} version="" />}
       </main>
@@ -88,8 +88,8 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
           )}
         </div>
       </header>
-      <section class={why ? "why" : "why well"} aria-label="Why">
-        <p>{why ? <strong>{why.sentence}</strong> : why === null && "Podium finds no problem with this object."}</p>
+      <section class={why?.sentence ? "why" : "why well"} aria-label="Why">
+        <p>{why?.sentence ? <strong>{why.sentence}</strong> : why?.facts}</p>
         {why?.next && <p>{why.next}</p>}
         {why && why.path.length > 1 && <p class="quiet">{why.path.join(" → ")}</p>}
       </section>
