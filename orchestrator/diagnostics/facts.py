@@ -228,7 +228,7 @@ def _describe_node(node: Object) -> Facts:
     status = node["status"]
     runtime, free = (status.get("nodeInfo") or {}).get("containerRuntimeVersion"), status.get("allocatable") or {}
     offers = ", ".join(f"{free[resource]} {resource}" for resource in ("cpu", "memory", "pods") if resource in free)
-    return ["it is ready", runtime and f"its runtime is {runtime}", offers and f"it offers {offers}"]
+    return ["it is ready", f"its runtime is {runtime}" if runtime else "", offers and f"it offers {offers}"]
 
 
 def _describe_autoscaler(scaler: Object) -> Facts:
