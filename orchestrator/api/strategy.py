@@ -314,6 +314,13 @@ def restore_user_metadata(new: Object, old: Object) -> None:
         _restore_field(new["metadata"], old["metadata"], key)
 
 
+def restore_metadata(new: Object, old: Object) -> None:
+    """Discard all changes of metadata but those of the managed fields."""
+    metadata = dict(old["metadata"])
+    _restore_field(metadata, new["metadata"], "managedFields")
+    new["metadata"] = metadata
+
+
 def _restore_field(new: Object, old: Object, key: str) -> None:
     if key in old:
         new[key] = old[key]

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice, zip_longest
 from typing import Any
 
 from orchestrator.apimachinery.secret_masking import mask_secret_versions
@@ -10,6 +11,8 @@ from orchestrator.apimachinery.secret_masking import mask_secret_versions
 QUIET_FIELDS = ("metadata.resourceVersion", "metadata.managedFields", "metadata.generation")
 """Fields that change with every write, and are left out of the differences."""
 MAX_VALUE = 80
+MAX_REFUSED_CHANGES = 10
+"""The most fields that the message of a refused update lists."""
 
 
 def describe_differences(
@@ -23,6 +26,28 @@ def describe_differences(
     if not show_secrets:
         before, after = mask_secret_versions({"before": before, "after": after})
     return _compare_values(before, after, "", leaves=leaves)
+
+
+def format_refused_changes(before: Any, after: Any, path: object) -> str:
+    """The end of an error message: a line for each field below ``path`` that an update would have changed."""
+    changes = islice(_compare_by_position(before, after, str(path)), MAX_REFUSED_CHANGES + 1)
+    lines = [line if number < MAX_REFUSED_CHANGES else "..." for number, line in enumerate(changes)]
+    return "".join(f"\n  {line}" for line in lines)
+
+
+def _compare_by_position(before: Any, after: Any, path: str) -> Iterator[str]:
+    """Compares the items of lists by their positions, because their order counts and their names may repeat."""
+    if before == after:
+        return
+    if (before or after) and isinstance(before, dict | None) and isinstance(after, dict | None):
+        before, after = before or {}, after or {}
+        for name in before | after:
+            yield from _compare_by_position(before.get(name), after.get(name), f"{path}.{name}" if path else name)
+    elif isinstance(before, list | None) and isinstance(after, list | None):
+        for position, (old_item, new_item) in enumerate(zip_longest(before or (), after or ())):
+            yield from _compare_by_position(old_item, new_item, f"{path}[{position}]")
+    else:
+        yield f"{path}: {_abbreviate_value(before)} -> {_abbreviate_value(after)}"
 
 
 def _compare_values(before: Any, after: Any, path: str, *, leaves: bool) -> Iterator[str]:

@@ -5,18 +5,32 @@ from __future__ import annotations
 import json
 
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.strategy import STATUS_KEEPS_USER_METADATA
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields import apply as server_side
 from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED, RESET_MAIN, RESET_STATUS
-from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
+from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, OTHERS, FieldSet
 from orchestrator.apimachinery.meta import MAX_ANNOTATION_BYTES
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import get_schema_type
 
-RESET_POD_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}}
-"""A write to the status of a pod cannot change its owners, so they stay with their managers."""
-RESET_SIGNING_REQUEST: FieldSet = {**RESET_MAIN, **RESET_STATUS}
-"""No write changes the spec of a CertificateSigningRequest, so it has no manager."""
+_ALL_BUT_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": MEMBER}
+_ALL_BUT_RESOURCES: FieldSet = {OTHERS: {OTHERS: MEMBER, "f:resources": None, "f:resizePolicy": None}}
+RESET_FIELDS: dict[tuple[str, str], FieldSet] = {
+    **{(kind, "status"): _ALL_BUT_STATUS for kind in STATUS_KEEPS_USER_METADATA},
+    ("CertificateSigningRequest", ""): {**RESET_MAIN, **RESET_STATUS},
+    ("CertificateSigningRequest", "approval"): {**RESET_STATUS, "f:status": {"f:certificate": MEMBER}},
+    ("CertificateSigningRequest", "status"): {**RESET_STATUS, "f:status": {"f:conditions": MEMBER}},
+    ("Deployment", "status"): {**RESET_STATUS, "f:metadata": {"f:labels": MEMBER}},
+    ("Pod", "ephemeralcontainers"): {OTHERS: MEMBER, "f:spec": {OTHERS: MEMBER, "f:ephemeralContainers": None}},
+    ("Pod", "resize"): {
+        OTHERS: MEMBER,
+        "f:spec": {OTHERS: MEMBER, "f:containers": _ALL_BUT_RESOURCES, "f:initContainers": _ALL_BUT_RESOURCES},
+    },
+    ("Pod", "status"): {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}},
+}
+"""The fields that stay with their managers, by built-in kind and subresource, where the general rule does not hold."""
 GO_ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 """The characters that Go's JSON encoder escapes, and Python's does not."""
 
@@ -75,9 +89,10 @@ def _update_last_applied(merged: Object, applied: Object) -> Object:
 
 
 def _get_reset_fields(call: Call) -> FieldSet:
-    """The fields that this write cannot own: the status, or for a write to the status everything else."""
-    if call.subresource in ("status", "approval"):
-        return RESET_POD_STATUS if call.resource.plural == "pods" and not call.resource.group else RESET_STATUS
-    if call.resource.plural == "certificatesigningrequests" and call.resource.group == "certificates.k8s.io":
-        return RESET_SIGNING_REQUEST
+    """The fields that this write cannot own. In general that is the status, or for a write to the status the spec."""
+    is_custom = isinstance(call.resource, CustomResource)
+    if not is_custom and (fields := RESET_FIELDS.get((call.resource.kind, call.subresource))):
+        return fields
+    if call.subresource == "status":
+        return _ALL_BUT_STATUS if is_custom else RESET_STATUS
     return RESET_MAIN if "status" in call.resource.subresources else {}

@@ -12,7 +12,7 @@ from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import validate_scale_fields
 from orchestrator.api.custom.validity import compile_validity_test
 from orchestrator.api.custom.value_validation import ABSENT, has_unique_lists, validate_unique_lists, validate_value
-from orchestrator.api.strategy import Rules, restore_user_metadata
+from orchestrator.api.strategy import Rules, restore_metadata
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import ErrorType, FieldError, Path, invalid
@@ -85,7 +85,7 @@ def build_custom_rules(definition: Object, version: Object, schema: Object, sele
         initial_status=get_initial_status,
         bumps_generation=_has_changed_outside_status if has_status else _has_changed_outside_metadata,
         default=limit_defaults(build_normalizer(schema)),
-        on_status_update=restore_user_metadata,
+        on_status_update=restore_metadata,
         check=validate_object,
         check_status=validate_against_old,
         selectable_fields=get_selectable_fields,

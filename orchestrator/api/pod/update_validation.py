@@ -6,6 +6,7 @@ from typing import Any
 
 from orchestrator.api.pod.annotations import validate_annotation_changes
 from orchestrator.api.pod.size_limits import validate_pod_growth
+from orchestrator.apimachinery.differences import format_refused_changes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 
@@ -38,8 +39,9 @@ def _validate_spec_update(after: Object, before: Object) -> list[FieldError]:
     if before.get("schedulingGates"):
         errors.extend(_validate_selector(after, before))
         errors.extend(_validate_node_terms_update(_get_required_node_terms(after), _get_required_node_terms(before)))
-    if _extract_immutable_fields(after, before) != _extract_immutable_fields(before, before):
-        errors.append(forbidden(_SPEC, MUTABLE_FIELDS_MESSAGE))
+    old_fields, new_fields = _extract_immutable_fields(before, before), _extract_immutable_fields(after, before)
+    if new_fields != old_fields:
+        errors.append(forbidden(_SPEC, MUTABLE_FIELDS_MESSAGE + format_refused_changes(old_fields, new_fields, _SPEC)))
     return errors
 
 

@@ -24,7 +24,7 @@ from orchestrator.apimachinery.managed_fields.field_sets import (
     union,
 )
 from orchestrator.apimachinery.managed_fields.layouts import get_layout
-from orchestrator.apimachinery.managed_fields.leaf import ABSENT, Layout, LayoutError
+from orchestrator.apimachinery.managed_fields.leaf import Layout, LayoutError
 from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.shapes import Shape
@@ -259,13 +259,12 @@ class _ApplyOperation:
             claimed = union(claimed, entry.fields)
         everything = named(present)
         rest = self.layout.remove(merged, named(before))
-        retained = {} if rest is ABSENT else named(self.layout.owned_fields(rest, None))
+        retained = named(self.layout.owned_fields(rest, None))
         abandoned = difference(everything, union(retained, named(claimed)))
         pruned = self.layout.remove(merged, abandoned)
-        remaining = {} if pruned is ABSENT else named(self.layout.owned_fields(pruned, None))
+        remaining = named(self.layout.owned_fields(pruned, None))
         abandoned = intersection(difference(everything, remaining), named(before))
-        result = self.layout.remove(merged, abandoned)
-        return {} if result is ABSENT else result
+        return self.layout.remove(merged, abandoned) or {}
 
     def _take_ownership(
         self, own_entry: ManagedFieldsEntry, entries: _Entries, changed: FieldSet, removed: FieldSet, force: bool

@@ -24,8 +24,9 @@ class DeducedLayout(Layout):
         return {f"f:{name}": self.all_fields(item) for name, item in value.items()}
 
     def compare(self, old: Any, new: Any) -> tuple[FieldSet | None, FieldSet | None]:
-        if not isinstance(old, dict) or not isinstance(new, dict):
+        if not isinstance(old, dict | None) or not isinstance(new, dict | None) or not (old or new):
             return MEMBER, None
+        old, new = old or {}, new or {}
         changed: FieldSet = {}
         removed: FieldSet = {}
         for name, item in new.items():
@@ -54,7 +55,7 @@ class DeducedLayout(Layout):
             rest = item if node is None else remove_node(self, item, node)
             if rest is not ABSENT:
                 result[name] = rest
-        return result or ABSENT
+        return result or None
 
 
 DEDUCED = DeducedLayout()

@@ -218,7 +218,7 @@ class MapLayout(Layout):
                 del result[name]
             else:
                 result[name] = rest
-        return result or ABSENT
+        return result or None
 
     def add_declared_parents(self, fields: FieldSet) -> FieldSet:
         result: FieldSet = {}
@@ -395,9 +395,9 @@ class ListLayout(Layout):
         for key, item in self._pair_with_keys(value):
             node = fields.get(key)
             rest = item if node is None else remove_node(self.items, item, node)
-            if rest is not ABSENT:
+            if rest is not ABSENT and rest is not None:
                 result.append(rest)
-        return result or ABSENT
+        return result or None
 
     def add_declared_parents(self, fields: FieldSet) -> FieldSet:
         return {key: self.items.add_declared_parents(node) if node else node for key, node in fields.items()}

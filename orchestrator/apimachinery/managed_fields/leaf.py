@@ -39,7 +39,7 @@ class Layout:
         return applied
 
     def remove(self, value: Any, fields: FieldSet) -> Any:
-        """Returns ``value`` without ``fields``, or ``ABSENT`` if nothing is left."""
+        """Returns ``value`` without ``fields``, or None if nothing is left: an emptied map or list becomes null."""
         return value
 
     def add_declared_parents(self, fields: FieldSet) -> FieldSet:

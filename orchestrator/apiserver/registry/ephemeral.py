@@ -5,6 +5,7 @@ from __future__ import annotations
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.strategy import restore_user_metadata
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.differences import format_refused_changes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden
 
@@ -23,12 +24,13 @@ def keep_only_ephemeral_changes(obj: Object, old: Object) -> None:
 def validate_ephemeral(obj: Object, old: Object) -> list[FieldError]:
     field_errors = validate_changed_pod(obj, old)
     after = {entry.get("name"): entry for entry in obj["spec"].get(FIELD) or ()}
-    for container in old["spec"].get(FIELD) or ():
+    for position, container in enumerate(old["spec"].get(FIELD) or ()):
         name = container["name"]
         if name not in after:
             field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be removed\n'))
         elif after[name] != container:
-            field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be changed\n'))
+            changes = format_refused_changes(container, after[name], PATH.index(position))
+            field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be changed{changes}'))
     return field_errors
 
 

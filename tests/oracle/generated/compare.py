@@ -32,8 +32,8 @@ SAMPLE = Path(__file__).parent / "sample.jsonl.gz"
 ALLOCATED_PORT_FIELDS = frozenset(("nodePort", "healthCheckNodePort"))
 FIRST_NODE_PORT = 30000
 ALLOCATED_PORT = re.compile(r":3\d{4}/")
-INTERNAL = re.compile(r"\n@@.*?(?=, [a-z]+[.:\[]|\]\Z|\Z)", re.DOTALL)
-"""Matches a diff of two Go structs in a message, which Podium cannot reproduce."""
+INTERNAL = re.compile(r"\n(?:@@|  \S+: ).*?(?=, [a-z]+[.:\[]|\]\Z|\Z)", re.DOTALL)
+"""Matches the changes that a refused update lists: upstream as a diff of two Go structs, Podium as field paths."""
 VALUE = re.compile(r"(?:Invalid|Duplicate|Unsupported) value: ")
 PATCHED = re.compile(r'patch: Invalid value: "(?:[^"\\]|\\.)*"')
 

@@ -18,6 +18,7 @@ from orchestrator.api.pod.defaults import canonicalize_quantities, default_claim
 from orchestrator.api.pod.placement_validation import validate_node_selector
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import UNSET, format_object_age, name_of, parse_columns
+from orchestrator.apimachinery.differences import format_refused_changes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
@@ -104,7 +105,7 @@ def _validate_claim_update(new: Object, old: Object) -> list[FieldError]:
         text = (
             "spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims"
         )
-        errors.append(forbidden("spec", text))
+        errors.append(forbidden("spec", text + format_refused_changes(old_immutable, new_immutable, _SPEC)))
     capacity = (status.get("capacity") or {}).get("storage") or "0"
     if (
         compare_quantities(_get_requested_storage(new_spec), _get_requested_storage(old_spec)) < 0
@@ -265,9 +266,8 @@ def _validate_volume_update(new: Object, old: Object) -> list[FieldError]:
     elif new_spec.get(_ATTRIBUTES) != old_spec.get(_ATTRIBUTES):
         errors.extend(_validate_attributes_class(new_spec))
     if before != after:
-        errors.append(
-            forbidden("spec.persistentvolumesource", "spec.persistentvolumesource is immutable after creation")
-        )
+        text = "spec.persistentvolumesource is immutable after creation"
+        errors.append(forbidden("spec.persistentvolumesource", text + format_refused_changes(before, after, _SPEC)))
     errors.extend(validate_immutable("volumeMode", new_spec.get("volumeMode"), old_spec.get("volumeMode")))
     affinity = new_spec.get("nodeAffinity")
     if affinity != old_spec.get("nodeAffinity"):

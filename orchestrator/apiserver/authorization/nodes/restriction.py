@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.differences import format_refused_changes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import MIRROR
 from orchestrator.apimachinery.quoting import quote
@@ -179,11 +180,12 @@ class NodeRestriction:
             raise write.forbidden("may only update PVC status")
         assert write.new is not None
         assert write.old is not None
-        if _strip_kubelet_fields(write.new) != _strip_kubelet_fields(write.old):
+        before, after = _strip_kubelet_fields(write.old), _strip_kubelet_fields(write.new)
+        if after != before:
             reason = (
                 f"node {quote(node)} is not allowed to update fields other than status.quantity and status.conditions"
             )
-            raise write.forbidden(reason)
+            raise write.forbidden(f"{reason}:{format_refused_changes(before, after, '')}")
 
     async def _check_token_request(self, node: str, write: Write) -> None:
         if write.call.subresource != "token":
