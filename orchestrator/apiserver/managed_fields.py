@@ -10,24 +10,18 @@ from orchestrator.api.strategy import STATUS_KEEPS_USER_METADATA
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields import apply as server_side
 from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED, RESET_MAIN, RESET_STATUS
-from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, OTHERS, FieldSet
+from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
 from orchestrator.apimachinery.meta import MAX_ANNOTATION_BYTES
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import get_schema_type
 
 _ALL_BUT_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": MEMBER}
-_ALL_BUT_RESOURCES: FieldSet = {OTHERS: {OTHERS: MEMBER, "f:resources": None, "f:resizePolicy": None}}
 RESET_FIELDS: dict[tuple[str, str], FieldSet] = {
     **{(kind, "status"): _ALL_BUT_STATUS for kind in STATUS_KEEPS_USER_METADATA},
     ("CertificateSigningRequest", ""): {**RESET_MAIN, **RESET_STATUS},
     ("CertificateSigningRequest", "approval"): {**RESET_STATUS, "f:status": {"f:certificate": MEMBER}},
     ("CertificateSigningRequest", "status"): {**RESET_STATUS, "f:status": {"f:conditions": MEMBER}},
     ("Deployment", "status"): {**RESET_STATUS, "f:metadata": {"f:labels": MEMBER}},
-    ("Pod", "ephemeralcontainers"): {OTHERS: MEMBER, "f:spec": {OTHERS: MEMBER, "f:ephemeralContainers": None}},
-    ("Pod", "resize"): {
-        OTHERS: MEMBER,
-        "f:spec": {OTHERS: MEMBER, "f:containers": _ALL_BUT_RESOURCES, "f:initContainers": _ALL_BUT_RESOURCES},
-    },
     ("Pod", "status"): {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}},
 }
 """The fields that stay with their managers, by built-in kind and subresource, where the general rule does not hold."""

@@ -193,3 +193,17 @@ def test_the_ratio_of_a_limit_range_fits_its_minimum_and_maximum() -> None:
 
     assert errors("4") == []
     assert errors("4100m") == ["ratio 4100m is greater than max/min = 4.000000"]
+
+
+def test_addresses_of_pods_and_endpoints_get_a_warning_if_they_are_not_canonical():
+    addresses = [{"ip": "fd00::1"}, {"ip": "fd00:0::2"}]
+    warnings = find_rules("", "Pod").warn_status({"status": {"podIPs": addresses}})
+    warnings += find_rules("", "Endpoints").warnings({"subsets": [{"addresses": addresses}]}, None)
+    assert [warning.partition(":")[0] for warning in warnings] == ["status.podIPs[1].ip", "subsets[0].addresses[1].ip"]
+
+
+def test_a_webhook_rule_that_names_a_review_gets_a_warning():
+    rules = [{"apiGroups": ["authentication.k8s.io"], "resources": [name]} for name in ("*", "tokenreviews")]
+    kind = find_rules("admissionregistration.k8s.io", "ValidatingWebhookConfiguration")
+    [warning] = kind.warnings({"webhooks": [{"rules": rules}]}, None)
+    assert warning.startswith("webhooks[0].rules[1]: tokenreviews.authentication.k8s.io is excluded")

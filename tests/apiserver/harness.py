@@ -38,7 +38,9 @@ from tests.harness import Harness
 ADMIN = Identity("admin", ("system:masters", "system:authenticated"))
 GROUPS = {
     "endpointslices": ("discovery.k8s.io", "v1"),
+    "daemonsets": ("apps", "v1"),
     "deployments": ("apps", "v1"),
+    "jobs": ("batch", "v1"),
     "roles": ("rbac.authorization.k8s.io", "v1"),
 }
 GROUPS |= {"rolebindings": GROUPS["roles"], "poddisruptionbudgets": ("policy", "v1")}

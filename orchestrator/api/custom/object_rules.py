@@ -17,6 +17,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import ErrorType, FieldError, Path, invalid
 from orchestrator.apimachinery.jsonpath import PathError, find, format_value
+from orchestrator.apimachinery.meta import STANDARD_FINALIZERS
 
 ROOT = Path()
 BLOCKING = frozenset(
@@ -36,6 +37,13 @@ class CustomRules(Rules):
 
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         return [*Rules.validate_status(self, new, old)]
+
+    def warnings(self, new: Object, old: Object | None) -> list[str]:
+        """Warns about the added finalizers that a built-in kind would refuse."""
+        added = set(new["metadata"].get("finalizers") or ())
+        if added and old is not None:
+            added.difference_update(old["metadata"].get("finalizers") or ())
+        return [_format_finalizer_warning(name) for name in sorted(added - STANDARD_FINALIZERS) if "/" not in name]
 
     def wants_qualified_finalizers(self) -> bool:
         return False
@@ -93,6 +101,11 @@ def build_custom_rules(definition: Object, version: Object, schema: Object, sele
         row=row,
         unconditional_update=False,
     )
+
+
+def _format_finalizer_warning(name: str) -> str:
+    form = "a domain-qualified finalizer name" + (" including a path (/)" if "." in name else "")
+    return f'metadata.finalizers: "{name}": prefer {form} to avoid accidental conflicts with other finalizer writers'
 
 
 def _read_field_text(path: str, obj: Object) -> str:

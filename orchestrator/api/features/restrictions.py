@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from orchestrator.api.features.fields import POD_SPEC
-from orchestrator.api.strategy import no_errors
+from orchestrator.api.strategy import no_errors, no_op_update
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, validate_immutable
 from orchestrator.apimachinery.names import check_dns_1035_label
@@ -113,11 +113,16 @@ RESTRICTIONS = (
 
 REPLACED_RULES: tuple[tuple[str, str, dict[str, Any]], ...] = (
     ("HPAGeneration", "HorizontalPodAutoscaler", {"bumps_generation": None}),
+    ("PodLevelResourcesFixDefaulting", "Pod", {"on_update": no_op_update}),
     ("RelaxedServiceNameValidation", "Service", {"name_rule": check_dns_1035_label}),
     *(
         ("ManifestBasedAdmissionControlConfig", f"{phase}{kind}", {"check_new": no_errors})
         for phase in ("Mutating", "Validating")
         for kind in ("AdmissionPolicy", "AdmissionPolicyBinding", "WebhookConfiguration")
+    ),
+    *(
+        ("ExcludeAdmissionWebhookVirtualResources", f"{phase}WebhookConfiguration", {"warn": None})
+        for phase in ("Mutating", "Validating")
     ),
 )
 """Rows of a gate, a kind, and the fields of the kind's ``Rules`` that have another value while the gate is off."""

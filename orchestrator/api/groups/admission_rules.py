@@ -13,6 +13,15 @@ from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid
 from orchestrator.apimachinery.names import check_label_key
 
 GROUP = "admissionregistration.k8s.io"
+REVIEWS = {
+    ("authentication.k8s.io", "selfsubjectreviews"),
+    ("authentication.k8s.io", "tokenreviews"),
+    ("authorization.k8s.io", "localsubjectaccessreviews"),
+    ("authorization.k8s.io", "selfsubjectaccessreviews"),
+    ("authorization.k8s.io", "selfsubjectrulesreviews"),
+    ("authorization.k8s.io", "subjectaccessreviews"),
+}
+"""No webhook or policy sees these resources. They hold tokens, and kubelets and aggregated servers need them."""
 STATIC_SUFFIX = ".static.k8s.io"
 """The end of the names of webhook configurations, policies and bindings that are loaded from files."""
 RESERVED_SUFFIX_MESSAGE = (

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from orchestrator.api.groups.admission_rules import (
     GROUP,
+    REVIEWS,
     forbid_static_name,
     set_matching_defaults,
     set_rule_defaults,
@@ -172,6 +173,18 @@ def _validate_service_reference(service: Object, path: Path) -> Iterator[FieldEr
             )
 
 
+def _collect_rule_warnings(obj: Object) -> list[str]:
+    """Warns about rules without wildcards that name a resource which no webhook sees."""
+    return [
+        f"webhooks[{position}].rules[{number}]: {resource}.{group} is excluded from admission webhooks; "
+        "this rule will have no effect"
+        for position, webhook in enumerate(obj.get("webhooks") or ())
+        for number, rule in enumerate(webhook.get("rules") or ())
+        for group, resource in sorted(REVIEWS)
+        if group in rule["apiGroups"] and resource in rule["resources"] and "*" not in rule["resources"]
+    ]
+
+
 def _have_webhooks_changed(new: Object, old: Object) -> bool:
     return new.get("webhooks") != old.get("webhooks")
 
@@ -190,6 +203,7 @@ def _build_webhook_rules(kind: str, default: Callable[[Object], None]) -> Rules:
         default=default,
         check=_validate_webhooks,
         check_new=forbid_static_name,
+        warn=_collect_rule_warnings,
         columns=parse_columns("Name", "Webhooks:int", "Age"),
         row=_build_webhooks_row,
     )

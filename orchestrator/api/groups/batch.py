@@ -11,7 +11,7 @@ from zoneinfo import available_timezones
 from orchestrator.api.groups.core.warnings import make_template_warning_collector, name_warnings
 from orchestrator.api.groups.job_policies import validate_failure_policy, validate_success_policy
 from orchestrator.api.groups.job_status import validate_job_status
-from orchestrator.api.groups.workload_rules import WorkloadRules
+from orchestrator.api.groups.workload_rules import WorkloadRules, inherit_template_labels
 from orchestrator.api.groups.workload_validation import is_invalid_selector, validate_non_negative
 from orchestrator.api.pod.defaults import default_template
 from orchestrator.api.pod.validation import MAX_INT32, validate_template
@@ -106,25 +106,23 @@ def set_cron_job_defaults(obj: Object) -> None:
     _set_failure_policy_defaults(job["spec"].get("podFailurePolicy"))
 
 
+def _build_identity_labels(meta: Object) -> dict[str, str]:
+    uid, name = meta.get("uid", ""), meta.get("name", "")
+    return {"controller-uid": uid, "job-name": name, f"{_PREFIX}controller-uid": uid, f"{_PREFIX}job-name": name}
+
+
 def _prepare_job_for_create(obj: Object) -> None:
-    """Sets the selector and labels from the job's uid, unless ``manualSelector`` is set."""
+    """Adds the selector and labels for the job's uid, unless ``manualSelector`` is set."""
     spec, meta = obj["spec"], obj["metadata"]
     if spec.get("manualSelector"):
         return
-    uid, name = meta.get("uid", ""), meta.get("name", "")
-    identity = {
-        f"{_PREFIX}controller-uid": uid,
-        f"{_PREFIX}job-name": name,
-        "controller-uid": uid,
-        "job-name": name,
-    }
     template = spec["template"].setdefault("metadata", {})
-    labels = {**(template.get("labels") or {}), **identity}
+    labels = _build_identity_labels(meta) | (template.get("labels") or {})
     if not meta.get("labels") or meta["labels"] is template.get("labels"):
         meta["labels"] = dict(labels)
     template["labels"] = labels
     selector = spec.get("selector") or {}
-    matched = {**(selector.get("matchLabels") or {}), f"{_PREFIX}controller-uid": uid}
+    matched = {f"{_PREFIX}controller-uid": meta.get("uid", ""), **(selector.get("matchLabels") or {})}
     spec["selector"] = {**selector, "matchLabels": matched}
 
 
@@ -252,6 +250,20 @@ def _get_failure_policy_rules(spec: Object) -> list[Object] | None:
 def _validate_new_job(obj: Object) -> list[FieldError]:
     """Rules that a stored job may break. An update is held to them only if the job kept them before."""
     return _validate_manager_and_index_limits(obj["spec"], _SPEC)
+
+
+def _validate_generated_selector(obj: Object) -> list[FieldError]:
+    """Without ``manualSelector``, the identifying labels and the selector must be those of this job, not of a copy."""
+    spec, identity = obj["spec"], _build_identity_labels(obj["metadata"])
+    if spec.get("manualSelector"):
+        return []
+    labels, path = spec["template"]["metadata"]["labels"], _SPEC.child("template", "metadata", "labels")
+    errors = [
+        invalid(path.key(key), labels, f"must be '{value}'") for key, value in identity.items() if labels[key] != value
+    ]
+    if not is_invalid_selector(spec["selector"]) and not from_label_selector(spec["selector"]).matches(identity):
+        errors.append(invalid(_SPEC.child("selector"), spec["selector"], "`selector` not auto-generated"))
+    return errors
 
 
 def _validate_new_cron_job(obj: Object) -> list[FieldError]:
@@ -490,8 +502,9 @@ RULES = (
         bumps_generation=spec_changed,
         default=set_job_defaults,
         on_create=_prepare_job_for_create,
+        on_status_update=inherit_template_labels,
         check=validate_job,
-        check_new=_validate_new_job,
+        check_new=lambda obj: _validate_new_job(obj) + _validate_generated_selector(obj),
         warn=_make_job_warning_collector("spec"),
         check_update=_validate_job_update,
         check_status=validate_job_status,

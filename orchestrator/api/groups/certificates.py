@@ -222,7 +222,6 @@ RULES = (
         name_rule=check_path_segment,
         has_status=True,
         check=_validate_csr,
-        check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
         check_status=_validate_csr_status,
         selectable_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
         columns=parse_columns("Name", "Age", "SignerName", "Requestor", "RequestedDuration", "Condition"),

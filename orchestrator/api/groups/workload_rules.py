@@ -9,6 +9,13 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 
 
+def inherit_template_labels(new: Object, old: Object) -> None:
+    """A Job or ReplicationController whose labels a status write removes gets those of its template, its default."""
+    labels = ((old["spec"].get("template") or {}).get("metadata") or {}).get("labels")
+    if labels and not new["metadata"].get("labels"):
+        new["metadata"]["labels"] = labels
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class WorkloadRules(Rules):
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:

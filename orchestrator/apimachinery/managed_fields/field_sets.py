@@ -15,8 +15,6 @@ from typing import Any
 FieldSet = dict[str, Any]
 MEMBER: FieldSet = {}
 """A node that is a member without children. Immutable."""
-OTHERS = "*"
-"""The wildcard in a pattern of ``remove_subtrees``."""
 
 
 def is_member(node: FieldSet) -> bool:
@@ -103,23 +101,18 @@ def _difference_node(left: FieldSet, right: FieldSet) -> FieldSet | None:
 
 
 def remove_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
-    """Returns ``left`` without the members of ``right`` and without all their descendants.
-
-    ``right`` may be a pattern: the key ``OTHERS`` stands for the keys that a node does not name, and the value None
-    keeps a subtree.
-    """
+    """Returns ``left`` without the members of ``right`` and without all their descendants."""
     if not left or not right:
         return left
     result: FieldSet = {}
-    others = right.get(OTHERS)
     for key, node in left.items():
-        other = right.get(key, others)
-        if other is None or key == ".":
+        other = right.get(key)
+        if other is None:
             result[key] = node
         elif not is_member(other):
             rest = remove_subtrees(node, other)
             if rest or not node:
-                result[key] = MEMBER if rest == {".": MEMBER} else rest
+                result[key] = rest
     return result
 
 

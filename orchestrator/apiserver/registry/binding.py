@@ -75,6 +75,9 @@ def _require_bindable(binding_metadata: Object, pod: Object) -> None:
     if uid and uid != metadata["uid"]:
         reason = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {metadata['uid']}"
         raise errors.conflict("", "pods/binding", name, reason)
+    if (version := binding_metadata.get("resourceVersion")) and version != metadata["resourceVersion"]:
+        versions = f"precondition: {version}, ResourceVersion in object meta: {metadata['resourceVersion']}"
+        raise errors.conflict("", "pods", name, f"Precondition failed: ResourceVersion in {versions}")
     if metadata.get("deletionTimestamp"):
         raise errors.conflict("", "pods/binding", name, f"pod {name} is being deleted, cannot be assigned to a host")
     if spec.get("nodeName"):

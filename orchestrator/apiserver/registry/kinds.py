@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.authorization.authorizer import Authorizer, attributes_of_target
 from orchestrator.apiserver.authorization.write_checks import is_caller_allowed
@@ -22,6 +21,7 @@ from orchestrator.apiserver.registry.policy_parameters import check_parameter_ac
 from orchestrator.apiserver.registry.services import reserve_addresses_and_ports
 from orchestrator.apiserver.registry.signing_requests import GROUP as CERTIFICATES
 from orchestrator.apiserver.registry.signing_requests import check_signing_request, check_trust_bundle
+from orchestrator.apiserver.registry.tls_secrets import warn_of_unusable_key_pair
 from orchestrator.apiserver.resource_lookup import require_creatable
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import Verb
@@ -62,6 +62,8 @@ class KindChecks:
         if resource.group == DEVICES:
             admit_device_write(self._mirror, write)
             return
+        if resource.kind == "PersistentVolume" and not resource.group:
+            _set_phase_transition_time(write)
         if write.call.subresource:
             return
         grants = ESCALATION_CHECKS.get((resource.group, resource.kind))
@@ -69,8 +71,11 @@ class KindChecks:
             grants(self._authorizer, write)
         elif resource.group == ADMISSION:
             check_parameter_access(self._authorizer, self._kinds, self._mirror, write)
-        elif write.old is None and not resource.group:
-            _prepare_new_core_object(write, resource.kind)
+        elif resource.kind == "Secret" and not resource.group:
+            warn_of_unusable_key_pair(write)
+        elif resource.kind == "Pod" and not resource.group and write.old is None:
+            assert write.new is not None
+            forbid_ephemeral_on_create(write.new)
 
     def authorize_creation(self, write: Write) -> None:
         """A PUT or a server-side apply that creates its object needs the permission to create, too."""
@@ -89,10 +94,12 @@ class KindChecks:
         return None
 
 
-def _prepare_new_core_object(write: Write, kind: str) -> None:
-    obj: Object | None = write.new
-    assert obj is not None
-    if kind == "Pod":
-        forbid_ephemeral_on_create(obj)
-    elif kind == "PersistentVolume":
-        obj["status"] = (obj.get("status") or {}) | {"lastPhaseTransitionTime": rfc3339(write.call.now)}
+def _set_phase_transition_time(write: Write) -> None:
+    """Record when the phase of a PersistentVolume changed, unless the client gives a new time."""
+    assert write.new is not None
+    key = "lastPhaseTransitionTime"
+    status, before = write.new.get("status") or {}, (write.old or {}).get("status") or {}
+    if status.get(key) in (None, before.get(key)):
+        time = before.get(key) if status.get("phase") == before.get("phase") else rfc3339(write.call.now)
+        if time is not None:
+            write.new["status"] = status | {key: time}

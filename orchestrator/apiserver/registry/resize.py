@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from orchestrator.api.pod.qos import qos_class
+from orchestrator.api.pod.resources import default_pod_resources, validate_pod_resources
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.pod_totals import sum_pod_resources
 from orchestrator.api.strategy import restore_user_metadata
@@ -37,6 +38,7 @@ def keep_only_resize_changes(obj: Object, old: Object) -> None:
             ]
     if sent.get("resources"):
         spec["resources"] = sent["resources"]
+    default_pod_resources(spec)
     obj["spec"] = spec
 
 
@@ -50,6 +52,9 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     if MIRROR in (old["metadata"].get("annotations") or {}):
         return [forbidden(Path(""), "static pods cannot be resized")]
     errors = validate_changed_pod(new, old)
+    if new["spec"].get("resources"):
+        stored = validate_pod_resources(old["spec"]) if old["spec"].get("resources") else []
+        errors += [error for error in validate_pod_resources(new["spec"]) if error not in stored]
     old_class = (old.get("status") or {}).get("qosClass") or qos_class(old["spec"])
     if qos_class(new["spec"]) != old_class:
         errors.append(invalid(SPEC, old_class, "Pod QOS Class may not change as a result of resizing"))

@@ -15,12 +15,13 @@ from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.field import Path, invalid
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.apiserver.call import Call, body_response
-from orchestrator.apiserver.managed_fields import track_update_ownership
+from orchestrator.apiserver.managed_fields import server_side_apply, track_update_ownership
 from orchestrator.apiserver.objects import check_kind, set_name_from_path
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.patch import apply_patch_document, build_invalid_patch_error
+from orchestrator.apiserver.writes.update import check_preconditions
 from orchestrator.apiserver.writes.write import Write
-from orchestrator.client.protocol import Response, Verb
+from orchestrator.client.protocol import PatchType, Response, Verb
 
 SCALE = ("autoscaling", "v1", "Scale")
 SCALE_METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
@@ -99,6 +100,8 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
     if result.errors:
         raise errors.bad_request(f'Scale in version "v1" cannot be handled as a Scale: {result.errors[0]}')
     scale: Object = result.obj
+    if call.verb == Verb.UPDATE:
+        check_preconditions(call, {"metadata": scale.get("metadata") or {}}, old)
     set_name_from_path(call, scale.setdefault("metadata", {}))
     replicas = (scale.get("spec") or {}).get("replicas", 0)
     if replicas < 0:
@@ -119,11 +122,25 @@ def apply_scale(write: Write, kinds: ResourceCatalog) -> None:
     paths = _get_scale_paths(write.call)
     obj: Object = deep_copy(old)
     replicas = (requested_scale.get("spec") or {}).get("replicas", 0)
-    set_at_path(obj, paths.replicas if paths is not None else "spec.replicas", replicas)
-    track_update_ownership(kinds, write.call, old, obj)
-    if not replicas:
-        _drop_scale_managers(obj["metadata"])
+    path = paths.replicas if paths is not None else "spec.replicas"
+    set_at_path(obj, path, replicas)
+    if write.call.request.patch_type is PatchType.APPLY:
+        _track_apply_ownership(kinds, write.call, old, obj, path)
+    else:
+        track_update_ownership(kinds, write.call, old, obj)
+        if not replicas:
+            _drop_scale_managers(obj["metadata"])
     write.new = obj
+
+
+def _track_apply_ownership(kinds: ResourceCatalog, call: Call, old: Object, new: Object, path: str) -> None:
+    """Note an applied Scale as an apply of the workload's replicas. Raises Conflict if another manager owns them."""
+    applied = {"apiVersion": call.resource.api_version, "kind": call.resource.kind, "metadata": {"name": call.name}}
+    if get_at_path(call.decode_body(), "spec.replicas") is not None:
+        set_at_path(applied, path, get_at_path(new, path))
+    new["metadata"].pop("managedFields", None)
+    if entries := server_side_apply(kinds, call, old, applied)["metadata"].get("managedFields"):
+        new["metadata"]["managedFields"] = entries
 
 
 def _drop_scale_managers(metadata: Object) -> None:

@@ -114,8 +114,8 @@ def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | 
         if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS:
             _drop_old_node_ports(spec, list_node_ports(old))
         return []
-    old_ports = _index_old_node_ports(old)
-    needed = spec.get("type") == "NodePort" or spec.get("allocateLoadBalancerNodePorts", True)
+    old_ports = _index_inherited_node_ports(spec, (old or {}).get("spec") or {})
+    needed = _needs_node_ports(spec)
     ports = []
     shared: dict[int, int] = {}
     # In a new Service, the protocols of one port number share the first node port that is named or allocated for it.
@@ -125,7 +125,7 @@ def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | 
     for position, port in enumerate(spec.get("ports") or ()):
         port = dict(port)
         ports.append(port)
-        wanted = port.get("nodePort") or old_ports.get(_get_port_key(port), 0)
+        wanted = port.get("nodePort") or old_ports.get(port.get("name") or "", 0)
         if not wanted and needed and old is None:
             wanted = by_number.get(port.get("port"), 0)
         if wanted in shared.values() and wanted:
@@ -162,14 +162,18 @@ def _needs_health_check_port(spec: Object) -> bool:
     return spec.get("type") == "LoadBalancer" and spec.get("externalTrafficPolicy") == "Local"
 
 
-def _get_port_key(port: Object) -> tuple[str, str, int]:
-    return port.get("name") or "", port.get("protocol") or "TCP", port.get("port") or 0
+def _needs_node_ports(spec: Object) -> bool:
+    allocates = spec.get("type") == "LoadBalancer" and spec.get("allocateLoadBalancerNodePorts", True)
+    return spec.get("type") == "NodePort" or bool(allocates)
 
 
-def _index_old_node_ports(old: Object | None) -> dict[tuple[str, str, int], int]:
-    """The current node ports, which an update keeps if it names none."""
-    ports = ((old or {}).get("spec") or {}).get("ports") or ()
-    return {_get_port_key(port): port["nodePort"] for port in ports if port.get("nodePort")}
+def _index_inherited_node_ports(spec: Object, before: Object) -> dict[str, int]:
+    """The node ports that an update keeps if it omits them, by port name. One that it gives to a port is not kept."""
+    if not (_needs_node_ports(spec) and _needs_node_ports(before)):
+        return {}
+    named = {port.get("nodePort") for port in spec.get("ports") or ()}
+    ports = (port for port in before.get("ports") or () if port.get("nodePort"))
+    return {port.get("name") or "": port["nodePort"] for port in ports if port["nodePort"] not in named}
 
 
 def _drop_old_node_ports(spec: Object, before: list[int]) -> None:

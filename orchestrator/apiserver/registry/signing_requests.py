@@ -35,14 +35,22 @@ def check_signing_request(authorizer: Authorizer, write: Write) -> None:
         obj["status"] = {**old_status, "conditions": status.get("conditions") or []}
     elif write.call.subresource == "status":
         _forbid_new_decisions(write, status, old_status)
-        decided = [condition for condition in old_status.get("conditions") or () if condition.get("type") in DECISIONS]
-        others = [condition for condition in status.get("conditions") or () if condition.get("type") not in DECISIONS]
-        obj["status"] = {**status, "conditions": [*decided, *others]} if decided or others else status
+        decided = {item["type"]: item for item in old_status.get("conditions") or () if item.get("type") in DECISIONS}
+        conditions = [decided.get(item.get("type"), item) for item in status.get("conditions") or ()]
+        obj["status"] = {**status, "conditions": conditions} if conditions else status
         if any(obj["status"].get(key) != old_status.get(key) for key in ("certificate", "conditions")):
             _require_signer_permission(authorizer, write, "sign", old)
     else:
+        _restore_spec(write, obj, old)
         return
     _set_condition_times(obj["status"], old_status, rfc3339(write.call.now))
+
+
+def _restore_spec(write: Write, obj: Object, old: Object) -> None:
+    """An update keeps the stored spec, so a manifest without the recorded user can replace its object."""
+    if any(value != old["spec"].get(key) for key, value in (obj.get("spec") or {}).items()):
+        write.call.warnings.append("spec: the change was ignored, because the spec of a signing request is immutable")
+    obj["spec"] = old["spec"]
 
 
 def _forbid_new_decisions(write: Write, status: Object, old_status: Object) -> None:

@@ -10,7 +10,6 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.registry.binding import bind_pod, binding_key, build_created_response, decode_binding
-from orchestrator.apiserver.registry.finalize import finalize_namespace
 from orchestrator.apiserver.registry.reviews import KINDS as REVIEWS
 from orchestrator.apiserver.registry.scale import apply_scale, build_scale_response, decode_scale
 from orchestrator.apiserver.writes.create import build_new_object
@@ -62,7 +61,7 @@ ACTIONS: dict[tuple[str, str, Verb], WriteAction] = {
     ("Pod", "resize", Verb.PATCH): PATCH,
     ("CertificateSigningRequest", "approval", Verb.UPDATE): UPDATE,
     ("CertificateSigningRequest", "approval", Verb.PATCH): PATCH,
-    ("Namespace", "finalize", Verb.UPDATE): WriteAction(Operation.UPDATE, finalize_namespace, prepares=False),
+    ("Namespace", "finalize", Verb.UPDATE): UPDATE,
 }
 """The actions by kind, subresource and verb."""
 

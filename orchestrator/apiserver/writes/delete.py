@@ -6,6 +6,7 @@ import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog, is_established
 from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.groups.scheduling import SYSTEM_CLASSES
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apimachinery.meta import parse_time, rfc3339
@@ -28,6 +29,8 @@ def plan_deletion(write: Write, kinds: ResourceCatalog) -> None:
     Conflict."""
     options = write.call.options
     warn_of_orphans(write.call, options)
+    if _get_built_in_kind(write.call) == "PriorityClass" and write.name in SYSTEM_CLASSES:
+        raise write.forbidden("this is a system priority class and cannot be deleted")
     if write.old is None:
         if write.marked_for_deletion is None:
             raise write.call.not_found()
@@ -83,7 +86,7 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
     marked = obj | {"metadata": metadata}
     kind = _get_built_in_kind(call)
     policy = "" if kind == "Event" else options.propagation_policy  # An Event has no dependents.
-    if not policy and kind in ORPHANING_KINDS and not metadata.get("finalizers"):
+    if not policy and kind in ORPHANING_KINDS and FOREGROUND not in (metadata.get("finalizers") or ()):
         policy = "Orphan"
     finalizers = adjust_finalizers(metadata.get("finalizers") or [], policy)
     if kind == "CustomResourceDefinition" and is_established(obj) and CRD_CLEANUP_FINALIZER not in finalizers:

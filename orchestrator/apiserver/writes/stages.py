@@ -348,6 +348,8 @@ class WritePipeline:
             rules.prepare_create(obj)
         elif write.call.subresource in ("status", "approval"):
             rules.prepare_status(obj, old)
+        elif write.call.subresource == "finalize":  # Any other update of a namespace keeps the stored spec.
+            rules.prepare_update(obj, old | {"spec": obj["spec"]})
         else:
             if write.call.subresource == "ephemeralcontainers":
                 keep_only_ephemeral_changes(obj, old)

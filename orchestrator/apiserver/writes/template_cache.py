@@ -76,9 +76,11 @@ _decode_metadata_fields = msgspec.msgpack.Decoder(MetadataFields).decode
 def _meets_binding_preconditions(
     call: Call, current: Value | None, metadata: MetadataFields, placeholders: list[str]
 ) -> bool:
-    """A binding over HTTPS needs its stages, in which admission adds the topology labels of the node."""
+    """A binding over HTTPS needs its stages, in which admission adds the topology labels of the node. So does one
+    that requires a revision of the pod."""
     name, uid, node = placeholders
-    return name == call.name and uid in ("", metadata.uid) and bool(node) and not call.identity.remote
+    needs_stages = call.identity.remote or b"resourceVersion" in call.request.body
+    return name == call.name and uid in ("", metadata.uid) and bool(node) and not needs_stages
 
 
 def _meets_status_preconditions(

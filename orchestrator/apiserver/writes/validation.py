@@ -28,7 +28,7 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
         raise errors.invalid(
             resource.group, resource.kind, write.new["metadata"].get("name", ""), [*earlier_errors, *field_errors]
         )
-    if rules.warn is not None and write.call.subresource in ("", "scale"):
+    if write.call.subresource in ("", "scale"):
         write.call.warnings.extend(rules.warnings(write.new, write.old))
     elif rules.warn_status is not None and write.call.subresource == "status":
         write.call.warnings.extend(rules.warn_status(write.new))

@@ -71,3 +71,17 @@ async def test_the_protocols_of_one_port_share_a_node_port(tcp, udp):
             port["nodePort"] for port in body_of(await api.create("services", service))["spec"]["ports"]
         )
     assert first == second == (tcp | udp).get("nodePort", first) != other
+
+
+async def test_an_update_keeps_an_omitted_node_port_by_the_name_of_its_port():
+    async def replace_ports(*ports, **spec):
+        response = await api.update("services", load_balancer_service("web", ports=ports, **spec))
+        return [port.get("nodePort") for port in body_of(response)["spec"]["ports"]]
+
+    first, second = {"name": "a", "port": 81}, {"name": "b", "port": 82, "nodePort": 30080}
+    async with start_api_server() as api:
+        await replace_ports({"name": "a", "port": 80, "nodePort": 30080})
+        assert await replace_ports(first) == [30080]
+        allocated, moved = await replace_ports(first, second)
+        assert allocated != moved == 30080
+        assert await replace_ports(first, allocateLoadBalancerNodePorts=False) == [None]

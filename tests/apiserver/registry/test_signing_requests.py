@@ -54,3 +54,20 @@ async def test_the_spec_is_stored_without_a_manager() -> None:
         assert "managedFields" not in body_of(created)["metadata"] | body_of(first)["metadata"]
         assert (first.code, second.code) == (201, 200)
         assert body_of(second)["spec"]["request"] == applied["spec"]["request"]
+
+
+@pytest.mark.parametrize(("change", "warnings"), [({}, 0), ({"usages": ["server auth"]}, 1)])
+async def test_an_update_keeps_the_spec_and_warns_if_it_differs(change, warnings):
+    manifest = signing_request()
+    async with start_api_server() as api:
+        created = body_of(await api.create(CSR, manifest))
+        response = await api.update(CSR, manifest | {"spec": manifest["spec"] | change})
+    assert (body_of(response)["spec"], len(response.warnings)) == (created["spec"], warnings)
+
+
+async def test_a_status_write_that_removes_the_approval_is_refused():
+    approved = {"status": {"conditions": [{"type": "Approved", "status": "True"}]}}
+    async with start_api_server() as api:
+        await api.create(CSR, signing_request())
+        await api.patch(CSR, "r", approved, subresource="approval")
+        assert (await api.patch(CSR, "r", {"status": {"conditions": []}}, subresource="status")).code == 422

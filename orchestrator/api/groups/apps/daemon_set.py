@@ -32,6 +32,7 @@ from orchestrator.apimachinery.field import (
     not_supported,
     required,
 )
+from orchestrator.apimachinery.limits import is_decimal
 
 _SPEC = Path("spec")
 TEMPLATE_GENERATION = "deprecated.daemonset.template.generation"
@@ -56,7 +57,8 @@ def set_daemon_set_defaults(obj: Object) -> None:
 
 def _prepare_for_create(obj: Object) -> None:
     annotations = dict(obj["metadata"].get("annotations") or {})
-    annotations[TEMPLATE_GENERATION] = "1"
+    sent = annotations.get(TEMPLATE_GENERATION) or ""  # A restored DaemonSet continues its count.
+    annotations[TEMPLATE_GENERATION] = str(max(int(sent), 1)) if is_decimal(sent) else "1"
     obj["metadata"]["annotations"] = annotations
 
 

@@ -50,7 +50,7 @@ def _validate_finalizers(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     for name in (obj.get("spec") or {}).get("finalizers") or ():
         errors.extend(invalid(path, name, text) for text in check_label_key(name))
-        if "/" not in name and name not in (FINALIZER, "orphan"):
+        if "/" not in name and name not in (FINALIZER, "orphan", "foregroundDeletion"):
             errors.append(invalid(path, name, "name is neither a standard finalizer name nor is it fully qualified"))
     return errors
 

@@ -10,6 +10,7 @@ import msgspec
 from orchestrator.api.groups.core.pod_table import POD_COLUMNS, build_pod_row, pod_row_conditions
 from orchestrator.api.groups.core.warnings import make_template_warning_collector, pod_warnings
 from orchestrator.api.groups.workload_rules import WorkloadRules
+from orchestrator.api.kind_warnings import warn_noncanonical_address
 from orchestrator.api.pod.app_armor import copy_app_armor_annotations, list_copy_warnings
 from orchestrator.api.pod.defaults import default_pod, default_pod_status, default_template
 from orchestrator.api.pod.label_keys import merge_label_keys
@@ -50,6 +51,12 @@ def _prepare_for_create(pod: Object) -> None:
         pod["status"]["qosClass"] = qos_class(spec)
 
 
+def _keep_pod_resources(new: Object, old: Object) -> None:
+    """An update that omits ``spec.resources`` keeps them, because older clients do not know the field."""
+    if "resources" in old["spec"]:
+        new["spec"].setdefault("resources", old["spec"]["resources"])
+
+
 def _fill_status_defaults(obj: Object) -> None:
     """Add Go's zero values to conditions and container statuses, and complete ``podIP`` and ``podIPs``."""
     status = obj.get("status")
@@ -70,18 +77,33 @@ def _fill_status_defaults(obj: Object) -> None:
 
 
 def _prepare_for_status_update(new: Object, old: Object) -> None:
-    """Prepares a status update: keeps the stored owners, and the stored QoS class and claim statuses if omitted."""
+    """Prepares a status update: keeps the stored owners, and the parts of the status that older clients omit."""
     meta, old_meta = new["metadata"], old["metadata"]
     if "ownerReferences" in old_meta:
         meta["ownerReferences"] = old_meta["ownerReferences"]
     else:
         meta.pop("ownerReferences", None)
     status, old_status = new.setdefault("status", {}), old.get("status") or {}
-    if not status.get("qosClass") and old_status.get("qosClass"):
-        status["qosClass"] = old_status["qosClass"]
-    for key in ("resourceClaimStatuses", "extendedResourceClaimStatus"):
+    for key in ("qosClass", "observedGeneration"):
+        if not status.get(key) and old_status.get(key):
+            status[key] = old_status[key]
+    for key in ("resourceClaimStatuses", "extendedResourceClaimStatus", "nodeAllocatableResourceClaimStatuses"):
         if key not in status and key in old_status:
             status[key] = old_status[key]
+    observed = {stored.get("type"): stored.get("observedGeneration") for stored in old_status.get("conditions") or ()}
+    for condition in status.get("conditions") or ():
+        if not condition.get("observedGeneration") and (generation := observed.get(condition.get("type"))):
+            condition["observedGeneration"] = generation
+
+
+def _collect_status_warnings(pod: Object) -> list[str]:
+    return [
+        warning
+        for key in ("podIPs", "hostIPs")
+        for position, address in enumerate(pod["status"].get(key) or ())
+        if ":" in (ip := address.get("ip") or "")
+        for warning in warn_noncanonical_address(ip, Path("status", key).index(position).child("ip"))
+    ]
 
 
 class _PodIpStatus(msgspec.Struct):
@@ -144,12 +166,14 @@ RULES = (
         indexed_fields=("spec.nodeName",),
         default=default_pod,
         on_create=_prepare_for_create,
+        on_update=_keep_pod_resources,
         on_status_update=_prepare_for_status_update,
         check=validate_pod,
         check_new=validate_create_only_rules,
         check_status=validate_pod_status,
         warn=pod_warnings,
         warn_before_create=list_copy_warnings,
+        warn_status=_collect_status_warnings,
         fill_status=_fill_status_defaults,
         check_update=validate_pod_update,
         read_status_ip=_read_pod_ip,

@@ -143,6 +143,18 @@ def _default_endpoints(obj: Object) -> None:
                 port["protocol"] = "TCP"
 
 
+def _collect_endpoints_warnings(obj: Object) -> list[str]:
+    path = Path("subsets")
+    return [
+        warning
+        for position, subset in enumerate(obj.get("subsets") or ())
+        for key in ("addresses", "notReadyAddresses")
+        for number, address in enumerate(subset.get(key) or ())
+        if ":" in (ip := address.get("ip") or "")
+        for warning in warn_noncanonical_address(ip, path.index(position).child(key).index(number).child("ip"))
+    ]
+
+
 def _get_selectable_fields(obj: Object) -> dict[str, str]:
     spec = obj.get("spec") or {}
     return {"spec.clusterIP": spec.get("clusterIP") or "", "spec.type": spec.get("type") or ""}
@@ -174,6 +186,7 @@ RULES = (
         create_on_update=True,
         default=_default_endpoints,
         check=validate_endpoints,
+        warn=_collect_endpoints_warnings,
         columns=ENDPOINTS_COLUMNS,
         row=build_endpoints_row,
     ),

@@ -61,14 +61,15 @@ def default_claim(obj: Object) -> None:
             obj["spec"][key].setdefault("apiGroup", None)
 
 
-def _normalize_data_source(obj: Object) -> None:
+def _normalize_data_source(obj: Object, old: Object | None = None) -> None:
     """Copies ``dataSource`` to its successor ``dataSourceRef``, or back, if only one of them is set. This follows the
     tracking of fields, so the copy has no manager."""
     spec = obj["spec"]
     if (spec.get("dataSourceRef") or {}).get("namespace"):
         return  # ``dataSource`` cannot refer to another namespace.
-    if "dataSourceRef" not in spec and "dataSource" in spec and not _is_claim_or_snapshot(spec["dataSource"]):
-        del spec["dataSource"]  # ``dataSource`` may name only a claim or a VolumeSnapshot.
+    is_new_source = "dataSource" in spec and (old is None or old["spec"].keys().isdisjoint(_DATA_SOURCES))
+    if is_new_source and "dataSourceRef" not in spec and not _is_claim_or_snapshot(spec["dataSource"]):
+        del spec["dataSource"]  # Alone, ``dataSource`` may name only a claim or a VolumeSnapshot.
     source, reference = spec.get("dataSource"), spec.get("dataSourceRef")
     if source is not None and reference is None:
         spec["dataSourceRef"] = dict(source)
@@ -370,7 +371,7 @@ RULES = (
         initial_status=lambda _obj: {"phase": "Pending"},
         default=default_claim,
         on_create=_normalize_data_source,
-        on_update=lambda new, _old: _normalize_data_source(new),
+        on_update=_normalize_data_source,
         fill_status=_fill_status_defaults,
         warn=claim_warnings,
         check=_validate_claim,

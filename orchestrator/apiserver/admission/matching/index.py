@@ -7,9 +7,10 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from typing import Generic, TypeVar
 
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.groups.admission_rules import REVIEWS
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.admission.matching.rules import REVIEWS, list_equivalent_resources
+from orchestrator.apiserver.admission.matching.rules import list_equivalent_resources
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Operation
 

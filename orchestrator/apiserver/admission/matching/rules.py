@@ -12,15 +12,6 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.keys import resource_prefix
 
 ANY = "*"
-REVIEWS = {
-    ("authentication.k8s.io", "selfsubjectreviews"),
-    ("authentication.k8s.io", "tokenreviews"),
-    ("authorization.k8s.io", "localsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectaccessreviews"),
-    ("authorization.k8s.io", "selfsubjectrulesreviews"),
-    ("authorization.k8s.io", "subjectaccessreviews"),
-}
-"""No webhook or policy sees these resources. They hold tokens, and kubelets and aggregated servers need them."""
 
 
 class AdmissionRule(msgspec.Struct, frozen=True):
