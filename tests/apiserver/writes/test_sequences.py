@@ -240,3 +240,11 @@ async def test_a_custom_object_gets_a_warning_when_a_finalizer_without_a_domain_
         'metadata.finalizers: "wipe"'
     ]
     assert not patched.warnings
+
+
+async def test_the_last_finalize_removes_the_namespace_and_returns_it_without_finalizers():
+    async with start_api_server() as api:
+        await create(api, "namespaces", {})
+        await api.delete("namespaces", "a")
+        assert body_of(await api.update("namespaces", {"metadata": {"name": "a"}}, "finalize"))["spec"] == {}
+        assert (await api.get("namespaces", "a"))["code"] == 404
