@@ -236,9 +236,7 @@ async def test_a_custom_object_gets_a_warning_when_a_finalizer_without_a_domain_
         await install_widgets(api)
         created = await api.create("widgets", WIDGET | {"metadata": {"name": "a", "finalizers": ["wipe", "orphan"]}})
         patched = await api.patch("widgets", "a", {"spec": {"size": "2"}})
-    assert [warning.partition(": prefer")[0] for warning in created.warnings] == [
-        'metadata.finalizers: "wipe"'
-    ]
+    assert [warning.partition(": prefer")[0] for warning in created.warnings] == ['metadata.finalizers: "wipe"']
     assert not patched.warnings
 
 
