@@ -11,7 +11,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
-from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet
+from orchestrator.apiserver.flowcontrol.levels import FlowSample, PriorityLevel, PriorityLevelSet, RequestCounts
 from orchestrator.apiserver.flowcontrol.schemas import FlowSchema, match_flow_schema, read_schema
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.client.protocol import Identity
@@ -27,10 +27,11 @@ MAX_CHOICES = 16_384
 class FlowTicket:
     """The seat of one request. ``schema`` and ``level`` are None if the FlowSchema or its priority level is missing."""
 
-    __slots__ = ("_control", "_flow", "_seat_level", "level", "schema")
+    __slots__ = ("_control", "_counts", "_flow", "_seat_level", "level", "schema")
 
     def __init__(self, control: FlowControl, schema: FlowSchema | None, level: PriorityLevel | None, flow: str) -> None:
         self._control = control
+        self._counts = level.counts_by_schema[schema.name if schema else CATCH_ALL] if level else RequestCounts()
         self._flow = flow
         self._seat_level: PriorityLevel | None = None
         self.schema = schema
@@ -45,18 +46,26 @@ class FlowTicket:
         """Take a seat if one is free, and return whether it was taken."""
         if self.level is None:
             return True
-        self._seat_level = self._control.levels.take_nowait(self.level)
-        return self._seat_level is not None
+        seat_level = self._control.levels.take_nowait(self.level)
+        if seat_level is not None:
+            self._occupy_seat(seat_level)
+        return seat_level is not None
 
     async def take(self) -> None:
         """Wait for a seat. Raises TooManyRequests."""
         if self.level is not None and self._seat_level is None:
-            self._seat_level = await self._control.levels.take(self.level, self._flow)
+            self._occupy_seat(await self._control.levels.take(self.level, self._flow, self._counts))
+
+    def _occupy_seat(self, seat_level: PriorityLevel) -> None:
+        self._seat_level = seat_level
+        self._counts.dispatched += 1
+        self._counts.executing += 1
 
     def release(self) -> None:
         """Give the seat back. The second call does nothing."""
         seat_level, self._seat_level = self._seat_level, None
         if seat_level is not None and self.level is not None:
+            self._counts.executing -= 1
             self._control.levels.release(seat_level, self.level)
 
 
@@ -92,11 +101,11 @@ class FlowControl:
         if before is None or after is None or before.get("spec") != after.get("spec"):
             self._changed = True
 
-    def collect_metrics(self) -> dict[str, dict[str, int]]:
-        """The metrics of each level, by its name."""
+    def collect_metrics(self) -> dict[str, list[FlowSample]]:
+        """The samples of each level, by its name."""
         if self._changed:
             self._reload_configuration()
-        return {name: level.collect_metrics() for name, level in self.levels.by_name.items()}
+        return {name: list(level.collect_samples()) for name, level in self.levels.by_name.items()}
 
     def classify_request(self, identity: Identity, attributes: RequestAttributes) -> FlowTicket:
         """Classify a request."""

@@ -10,8 +10,9 @@ from __future__ import annotations
 import asyncio
 import hashlib
 import math
-from collections import deque
-from collections.abc import Iterable, Mapping
+from collections import Counter, defaultdict, deque
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass, field
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
@@ -20,6 +21,19 @@ WAIT_SECONDS = 15.0
 """How long a request waits for a seat: a quarter of its timeout, as in Kubernetes."""
 SeatFuture = asyncio.Future["PriorityLevel"]
 """The future of a queued request. Its result is the level whose seat the request gets."""
+FlowSample = tuple[str, dict[str, str], int]
+"""The name of a metric without its prefix ``apiserver_flowcontrol_``, the labels and the value."""
+
+
+@dataclass(slots=True)
+class RequestCounts:
+    """The requests that one FlowSchema has assigned to a priority level."""
+
+    waiting: int = 0
+    executing: int = 0
+    dispatched: int = 0
+    rejected: Counter[str] = field(default_factory=Counter)
+    """By the reasons of kube-apiserver: ``concurrency-limit``, ``queue-full`` and ``time-out``."""
 
 
 class FairQueue:
@@ -51,8 +65,7 @@ class PriorityLevel:
         self.queues: list[FairQueue] = []
         self.waiting = 0
         """The number of requests in the queues, including those that have stopped waiting."""
-        self.dispatched = 0
-        self.rejected = 0
+        self.counts_by_schema: defaultdict[str, RequestCounts] = defaultdict(RequestCounts)
         self.served = 0.0
         """The ``served`` count of the queue that was served last. An idle queue restarts from it, and so gains no
         advantage from having been idle."""
@@ -80,15 +93,15 @@ class PriorityLevel:
         """Seats that nobody uses."""
         return 0 if self.seats is None else max(self.seats - self.running, 0)
 
-    def collect_metrics(self) -> dict[str, int]:
-        """The values of the metrics ``apiserver_flowcontrol_*``, by their names."""
-        return {
-            "nominal_limit_seats": self.seats or 0,
-            "current_executing_requests": self.running - self.lent + self.borrowed,
-            "current_inqueue_requests": self.waiting,
-            "dispatched_requests_total": self.dispatched,
-            "rejected_requests_total": self.rejected,
-        }
+    def collect_samples(self) -> Iterator[FlowSample]:
+        yield "nominal_limit_seats", {"priority_level": self.name}, self.seats or 0
+        for schema, counts in self.counts_by_schema.items():
+            labels = {"flow_schema": schema, "priority_level": self.name}
+            yield "current_executing_requests", labels, counts.executing
+            yield "current_inqueue_requests", labels, counts.waiting
+            yield "dispatched_requests_total", labels, counts.dispatched
+            for reason, count in counts.rejected.items():
+                yield "rejected_requests_total", labels | {"reason": reason}, count
 
     def enqueue(self, flow: str, waiter: SeatFuture) -> bool:
         """Let a request wait. False: the queues of its flow are full, or the level has none."""
@@ -142,7 +155,6 @@ class PriorityLevelSet:
         """A free seat: of ``level``, or one that another lends. None: there is none."""
         if level.seats is None or level.idle_seats:
             level.running += 1
-            level.dispatched += 1
             return level
         if level.borrowed < level.borrowing_limit:
             for lender in self.by_name.values():
@@ -150,29 +162,31 @@ class PriorityLevelSet:
                     lender.running += 1
                     lender.lent += 1
                     level.borrowed += 1
-                    level.dispatched += 1
                     return lender
         return None
 
-    async def take(self, level: PriorityLevel, flow: str) -> PriorityLevel:
+    async def take(self, level: PriorityLevel, flow: str, counts: RequestCounts) -> PriorityLevel:
         """Wait for a seat. Raises TooManyRequests if the queues are full, or none is free in time."""
         seat_owner = self.take_nowait(level)
         if seat_owner is not None:
             return seat_owner
         waiter: SeatFuture = asyncio.get_running_loop().create_future()
         if not level.enqueue(flow, waiter):
-            level.rejected += 1
+            counts.rejected["queue-full" if level.queues else "concurrency-limit"] += 1
             raise queue_full_error()
+        counts.waiting += 1
         try:
             return await asyncio.wait_for(asyncio.shield(waiter), WAIT_SECONDS)
         except BaseException as error:
             if waiter.done() and not waiter.cancelled():
                 self.release(waiter.result(), level)
             waiter.cancel()
+            counts.rejected["time-out"] += 1  # kube-apiserver has this reason for a cancelled request too
             if isinstance(error, TimeoutError):
-                level.rejected += 1
                 raise queue_full_error() from error
             raise
+        finally:
+            counts.waiting -= 1
 
     def release(self, owner: PriorityLevel, level: PriorityLevel) -> None:
         """Give back a seat of ``owner`` that a request of ``level`` held."""
@@ -194,7 +208,6 @@ class PriorityLevelSet:
                 return
             waiter = level.dequeue()
             if waiter is None:
-                level.dispatched -= 1
                 seat_owner.running -= 1
                 if seat_owner is not level:
                     seat_owner.lent -= 1

@@ -11,6 +11,7 @@ from actors import Node
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerIdentity, ServerKeys
 from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily
+from orchestrator.apiserver.flowcontrol.levels import FlowSample
 from orchestrator.apiserver.frontend_messages import Authorize
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.routing import Exchange
@@ -97,12 +98,13 @@ def collect_actor_metrics(tree: Node) -> Iterator[MetricFamily]:
         yield MetricFamily(name, description, ("kind",), rows)
 
 
-def collect_flow_control_metrics(levels: Mapping[str, Mapping[str, int]]) -> Iterator[MetricFamily]:
-    """The metrics of each priority level, under the names of Kubernetes."""
-    for name in next(iter(levels.values()), {}):
-        rows = [((level,), values[name]) for level, values in levels.items()]
-        description = f"API Priority and Fairness: {name.replace('_', ' ')}."
-        yield MetricFamily(f"apiserver_flowcontrol_{name}", description, ("priority_level",), rows)
+def list_flow_control_samples(levels: Mapping[str, Iterable[FlowSample]]) -> Iterator[Sample]:
+    """The samples of all priority levels, with the names and labels of Kubernetes."""
+    for samples in levels.values():
+        for name, labels, value in samples:
+            description = f"API Priority and Fairness: {name.replace('_', ' ')}."
+            metric = Metric(f"apiserver_flowcontrol_{name}", description, tuple(labels))
+            yield Sample(metric, tuple(labels.values()), value)
 
 
 def collect_certificate_metrics(keys: ServerKeys | None) -> Iterator[MetricFamily]:

@@ -23,10 +23,10 @@ from orchestrator.apiserver.http.metrics import (
     DegradationMetrics,
     collect_actor_metrics,
     collect_certificate_metrics,
-    collect_flow_control_metrics,
     collect_issuer_metrics,
     group_samples,
     list_component_samples,
+    list_flow_control_samples,
 )
 from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
 from orchestrator.apiserver.http.query import parse_boolean
@@ -84,7 +84,7 @@ async def serve_metrics(
     deprecated_apis = requests.collect_deprecated_apis(exchange.server.definitions.catalog)
     families = [
         *group_samples([*requests.collect_samples(), *deprecated_apis, *list_component_samples(components)]),
-        *collect_flow_control_metrics(levels),
+        *group_samples(list_flow_control_samples(levels)),
         *collect_certificate_metrics(exchange.server.config.keys),
         *collect_actor_metrics(context.system.tree()),
         *await degradations.collect_families(exchange),

@@ -61,7 +61,28 @@ async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: st
         async with session.get("/metrics") as response:
             lines = (await response.text()).splitlines()
             assert 'apiserver_flowcontrol_nominal_limit_seats{priority_level="jane"} 24.0' in lines
-            assert 'apiserver_flowcontrol_dispatched_requests_total{priority_level="jane"} 1.0' in lines
+            assert (
+                'apiserver_flowcontrol_dispatched_requests_total{flow_schema="jane",priority_level="jane"} 1.0' in lines
+            )
+    await api.system.stop_actor(actor)
+
+
+async def test_metrics_count_requests_by_schema_level_and_reason(api: ApiServerHarness) -> None:
+    server = HttpServer(api.api, ServerConfig(authorize=False))
+    actor = await api.system.spawn(partial(lambda: server), name="door")
+    await create_schema_and_level(api, "jane", 0)
+    await create_schema_and_level(api, "joe", 10)
+    await api.patch("flowschemas", "joe", {"spec": {"priorityLevelConfiguration": {"name": "workload-low"}}})
+    for user in ("jane", "joe", "joe"):
+        await ApiServerHarness(api.system, api.api, Identity(user, remote=True)).list("pods")
+    async with aiohttp.ClientSession() as session, session.get(f"http://127.0.0.1:{server.port}/metrics") as response:
+        lines = {line.removeprefix("apiserver_flowcontrol_") for line in (await response.text()).splitlines()}
+    assert lines >= {
+        'rejected_requests_total{flow_schema="jane",priority_level="jane",reason="concurrency-limit"} 1.0',
+        'dispatched_requests_total{flow_schema="joe",priority_level="workload-low"} 2.0',
+        'current_executing_requests{flow_schema="joe",priority_level="workload-low"} 0.0',
+        'current_inqueue_requests{flow_schema="joe",priority_level="workload-low"} 0.0',
+    }
     await api.system.stop_actor(actor)
 
 

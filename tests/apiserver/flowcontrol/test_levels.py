@@ -8,7 +8,12 @@ from typing import Any
 import pytest
 
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet, choose_shuffle_shard
+from orchestrator.apiserver.flowcontrol.levels import (
+    PriorityLevel,
+    PriorityLevelSet,
+    RequestCounts,
+    choose_shuffle_shard,
+)
 
 
 def level(name: str, shares: int, *, queues: int = 0, hand: int = 1, length: int = 2, **fields: Any) -> dict[str, Any]:
@@ -52,7 +57,7 @@ async def test_a_lent_seat_returns_to_its_level_first() -> None:
     a, b = levels.by_name["a"], levels.by_name["b"]
     own, lent = take_all_seats(levels, "b")
     assert (own, lent) == (b, a)
-    waiting = [asyncio.create_task(levels.take(priority_level, "f")) for priority_level in (b, a)]
+    waiting = [asyncio.create_task(levels.take(priority_level, "f", RequestCounts())) for priority_level in (b, a)]
     await asyncio.sleep(0)
     levels.release(lent, b)
     assert await waiting[1] is a
@@ -71,7 +76,7 @@ async def test_a_flood_of_one_flow_leaves_others_their_turn() -> None:
     order: list[str] = []
 
     async def ask(flow: str) -> None:
-        granted_seat = await levels.take(a, flow)
+        granted_seat = await levels.take(a, flow, RequestCounts())
         order.append(flow)
         levels.release(granted_seat, a)
 
@@ -90,14 +95,19 @@ async def test_a_full_queue_and_a_level_without_queues_refuse() -> None:
     a, b = levels.by_name["a"], levels.by_name["b"]
     take_all_seats(levels, "a")
     take_all_seats(levels, "b")
-    first = asyncio.create_task(levels.take(a, "f"))
+    queued = RequestCounts()
+    first = asyncio.create_task(levels.take(a, "f", queued))
     await asyncio.sleep(0)
-    for priority_level in (a, b):
+    assert queued == RequestCounts(waiting=1)
+    for priority_level, reason in ((a, "queue-full"), (b, "concurrency-limit")):
+        counts = RequestCounts()
         with pytest.raises(StatusError) as refused:
-            await levels.take(priority_level, "f")
+            await levels.take(priority_level, "f", counts)
+        assert (counts.waiting, counts.rejected) == (0, {reason: 1})
         assert (refused.value.code, refused.value.status["details"]["retryAfterSeconds"]) == (429, 1)
     first.cancel()
     await asyncio.gather(first, return_exceptions=True)
+    assert (queued.waiting, queued.rejected) == (0, {"time-out": 1})
     levels.release(a, a)
     assert levels.take_nowait(a) is a, "who gave up holds no seat"
 
@@ -105,9 +115,11 @@ async def test_a_full_queue_and_a_level_without_queues_refuse() -> None:
 async def test_waiting_has_an_end() -> None:
     levels = make_levels(1, level("a", 1, queues=1))
     take_all_seats(levels, "a")
+    counts = RequestCounts()
     with pytest.raises(StatusError) as refused:
-        await levels.take(levels.by_name["a"], "f")
+        await levels.take(levels.by_name["a"], "f", counts)
     assert refused.value.code == 429
+    assert (counts.waiting, counts.rejected) == (0, {"time-out": 1})
 
 
 def test_an_exempt_level_has_no_limit() -> None:

@@ -34,7 +34,7 @@ async def begin_upload(server, token, size=SMALL_BODY_BYTES + 1, method="POST", 
 async def count_taken_seats(server):
     await settle()
     levels = (await server.api.api.ask(FetchServerInfo("flows"))).body
-    return sum(level["current_executing_requests"] for level in levels.values())
+    return sum(value for level in levels.values() for name, _, value in level if name == "current_executing_requests")
 
 
 @pytest.mark.parametrize("size", [10, MAX_BODY_BYTES])
