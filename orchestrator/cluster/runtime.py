@@ -208,23 +208,9 @@ class ClusterRuntime:
         await self.node_factory.wait_for_statuses([self._kubelet_ref_lookup(name) for name in self._list_node_names()])
 
     async def _start_components(self) -> None:
-        """Start the store and the API server first, then the informers, then the components that act."""
+        """Start the API first, then the components that act."""
         system = self.system
-        self.client, self.informers = self.components.client, self.components.informers
-        for spec in self.guard_specs:
-            await system.spawn(spec)
-        if self.peers is not None:
-            await self.peers.listen(system)
-        await system.spawn(self._build_server_supervisor(), name="server")
-        if self.pki is not None and self.config.data_dir is not None:
-            await record_cluster_id(self.client, self.config.data_dir)
-        await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
-        await system.spawn(self._build_events_supervisor(), name="events")
-        if self.config.listen is not None:
-            await system.spawn(self._build_reporter_spec(), name="report")
-        for spec in self._build_renewer_specs():
-            await system.spawn(spec)
-        await self._start_http_server(placed=False)
+        await self._start_api()
         await self._ensure_default_storage_class()
         await self._allocate_address_ranges()
         self.node_factory.update_shared_config(**self.node_overrides)
@@ -250,6 +236,25 @@ class ClusterRuntime:
         self.components.started.set()
         if self.config.data_dir is not None:
             await system.spawn(self._build_etcd_gateway_spec(self.config.data_dir))
+
+    async def _start_api(self) -> None:
+        """Start the store, the API server, the informers, and the HTTPS server with the actors that its routes ask."""
+        system = self.system
+        self.client, self.informers = self.components.client, self.components.informers
+        for spec in self.guard_specs:
+            await system.spawn(spec)
+        if self.peers is not None:
+            await self.peers.listen(system)
+        await system.spawn(self._build_server_supervisor(), name="server")
+        if self.pki is not None and self.config.data_dir is not None:
+            await record_cluster_id(self.client, self.config.data_dir)
+        await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
+        await system.spawn(self._build_events_supervisor(), name="events")
+        if self.config.listen is not None:
+            await system.spawn(self._build_reporter_spec(), name="report")
+        for spec in self._build_renewer_specs():
+            await system.spawn(spec)
+        await self._start_http_server(placed=False)
 
     async def _start_http_server(self, *, placed: bool) -> None:
         """Start the HTTPS server if ``placed`` matches whether it is configured to run in a worker process.

@@ -30,7 +30,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.placement import format_controller_part
 from orchestrator.cluster.runtime import ClusterRuntime
-from orchestrator.cluster.specs import RESTARTS, build_supervisor
+from orchestrator.cluster.specs import build_supervisor
 from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.pki.certificates import CertKeyPair, key_pem, make_ca, make_serving_cert, new_key
 from orchestrator.store.log.memory_log import MemoryLog
@@ -97,14 +97,10 @@ class EnvtestApiServer(ClusterRuntime):
         self._server_fields = {**(flags.server if flags else {}), "enforces_quota_spec": False}
 
     async def _start_components(self) -> None:
-        components, system = self.components, self.system
+        components = self.components
         components.server_config = replace(components.server_config, **self._server_fields)
-        self.client, self.informers = components.client, components.informers
-        await system.spawn(self._build_server_supervisor(), name="server")
-        await system.spawn(Supervisor(one_for_one, RESTARTS, self._informer_specs), name="informers")
-        await system.spawn(self._build_events_supervisor(), name="events")
-        await system.spawn(self._build_control_plane_supervisor(), name="control-plane")
-        await self._start_http_server(placed=False)
+        await self._start_api()
+        await self.system.spawn(self._build_control_plane_supervisor(), name="control-plane")
 
     def make_http_server(self, *args: Any, **options: Any) -> HttpServer:
         return super().make_http_server(*args, listener=self._listener, **options)

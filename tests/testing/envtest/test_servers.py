@@ -154,6 +154,16 @@ def test_an_environment_has_an_api_server_alone(made: EnvtestEnvironment) -> Non
     assert (terminate(server), terminate(etcd)) == ((0, ""), (0, ""))
 
 
+def test_the_routes_that_ask_other_actors_answer(made: EnvtestEnvironment) -> None:
+    made.start_etcd()
+    made.start_server()
+    assert made.ask("/healthz") == b"ok"
+    metrics = made.ask("/metrics")
+    assert b"\napiserver_request_total{" in metrics
+    assert b"\nworkqueue_depth{" in metrics
+    assert made.ask("/podium/v1/status")
+
+
 def test_environments_are_independent(made: EnvtestEnvironment, tmp_path: Path) -> None:
     with EnvtestEnvironment(made.assets, tmp_path / "other") as other:
         for environment in (made, other):
