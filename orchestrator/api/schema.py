@@ -344,6 +344,9 @@ class Schema:
     def has_type(self, group: str, version: str, kind: str) -> bool:
         return (group, version, kind) in self._kinds
 
+    def has_named_type(self, name: str) -> bool:
+        return name in self._encoded_types
+
     def kinds(self) -> Mapping[tuple[str, str, str], str]:
         """Group, version and kind -> type name, for all kinds that `type` accepts."""
         return self._kinds

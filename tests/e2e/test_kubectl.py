@@ -221,6 +221,8 @@ def test_wait_for_conditions_and_for_deletion(k: Kubectl, web: str) -> None:
 
 def test_explain_and_api_resources(k: Kubectl) -> None:
     assert "replicas" in k("explain", "deployment.spec")
+    assert "Restart policy" in k("explain", "pod.spec.restartPolicy")
+    assert "Restart policy" in k("explain", "pod.spec.restartPolicy", "--output=plaintext-openapiv2")
     listed = k("api-resources")
     for word in ("deployments", "cronjobs", "networkpolicies", "horizontalpodautoscalers"):
         assert word in listed

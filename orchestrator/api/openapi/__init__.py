@@ -3,7 +3,7 @@
 In reading order:
 
 - ``documents``: the documents of versions 2 and 3
-- ``paths``, ``components``, ``descriptions``: their operations, their schemas, and the texts for object metadata
+- ``paths``, ``components``: their operations and their schemas
 - ``protobuf``: the document of version 2 in protobuf
 - ``custom_types``: the opposite direction, from the schema of a custom resource to a type
 """

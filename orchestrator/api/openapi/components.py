@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, Literal
 
-from orchestrator.api.openapi.descriptions import META_FIELDS
 from orchestrator.api.schema import Resource, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 
@@ -121,7 +120,7 @@ def build_custom_components(resource: Resource, crd_schema: Object | None, diale
     description = f"List of {resource.plural}. More info: {CONVENTIONS}"
     items = {"type": "array", "items": build_ref(name, dialect), "description": description}
     standard = f"Standard list metadata. More info: {CONVENTIONS}#types-kinds"
-    metadata = _add_description(build_ref(LIST_META, dialect), standard, dialect)
+    metadata = add_description(build_ref(LIST_META, dialect), standard, dialect)
     list_schema = {
         "type": "object",
         "description": f"{kind}List is a list of {kind}",
@@ -132,7 +131,7 @@ def build_custom_components(resource: Resource, crd_schema: Object | None, diale
     return {name: kind_schema, f"{name}List": list_schema}
 
 
-def _add_description(definition: Object, description: str, dialect: Dialect) -> Object:
+def add_description(definition: Object, description: str, dialect: Dialect) -> Object:
     """Adds a description to a schema. OpenAPI 3 allows none beside ``$ref``, so a reference is put in ``allOf``."""
     return (
         {"allOf": [definition], "description": description}
@@ -142,7 +141,7 @@ def _add_description(definition: Object, description: str, dialect: Dialect) -> 
 
 
 def _build_object_meta_ref(dialect: Dialect) -> Object:
-    return _add_description(
+    return add_description(
         build_ref(OBJECT_META, dialect), f"Standard object's metadata. More info: {CONVENTIONS}#metadata", dialect
     )
 
@@ -218,9 +217,6 @@ def _build_component(type: Type, dialect: Dialect) -> Object:
         result["properties"] = {
             name: _build_property(field.type, field.default, dialect) for name, field in type.fields.items()
         }
-        if type.name == OBJECT_META:
-            for name, description in META_FIELDS.items():
-                result["properties"][name] = _add_description(result["properties"][name], description, dialect)
     if type.required:
         result["required"] = [name for name in type.fields if name in type.required]
     if type.gvks:

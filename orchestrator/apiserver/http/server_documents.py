@@ -144,16 +144,20 @@ def wants_protobuf(accept: str) -> bool:
 
 
 def _build_openapi_v2_protobuf(catalog: ResourceCatalog) -> Document:
-    from orchestrator.api.openapi import documents
-
-    body = protobuf.encode_document(documents.build_openapi_v2(catalog.resources, catalog.schemas))
-    return build_tagged_document(body, protobuf.CONTENT_TYPE)
+    return build_tagged_document(protobuf.encode_document(_build_openapi_v2_content(catalog)), protobuf.CONTENT_TYPE)
 
 
 def _build_openapi_v2(catalog: ResourceCatalog) -> Document:
-    from orchestrator.api.openapi import documents
+    return build_tagged_document(_encode_in_pieces(_build_openapi_v2_content(catalog)))
 
-    return build_tagged_document(_encode_in_pieces(documents.build_openapi_v2(catalog.resources, catalog.schemas)))
+
+def _build_openapi_v2_content(catalog: ResourceCatalog) -> Object:
+    from orchestrator.api.openapi import documents
+    from orchestrator.apiserver.http.field_descriptions import describe_built_in_types
+
+    content = documents.build_openapi_v2(catalog.resources, catalog.schemas)
+    describe_built_in_types(content["definitions"], 2)
+    return content
 
 
 def _build_openapi_v3_root(catalog: ResourceCatalog) -> Document:
@@ -166,9 +170,13 @@ def _build_openapi_v3_root(catalog: ResourceCatalog) -> Document:
 
 def _build_openapi_v3(catalog: ResourceCatalog, name: str) -> Document | None:
     from orchestrator.api.openapi import documents
+    from orchestrator.apiserver.http.field_descriptions import describe_built_in_types
 
     content = documents.build_openapi_v3(name, catalog.resources, catalog.schemas)
-    return None if content is None else build_tagged_document(_encode_in_pieces(content))
+    if content is None:
+        return None
+    describe_built_in_types(content["components"]["schemas"], 3)
+    return build_tagged_document(_encode_in_pieces(content))
 
 
 def _encode_in_pieces(value: object, levels: int = 3) -> bytes:

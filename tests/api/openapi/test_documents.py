@@ -201,13 +201,3 @@ def test_type_and_metadata_of_a_custom_kind_have_the_descriptions_of_kubernetes(
         assert widget["metadata"]["description"].startswith("Standard object's metadata. More info: https://")
         assert widget["inner"]["properties"]["kind"]["description"].startswith("kind is a string value")
         assert widget["inner"]["required"] == ["kind", "apiVersion"]
-
-
-def test_the_fields_of_metadata_are_described_in_both_versions() -> None:
-    resources = load_schema().resources
-    document = build_openapi_v3("api/v1", resources)
-    assert document is not None
-    schemas = (document["components"]["schemas"], build_openapi_v2(resources)["definitions"])
-    for fields in [section["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"] for section in schemas]:
-        assert all(field["description"] for field in fields.values())
-    assert schemas[0]["io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta"]["properties"]["labels"]["type"] == "object"
