@@ -27,6 +27,7 @@ class RecordingRuntime(SimulatedRuntime):
     """Records when each container starts, runs its hook, and gets signals. A hook's command is its duration."""
 
     start_error = None
+    start_seconds = 0
 
     def __init__(self, world, does_io):
         super().__init__(world)
@@ -44,6 +45,8 @@ class RecordingRuntime(SimulatedRuntime):
     async def start_container(self, container_id):
         self.record("start", container_id)
         await super().start_container(container_id)
+        if self.start_seconds:
+            await asyncio.sleep(self.start_seconds)
         if self.start_error:
             await super().kill_container(container_id)
         return self.start_error
@@ -261,8 +264,8 @@ async def test_a_program_that_cannot_start_is_reported_as_failed_and_gets_no_hoo
 
 
 async def test_an_unhealthy_container_that_exits_with_0_restarts_on_failure(node):
-    node.unhealthy = ("app",)
+    node.unhealthy, node.runtime.start_seconds = ("app",), node.runtime.does_io * 2
     await node.create(container(livenessProbe=PROBE | {"initialDelaySeconds": 10}), restartPolicy="OnFailure")
-    status = await node.status(after=15)
+    status = await node.status(after=18)
     [entry] = status["containerStatuses"]
     assert (status["phase"], entry["restartCount"], entry["lastState"]["terminated"]["exitCode"]) == ("Running", 1, 0)

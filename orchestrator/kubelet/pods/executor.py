@@ -373,8 +373,10 @@ class ActionExecutor:
         if attempt == 0 and not has_hook and container.name not in pod_state.observed.container_states:
             return None
         local_state = pod_state.observed.container_state(container.name)
+        if pod_state.observed.is_unhealthy(container.name):
+            local_state.unhealthy_attempt = attempt - 1
         # As in Kubernetes, the first restart does not count if the kubelet itself has stopped the container.
-        was_stopped = local_state.replaced_attempt == 0 or pod_state.observed.is_unhealthy(container.name)
+        was_stopped = 0 in (local_state.replaced_attempt, local_state.unhealthy_attempt)
         if attempt not in (0, local_state.next_attempt) and not (attempt == 1 and was_stopped):
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
         local_state.failure = local_state.stopping = local_state.probing = None

@@ -60,6 +60,8 @@ class ContainerState(msgspec.Struct, gc=False):
     """Why the container must be restarted; empty if it need not."""
     replaced_attempt: int = -1
     """The attempt that was stopped because its image has changed. The next one starts whatever the restart policy."""
+    unhealthy_attempt: int = -1
+    """The attempt that had failed a probe when the next one was created. The runtime may not report that one yet."""
     next_attempt: int = 0
     """The attempt number to use next if all earlier attempts were removed from the runtime."""
     reported: int = -1
@@ -157,7 +159,11 @@ class ObservedPod(msgspec.Struct, gc=False):
     def is_unhealthy(self, name: str) -> bool:
         """Whether the container's latest attempt has failed its startup or liveness probe."""
         state = self.container_states.get(name)
-        return state is not None and state.probing is not None and state.probing.unhealthy is not None
+        if state is None:
+            return False
+        if state.probing is not None and state.probing.unhealthy is not None:
+            return True
+        return name in self.containers and state.unhealthy_attempt == self.containers[name].attempt
 
     def is_in_current_sandbox(self, name: str) -> bool:
         """Whether the container's latest attempt exists and did not end with an earlier sandbox."""

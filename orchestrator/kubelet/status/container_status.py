@@ -150,6 +150,10 @@ def _current_and_last_state(
     if current.state is RunState.CREATED:
         return {"waiting": _waiting_state(local_state, now, waiting)}, {}
     end = {"terminated": terminated_state(current, runtime)}
+    if observed.verdict is not None:  # A container that was waiting for its restart goes on waiting.
+        before = pod.last_container_status(container.name)
+        if before.get("lastState") == end and "waiting" in before.get("state", ()):
+            return before["state"], end
     if observed.terminating_since is not None or observed.verdict is not None:
         return end, {}
     if init and compute_phase(pod, observed) in ("Succeeded", "Failed"):  # A finished pod restarts no sidecar.

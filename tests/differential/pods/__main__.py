@@ -31,7 +31,7 @@ async def record_seeds(kubeconfig: Path, folder: Path, seeds: range, jobs: int) 
 async def replay_on_daemon(
     kubeconfig: Path, folder: Path, runtime: str, recordings: list[Recording], jobs: int
 ) -> list[Comparison]:
-    async with connect_real_node(kubeconfig, folder) as node:
+    async with connect_real_node(kubeconfig, folder, runtime) as node:
         return await run_limited((partial(replay_recording, node, runtime, each) for each in recordings), jobs)
 
 

@@ -16,11 +16,13 @@ EVENT_BURST = 24
 ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+")
 UID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 CONTAINER_ID = re.compile(r"\w+://[\w.-]+")
+PROCESS_ROOT = re.compile(r"/run/podium/[\w.-]+/?")
+"""The directory that stands for a container's root directory on the process runtime."""
 STATUS_LISTS = ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses")
 
 
 def mask_text(text: str) -> str:
-    return UID.sub("<uid>", ADDRESS.sub("<ip>", text)).replace("docker.io/library/", "")
+    return UID.sub("<uid>", ADDRESS.sub("<ip>", PROCESS_ROOT.sub("/", text))).replace("docker.io/library/", "")
 
 
 def mask_values(value: object) -> object:

@@ -4,8 +4,9 @@
 # RUNS     what each run does: an exit code, or "wait" for one from the FIFO. The last entry repeats.
 # ON_TERM  an exit code, "ignore", or "default" for no handler
 # SERVES   the port of an HTTP server; HAS_CHILD and FAILS_STARTUP are flags
-BASE=/journal/$NAME
-note() { echo "$NAME $*" >>/journal/journal; }
+FOLDER=${0%/*}
+BASE=$FOLDER/$NAME
+note() { echo "$NAME $*" >>"$FOLDER/journal"; }
 finish() {
     [ -z "$MESSAGE" ] || echo -n "$MESSAGE" >/dev/termination-log
     exit "$1"
@@ -58,7 +59,7 @@ rm -f "$BASE.liveness" "$BASE.readiness" "$BASE.startup"
 echo "run $run with $(printf '[%s]' "$@")"
 tr '\0' '\n' </proc/$$/environ >"$BASE.env"
 note "run $run in $PWD"
-[ -z "$SERVES" ] || nc -ll -p "$SERVES" -e busybox sh /journal/program.sh http &
+[ -z "$SERVES" ] || nc -ll -p "$SERVES" -e busybox sh "$0" http &
 [ -z "$HAS_CHILD" ] || (
     trap 'note "child got TERM"' TERM
     exec 3<>"$BASE.child"

@@ -33,7 +33,7 @@ STDOUT, STDERR, RESULT = 1, 2, 3
 
 
 @asynccontextmanager
-async def connect_real_node(kubeconfig: Path, folder: Path) -> AsyncIterator[RealNode]:
+async def connect_real_node(kubeconfig: Path, folder: Path, runtime: str = "") -> AsyncIterator[RealNode]:
     """``folder`` gets a subfolder for each pod, which the pod mounts."""
     access = load_kubeconfig(kubeconfig)
     transport = HttpTransport(access)
@@ -44,7 +44,7 @@ async def connect_real_node(kubeconfig: Path, folder: Path) -> AsyncIterator[Rea
         timeout=aiohttp.ClientTimeout(),
         read_bufsize=2**20,
     )
-    node = RealNode(Client(transport), session, folder)
+    node = RealNode(Client(transport), session, folder, runtime)
     try:
         async with session, asyncio.TaskGroup() as tasks:
             watches = [tasks.create_task(node.watch_objects(resource)) for resource in ("pods", "events")]
@@ -67,7 +67,8 @@ def write_to_fifo(path: Path, text: str) -> bool:
 
 
 class RealNode:
-    def __init__(self, client: Client, session: aiohttp.ClientSession, folder: Path) -> None:
+    def __init__(self, client: Client, session: aiohttp.ClientSession, folder: Path, runtime: str) -> None:
+        self.runtime = runtime
         self.client = client
         self.session = session
         self.folder = folder
@@ -99,6 +100,13 @@ class RealNode:
             os.mkfifo(folder / f"{name}.control")
             os.mkfifo(folder / f"{name}.child")
         return {"hostPath": {"path": str(folder)}}
+
+    def locate_program(self, scenario: Scenario, obj: Object) -> Object:
+        """A process has the machine's root directory, so its commands name the program by the path on the machine."""
+        if self.runtime != "process":
+            return obj
+        path = self.folder / scenario.name / "program.sh"
+        return orjson.loads(orjson.dumps(obj).replace(b"/journal/program.sh", os.fsencode(path)))
 
     def end_program(self, scenario: Scenario, container: str, code: int) -> None:
         write_to_fifo(self.folder / scenario.name / f"{container}.control", f"{code}\n")
@@ -143,4 +151,5 @@ class RealNode:
         if result.get("reason", "NonZeroExitCode") != "NonZeroExitCode":  # The message is the engine's.
             return {"exec": {"result": "did not run"}}
         code = result["details"]["causes"][0]["message"] if "details" in result else "0"
-        return {"exec": {"result": code, "stdout": streams[STDOUT].decode(), "stderr": streams[STDERR].decode()}}
+        output = mask_text(streams[STDOUT].decode())
+        return {"exec": {"result": code, "stdout": output, "stderr": streams[STDERR].decode()}}
