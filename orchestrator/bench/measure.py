@@ -30,7 +30,7 @@ from orchestrator.bench.served_cluster import serve_cluster
 from orchestrator.client.kinds import PODS
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.runtime import ClusterRuntime
-from orchestrator.daemon.memory.large_pages import resident_bytes
+from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes, resident_bytes
 from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
@@ -186,7 +186,7 @@ async def _measure_phase_cost(cluster: ClusterRuntime, phase: PhaseBaseline, pod
         "log_bytes_written": after.log_bytes - before.log_bytes if after.log_bytes > before.log_bytes else None,
         "rss_before_mb": round(phase.rss_mb, 1),
         "rss_mb": round(_read_rss_mb(), 1),
-        "rss_max_mb": round(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024, 1),
+        "rss_max_mb": round(read_peak_resident_bytes() / 2**20, 1),
     }
 
 
@@ -270,10 +270,11 @@ def _read_child_cpu_seconds() -> dict[int, float]:
     seconds_by_pid: dict[int, float] = {}
     tick = os.sysconf("SC_CLK_TCK")
     for children in Path("/proc/self/task").glob("*/children"):
-        for process in map(int, children.read_text().split()):
-            with suppress(OSError):
-                fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
-                seconds_by_pid[process] = (int(fields[11]) + int(fields[12])) / tick
+        with suppress(OSError):  # A thread or a process may have ended.
+            for process in map(int, children.read_text().split()):
+                with suppress(OSError):
+                    fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
+                    seconds_by_pid[process] = (int(fields[11]) + int(fields[12])) / tick
     return seconds_by_pid
 
 

@@ -19,6 +19,11 @@ CLUSTER_GROUP = "the cluster on this machine"
 OBJECTS_GROUP = "objects of any cluster"
 FIRST_COMMANDS = ("up", "status", "apply", "get", "describe", "logs", "exec", "why", "ui", "down")
 """The commands that a newcomer needs."""
+UNIX_COMMANDS = (
+    *("up", "down", "list", "doctor", "service", "join", "kubeconfig", "certificate", "image", "backup", "reset"),
+    *("store", "bench"),
+)
+"""The commands that are refused on Windows."""
 FOREIGN_COMMANDS = {
     "start": "`podium up [NAME]` starts a cluster",
     "stop": "`podium down [NAME]` stops a cluster",

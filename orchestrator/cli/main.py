@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Sequence
 
 from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
-from orchestrator.cli.commands import COMMANDS, FIRST_COMMANDS, FOREIGN_COMMANDS, VERBS, Command
+from orchestrator.cli.commands import COMMANDS, FIRST_COMMANDS, FOREIGN_COMMANDS, UNIX_COMMANDS, VERBS, Command
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
 from orchestrator.daemon.joining.errors import JoinError
@@ -129,6 +129,8 @@ def _run_command(name: str, argv: list[str]) -> int:
     if command is None:
         problem = f"no command follows {name}" if name.startswith("-") else f"unknown command {name!r}"
         raise CommandError(f"podium: {problem}; `podium help` lists the commands", code=2)
+    if name in UNIX_COMMANDS and not hasattr(os, "geteuid"):
+        raise CommandError(f"podium {name}: this command needs Linux or macOS; on Windows, run it in WSL 2", code=2)
     module = importlib.import_module(f"orchestrator.cli.{command.module}")
     parser = argparse.ArgumentParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
     module.arguments(parser)

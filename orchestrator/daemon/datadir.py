@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass, field
 from enum import Enum
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -149,16 +151,20 @@ def register_process(data_dir: Path) -> Iterator[None]:
     if is_first:
         with suppress(OSError):  # A full disk must not prevent the start.
             path.write_text(json.dumps([os.getpid(), process_start_ticks(os.getpid())]))
-    descriptor = os.open(data_dir, os.O_PATH | os.O_CLOEXEC)
+    directory, record_name = os.open(data_dir, os.O_RDONLY), record_path(data_dir).name
     try:
         yield
     finally:
-        current_dir = Path(f"/proc/self/fd/{descriptor}")
-        if (record := read_record(current_dir)) is not None and record.pid == os.getpid():
-            record_path(current_dir).unlink(missing_ok=True)
+        with (
+            suppress(OSError, ValueError, TypeError),
+            open(record_name, "rb", opener=partial(os.open, dir_fd=directory)) as file,
+        ):
+            if DaemonRecord(**json.load(file)).pid == os.getpid():
+                os.unlink(record_name, dir_fd=directory)
         if is_first:
-            (current_dir / PROCESS_FILE).unlink(missing_ok=True)
-        os.close(descriptor)
+            with suppress(FileNotFoundError):
+                os.unlink(PROCESS_FILE, dir_fd=directory)
+        os.close(directory)
 
 
 def process_start_ticks(pid: int) -> int | None:
@@ -166,9 +172,28 @@ def process_start_ticks(pid: int) -> int | None:
     try:
         stat = Path(f"/proc/{pid}/stat").read_bytes()
     except OSError:
-        return None
+        return None if _has_proc() else _read_start_time_with_ps(pid)
     fields = stat[stat.rindex(b")") + 2 :].split()
     return None if fields[0] == b"Z" else int(fields[19])
+
+
+def _has_proc() -> bool:
+    try:
+        return bool(Path("/proc/self/stat").read_bytes())
+    except OSError as error:
+        return not isinstance(error, FileNotFoundError)
+
+
+def _read_start_time_with_ps(pid: int) -> int | None:
+    """The Unix time at which a process started, on a system without /proc; None if the process has ended."""
+    import calendar
+    import subprocess
+
+    command, environment = ["/bin/ps", "-o", "state=", "-o", "lstart=", "-p", str(pid)], {"LC_ALL": "C", "TZ": "UTC"}
+    fields = subprocess.run(command, env=environment, capture_output=True, text=True, check=False).stdout.split()
+    if not fields or fields[0].startswith("Z"):
+        return None
+    return calendar.timegm(time.strptime(" ".join(fields[1:]), "%a %b %d %H:%M:%S %Y"))
 
 
 class DataDirKind(Enum):

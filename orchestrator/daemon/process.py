@@ -154,9 +154,11 @@ def _raise_file_limit() -> None:
     """
     import resource
 
-    hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
-    with suppress(OSError, ValueError):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
+    soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    for limit in (hard_limit, max(soft_limit, 10_240)):  # macOS has no hard limit, but may refuse more than this.
+        with suppress(OSError, ValueError):
+            resource.setrlimit(resource.RLIMIT_NOFILE, (limit, hard_limit))
+            return
 
 
 def _choose_cluster_class(config: ClusterConfig) -> type[ClusterRuntime]:

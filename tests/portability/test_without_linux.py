@@ -1,4 +1,4 @@
-"""``Cluster``, the pytest plugin and ``podium test`` use no module or name that macOS or Windows lacks."""
+"""What needs no containers uses no module or name that macOS or Windows lacks, or is refused there."""
 
 import os
 import subprocess
@@ -62,3 +62,34 @@ def test_podium_test_serves_a_command(system):
     process = subprocess.run([*podium, "test", "--", *podium, "get", "ns"], capture_output=True, text=True, check=False)
     assert (process.returncode, process.stderr) == (0, "")
     assert "kube-system" in process.stdout
+
+
+def run_podium(system, *arguments):
+    command = [*WITHOUT_LINUX, system, "orchestrator.cli.main", *map(str, arguments)]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_a_simulated_daemon_starts_and_stops_on_macos(tmp_path):
+    up = ["up", "--runtime", "simulated", "--listen", "127.0.0.1:0", "--data-dir", str(tmp_path)]
+    command = [*WITHOUT_LINUX, "macos", "orchestrator.cli.main", *up]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as daemon:
+        try:
+            assert any("is up" in line for line in daemon.stdout)
+            assert "simulated runtime" in run_podium("macos", "status", "--data-dir", tmp_path).stdout
+            assert "Podium is down" in run_podium("macos", "down", "--data-dir", tmp_path).stdout
+        finally:
+            daemon.kill()
+    assert not (tmp_path / "daemon.json").exists()
+
+
+def test_a_benchmark_runs_on_macos():
+    process = run_podium("macos", "bench", "reconcile", "--pods", 5, "--nodes", 1)
+    assert process.returncode == 0, process.stderr
+    assert "memory_max_mb" in process.stdout
+
+
+@pytest.mark.parametrize("command", ["up", "doctor", "bench"])
+def test_a_command_that_needs_unix_is_refused_on_windows(command):
+    process = run_podium("windows", command)
+    refusal = f"podium {command}: this command needs Linux or macOS; on Windows, run it in WSL 2\n"
+    assert (process.returncode, process.stderr) == (2, refusal)

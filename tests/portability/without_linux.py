@@ -1,9 +1,11 @@
 """Makes the standard library look as on another system, as far as its modules and names go.
 
-``python without_linux.py SYSTEM ARGUMENT...`` removes the names, and then runs ``python -m ARGUMENT...``.
+``python without_linux.py SYSTEM ARGUMENT...`` removes the names and the files of /proc, and then runs
+``python -m ARGUMENT...``.
 """
 
 import asyncio  # noqa: F401  These modules choose their implementation by ``sys.platform``, which stays "linux".
+import errno
 import importlib
 import runpy
 import shutil
@@ -47,7 +49,13 @@ def remove_names(system):
     sys.modules.update(dict.fromkeys(MISSING_MODULES[system].split()))
 
 
+def hide_proc(event, arguments):
+    if event == "open" and str(arguments[0]).startswith("/proc/"):
+        raise FileNotFoundError(errno.ENOENT, "No such file or directory", arguments[0])
+
+
 if __name__ == "__main__":
     remove_names(sys.argv[1])
+    sys.addaudithook(hide_proc)
     sys.argv = sys.argv[2:]
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

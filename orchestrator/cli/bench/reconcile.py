@@ -10,7 +10,6 @@ import argparse
 import asyncio
 import json
 import os
-import resource
 import tempfile
 from dataclasses import asdict, replace
 from itertools import zip_longest
@@ -25,6 +24,7 @@ from orchestrator.cli.bench.options import RECONCILE_OPTIONS, refuse_options
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import placement
 from orchestrator.cluster.host.loop import create_event_loop
+from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes
 from orchestrator.daemon.process import configure_logging, tune_process
 
 SCENARIOS_BY_OPTION = {
@@ -74,7 +74,7 @@ def run_benchmark(options: argparse.Namespace) -> int:
         profile = PhaseProfiles()
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
             records = runner.run(measure_cell(cell, directory, profile=profile, place=place))
-    memory_max_mb = round(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024, 1)
+    memory_max_mb = round(read_peak_resident_bytes() / 2**20, 1)
     report = {
         "machine": describe_machine() | {"memory_max_mb": memory_max_mb},
         "cell": asdict(cell),

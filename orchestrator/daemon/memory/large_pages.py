@@ -9,6 +9,7 @@ store of 1.5 GB grows by 0.7 %.
 from __future__ import annotations
 
 import ctypes
+import sys
 from collections.abc import Iterator
 from itertools import groupby, islice
 from mmap import PAGESIZE
@@ -103,5 +104,15 @@ def _group_adjacent_pages(addresses: list[int]) -> Iterator[tuple[int, int]]:
 
 
 def resident_bytes() -> int:
-    """Resident memory of this process."""
-    return int((PROC_SELF / "statm").read_text().split()[1]) * PAGESIZE
+    """Resident memory of this process. A system without /proc reports only the peak."""
+    try:
+        return int((PROC_SELF / "statm").read_text().split()[1]) * PAGESIZE
+    except FileNotFoundError:
+        return read_peak_resident_bytes()
+
+
+def read_peak_resident_bytes() -> int:
+    import resource
+
+    unit_bytes = 1 if sys.platform == "darwin" else 1024
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit_bytes
