@@ -150,14 +150,13 @@ def _current_and_last_state(
     if current.state is RunState.CREATED:
         return {"waiting": _waiting_state(local_state, now, waiting)}, {}
     end = {"terminated": terminated_state(current, runtime)}
-    if observed.verdict is not None:  # A container that was waiting for its restart goes on waiting.
-        before = pod.last_container_status(container.name)
-        if before.get("lastState") == end and "waiting" in before.get("state", ()):
-            return before["state"], end
-    if observed.terminating_since is not None or observed.verdict is not None:
-        return end, {}
-    if init and compute_phase(pod, observed) in ("Succeeded", "Failed"):  # A finished pod restarts no sidecar.
-        return end, {}
+    if observed.verdict is not None:
+        # As in Kubernetes, a container that was waiting for its restart when the kubelet ended the pod goes on waiting.
+        now = now if observed.terminating_since is None else observed.terminating_since
+        if current.finished_at > now or local_state is None or local_state.stopping is not None:
+            return end, {}
+    elif observed.terminating_since is not None or (init and compute_phase(pod, observed) in ("Succeeded", "Failed")):
+        return end, {}  # A finished pod restarts no sidecar either.
     # A replaced container never shows as terminated, because with restartPolicy Never it could not leave that state.
     if local_state is not None and (local_state.failure is not None or observed.is_replaced(container.name)):
         return {"waiting": _waiting_state(local_state, now, waiting)}, end

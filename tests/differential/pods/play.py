@@ -20,6 +20,8 @@ from tests.differential.pods.scenario import MISSING_PROGRAM, Object, Recording,
 from tests.differential.pods.simulated_node import SimulatedNode
 
 KNOWN = Path(__file__).with_name("known.txt")
+ENDS_COMPARISON = "(?#last)"
+"""The start of the pattern of a known difference after which the two pods have different states."""
 SETTLE_SECONDS = 24.0
 """An observation that has not changed for this time is final. The longest back-off of a scenario is 20 seconds."""
 AGREE_SECONDS = 1.5
@@ -136,6 +138,10 @@ async def replay_recording(node: Node, runtime: str, recording: Recording) -> Co
         actual = await play_step(node, scenario, number, lambda seen, compare=compare: not compare(seen)[0])
         comparison.unlisted, known = compare(actual)
         comparison.known |= known
+        if any(pattern.startswith(ENDS_COMPARISON) for pattern in known):
+            comparison.unlisted = []
+            await node.client.delete_collection(PODS, "default", fields=f"metadata.name={scenario.name}")
+            break
         if comparison.unlisted:
             comparison.step = f"step {number} ({scenario.steps[number]})"
             await node.client.delete_collection(PODS, "default", fields=f"metadata.name={scenario.name}")
