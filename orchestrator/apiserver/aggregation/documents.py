@@ -10,7 +10,7 @@ import orjson
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 from orchestrator.apiserver.aggregation.discovery import merge_api_groups, merge_discovery_items
-from orchestrator.apiserver.http.server_documents import Document, compute_etag
+from orchestrator.apiserver.http.documents.server_documents import Document, compute_etag
 
 
 def add_aggregated_apis(path: str, document: Document | None, apis: Collection[AggregatedApi]) -> Document | None:

@@ -15,7 +15,7 @@ from orchestrator.apiserver.aggregation.connections import fetch_as_user
 from orchestrator.apiserver.aggregation.definition import AggregatedApi
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.apiserver.frontend_messages import FindServer, FoundServer, ServerRequest
-from orchestrator.apiserver.http.server_documents import Document, build_tagged_document, wants_protobuf
+from orchestrator.apiserver.http.documents.server_documents import Document, build_tagged_document, wants_protobuf
 from orchestrator.client.protocol import Target
 
 PATH = "/openapi/v2"

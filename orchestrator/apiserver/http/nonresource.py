@@ -17,6 +17,15 @@ from orchestrator.apiserver.exposition import encode_metrics
 from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
+from orchestrator.apiserver.http.documents.server_documents import (
+    METRICS_TEXT,
+    Document,
+    collect_process_metrics,
+    find_api_document,
+    health_document,
+    health_metrics,
+    respond_with_document,
+)
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
 from orchestrator.apiserver.http.metrics import (
@@ -32,15 +41,6 @@ from orchestrator.apiserver.http.middleware import DEFAULT_VIEW
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.routing import Exchange, ServerState
-from orchestrator.apiserver.http.server_documents import (
-    METRICS_TEXT,
-    Document,
-    collect_process_metrics,
-    find_api_document,
-    health_document,
-    health_metrics,
-    respond_with_document,
-)
 from orchestrator.client.metrics.components import ComponentMetrics, collect_local_metrics
 
 if TYPE_CHECKING:

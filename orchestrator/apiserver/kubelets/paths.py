@@ -17,7 +17,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.frontend_messages import Backend, PodLocation
-from orchestrator.apiserver.http.server_documents import METRICS_TEXT, collect_process_metrics
+from orchestrator.apiserver.http.documents.server_documents import METRICS_TEXT, collect_process_metrics
 from orchestrator.apiserver.kubelets import images
 from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_metrics
 from orchestrator.apiserver.kubelets.pod_metrics import build_kubelet_metrics, build_resource_metrics

@@ -13,7 +13,7 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.http.server_documents import Document, find_api_document
+from orchestrator.apiserver.http.documents.server_documents import Document, find_api_document
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import install_crd
 from tests.apiserver.http.test_server import start_http_server

@@ -8,8 +8,8 @@ import pytest
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import load_schema
-from orchestrator.apiserver.http.field_descriptions import API_REFERENCE, describe_built_in_types
-from orchestrator.apiserver.http.server_documents import openapi_document
+from orchestrator.apiserver.http.documents.field_descriptions import API_REFERENCE, describe_built_in_types
+from orchestrator.apiserver.http.documents.server_documents import openapi_document
 
 pytestmark = pytest.mark.slow
 CORE, META = "io.k8s.api.core.v1", "io.k8s.apimachinery.pkg.apis.meta.v1"
@@ -71,7 +71,7 @@ def test_custom_kinds_keep_their_schemas():
 def test_the_dependency_is_not_imported():
     program = f"""
 import sys
-from orchestrator.apiserver.http.field_descriptions import describe_built_in_types
+from orchestrator.apiserver.http.documents.field_descriptions import describe_built_in_types
 describe_built_in_types({{"{CORE}.Pod": {{}}}}, 3)
 assert "lightkube" not in sys.modules
 """

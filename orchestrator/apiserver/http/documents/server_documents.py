@@ -153,7 +153,7 @@ def _build_openapi_v2(catalog: ResourceCatalog) -> Document:
 
 def _build_openapi_v2_content(catalog: ResourceCatalog) -> Object:
     from orchestrator.api.openapi import documents
-    from orchestrator.apiserver.http.field_descriptions import describe_built_in_types
+    from orchestrator.apiserver.http.documents.field_descriptions import describe_built_in_types
 
     content = documents.build_openapi_v2(catalog.resources, catalog.schemas)
     describe_built_in_types(content["definitions"], 2)
@@ -170,7 +170,7 @@ def _build_openapi_v3_root(catalog: ResourceCatalog) -> Document:
 
 def _build_openapi_v3(catalog: ResourceCatalog, name: str) -> Document | None:
     from orchestrator.api.openapi import documents
-    from orchestrator.apiserver.http.field_descriptions import describe_built_in_types
+    from orchestrator.apiserver.http.documents.field_descriptions import describe_built_in_types
 
     content = documents.build_openapi_v3(name, catalog.resources, catalog.schemas)
     if content is None:
