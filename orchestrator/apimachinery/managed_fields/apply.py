@@ -139,7 +139,7 @@ _UNTRACKED = frozenset(key[2:] for key in _STRIPPED["f:metadata"] if key != ".")
 def _strip_untracked_fields(obj: Object) -> Object:
     """The object without the fields that no manager can own, so that they are not compared."""
     bare = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
-    bare["metadata"] = {key: value for key, value in obj.get("metadata", {}).items() if key not in _UNTRACKED}
+    bare["metadata"] = {key: value for key, value in (obj.get("metadata") or {}).items() if key not in _UNTRACKED}
     return bare
 
 

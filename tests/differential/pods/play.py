@@ -131,9 +131,18 @@ def compare_observations(expected: Object, actual: Object, runtime: str) -> tupl
     return unlisted, known
 
 
+def depends_on_run_time(step: Step, before: Object) -> bool:
+    """Whether the step stops a container that has a back-off to serve, unless it has run as long as when recorded."""
+    statuses = [(before["status"] or {}).get(key) or {} for key in ("initContainerStatuses", "containerStatuses")]
+    has_restarted = any(each.get(step.container, {}).get("restartCount") for each in statuses)
+    return has_restarted and (step.action, step.argument) == ("fail", "liveness")
+
+
 async def replay_recording(node: Node, runtime: str, recording: Recording) -> Comparison:
     scenario, comparison = recording.scenario, Comparison(recording.scenario.seed)
     for number, expected in enumerate(recording.observations):
+        if number and depends_on_run_time(scenario.steps[number], recording.observations[number - 1]):
+            await asyncio.sleep(SETTLE_SECONDS)
         compare = partial(compare_observations, expected, runtime=runtime)
         actual = await play_step(node, scenario, number, lambda seen, compare=compare: not compare(seen)[0])
         comparison.unlisted, known = compare(actual)

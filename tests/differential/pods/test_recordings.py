@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from actors.testing.loop import run
 from tests.differential.pods.__main__ import replay_on_daemon, replay_simulated
 from tests.differential.pods.play import can_replay, compare_observations
 from tests.differential.pods.scenario import RECORDINGS, read_recordings
@@ -32,9 +33,9 @@ def daemon(runtime, newest_kubectl, tmp_path_factory):  # noqa: F811
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 300, 50))
-async def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):
+def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):
     seeds = range(first, first + 50)
-    comparisons = [await replay_simulated(each) for each in select_recordings("simulated", seeds)]
+    comparisons = [run(replay_simulated(each)) for each in select_recordings("simulated", seeds)]
     differing = {comparison.seed: str(comparison) for comparison in comparisons if comparison.unlisted}
     assert comparisons
     assert differing.keys() == UNEXPLAINED.intersection(seeds), "\n".join(differing.values())

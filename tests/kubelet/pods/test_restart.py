@@ -51,11 +51,12 @@ RESETTING = container("app", restartPolicy="Never", restartPolicyRules=[rule(9, 
 
 def test_a_rule_may_restart_all_containers_with_the_init_containers() -> None:
     desired = pod(RESETTING, container("b"), initContainers=[container("init")], restartPolicy="Never")
-    state = observed(exited("init", 0), exited("app", 9), running("b"))
+    source = exited("app", 9, at=NOW - 5)
+    state = observed(exited("init", 0), source, running("b"))
     [stop] = plan_pod(desired, state, NOW).actions
     assert isinstance(stop, StopContainer)
     assert (stop.name, stop.deadline, stop.runs_hook) == ("b", NOW + 2, False)
-    state = observed(exited("init", 0), exited("app", 9), exited("b", 137))
+    state = observed(exited("init", 0), source, exited("b", 137))
     assert plan_pod(desired, state, NOW).actions == (ResetContainers(("init-0", "b-0", "app-0")),)
     reset = observed(container_states={"init": ContainerState(next_attempt=1)})
     assert plan_pod(desired, reset, NOW).actions == (RunContainer("init", 1),)
