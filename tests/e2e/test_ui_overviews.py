@@ -246,6 +246,52 @@ def test_run_now_starts_a_job_of_the_cronjob(page, cluster):
     expect(get_section(page, "Jobs").get_by_role("link")).to_have_text([name])
 
 
+def test_the_navigation_leads_to_config_maps_secrets_and_claims(page):
+    show_screen(page, "?ns=shop")
+    for title, name in (("ConfigMaps", "settings"), ("Secrets", "database"), ("Claims", "receipts")):
+        page.get_by_role("navigation", name="Screens").get_by_role("link", name=title).click()
+        expect(page.get_by_role("main").get_by_role("link", name=name, exact=True)).to_be_visible()
+
+
+def test_the_list_of_pods_has_their_nodes_addresses_and_usage(page, cluster):
+    pod = cluster.get("pod", "ledger-0", namespace="shop")
+    show_screen(page, "browse/-/v1/pods?ns=shop&q=storefront")
+    expect(page.get_by_role("row").last).to_contain_text(re.compile("50 millicores.*20 MiB"))
+    show_screen(page, "browse/-/v1/pods?ns=shop&q=ledger-0")
+    expect(page.get_by_role("row").last).to_contain_text(pod["status"]["podIP"])
+    expect(page.get_by_role("row").last.get_by_role("link", name=pod["spec"]["nodeName"])).to_be_visible()
+
+
+def test_the_first_screen_shows_the_usage_of_the_nodes(page):
+    show_screen(page, "")
+    expect(page.locator(".figures")).to_contain_text(re.compile(r"CPU used on nodes\d+ %Memory used on nodes\d+ %"))
+
+
+def test_the_timeline_names_the_changed_fields(page, cluster):
+    for colour in ("blue", MARKUP[:30]):
+        cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "sun"}, "data": {"top": colour}})
+    show_screen(page, "timeline?ns=default&q=sun")
+    expect(page.locator(".fields")).to_have_text(f"data.top: blue → {MARKUP[:30]}")
+
+
+def test_idle_actors_are_hidden_until_the_user_asks(page):
+    def build_actor(name, *children, **fields):
+        idle = {"kind": "", "state": "running", "mailbox": 0, "perSecond": 0.5, "restarts": 0}
+        return idle | {"name": name, "children": children} | fields
+
+    workers = [build_actor("busy", perSecond=9), build_actor("crashed", restarts=1), build_actor("waiting")]
+    tree = build_actor("root", build_actor("workers", *workers), build_actor("timers", build_actor("daily")))
+    page.route("**/podium/v1/status", lambda route: route.fulfill(json={"watches": 0, "tree": tree}))
+    try:
+        show_screen(page, "actors")
+        expect(page.locator(".leaf")).to_have_text(["busy", "crashed"])
+        page.get_by_role("button", name="Show 1 idle").click()
+        page.get_by_role("button", name="timers").click()
+        expect(page.locator(".leaf")).to_have_text(["busy", "crashed", "waiting", "daily"])
+    finally:
+        page.unroute("**/podium/v1/status")
+
+
 def test_the_navigation_leads_to_pods_services_and_events(page):
     show_screen(page, "?ns=shop")
     navigation = page.get_by_role("navigation", name="Screens")

@@ -4,7 +4,7 @@ import { useEffect, useState } from "preact/hooks";
 import { forgetAccess, useCanCreate } from "./api/access";
 import { closeFeeds, useConnectionLost, useFeed } from "./api/feed";
 import { type Session, currentSession, logout, onSession } from "./api/http";
-import { INGRESSES, type Kind, NAMESPACES, PODS, SERVICES, forgetKinds, pathOf } from "./api/kinds";
+import { CLAIMS, CONFIGMAPS, INGRESSES, type Kind, NAMESPACES, PODS, SECRETS, SERVICES, forgetKinds, pathOf } from "./api/kinds";
 import { Link } from "./parts/common";
 import { go, screen, usePlace, withQuery } from "./router";
 import { Actors } from "./screens/actors";
@@ -39,6 +39,9 @@ const MENU: [title: string, path: string[]][] = [
   ["Pods", buildListPath(PODS)],
   ["Services", buildListPath(SERVICES)],
   ["Ingresses", buildListPath(INGRESSES)],
+  ["ConfigMaps", buildListPath(CONFIGMAPS)],
+  ["Secrets", buildListPath(SECRETS)],
+  ["Claims", buildListPath(CLAIMS)],
   ["Nodes", ["nodes"]],
   ["Events", ["events"]],
   ["Timeline", ["timeline"]],

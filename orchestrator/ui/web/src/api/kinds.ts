@@ -107,6 +107,7 @@ export const CLAIMS = kindOf("", "v1", "persistentvolumeclaims", "PersistentVolu
 export const VOLUMES = kindOf("", "v1", "persistentvolumes", "PersistentVolume", false);
 export const SERVICES = kindOf("", "v1", "services", "Service");
 export const CONFIGMAPS = kindOf("", "v1", "configmaps", "ConfigMap");
+export const SECRETS = kindOf("", "v1", "secrets", "Secret");
 export const SERVICEACCOUNTS = kindOf("", "v1", "serviceaccounts", "ServiceAccount");
 export const QUOTAS = kindOf("", "v1", "resourcequotas", "ResourceQuota");
 export const LIMITRANGES = kindOf("", "v1", "limitranges", "LimitRange");

@@ -4,7 +4,8 @@ import { useMemo } from "preact/hooks";
 import { onSession } from "../api/http";
 import { NODE_METRICS, POD_METRICS, pathOf } from "../api/kinds";
 import { usePolled } from "../api/poll";
-import type { Fields, Obj } from "../api/types";
+import type { Obj } from "../api/types";
+import { type Resource, sumUsage } from "../api/usage";
 import { sumResource } from "../model/pods";
 import { buildFieldQuery, buildLabelQuery, getPodSelector } from "../model/selectors";
 import { bytes, cores, quantity } from "../model/text";
@@ -17,7 +18,6 @@ const POLL_MS = 5000;
 const HISTORY_MS = 15 * 60_000;
 const TITLE = "CPU and memory";
 
-type Resource = "cpu" | "memory";
 type Sample = Record<Resource | "time", number>;
 
 /** The samples by the UID of their object. They outlive the screen, so a chart continues when the user returns. */
@@ -27,10 +27,8 @@ onSession(() => histories.clear());
 function recordSample(uid: string, metrics: Obj[]): Sample[] {
   const time = Date.now();
   for (const [key, samples] of histories) if (samples.at(-1)!.time < time - HISTORY_MS) histories.delete(key);
-  const measured = metrics.flatMap((entry): Fields[] => entry["containers"] ?? [entry]);
-  const sumUsage = (resource: Resource) => measured.reduce((sum, { usage }) => sum + quantity(usage?.[resource]), 0);
   const recent = (histories.get(uid) ?? []).filter((sample) => sample.time > time - HISTORY_MS);
-  histories.set(uid, [...recent, { time, cpu: sumUsage("cpu"), memory: sumUsage("memory") }]);
+  histories.set(uid, [...recent, { time, cpu: sumUsage(metrics, "cpu"), memory: sumUsage(metrics, "memory") }]);
   return histories.get(uid)!;
 }
 

@@ -1,6 +1,6 @@
 /** The supervision tree: what runs in the control plane and on the nodes. */
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { request } from "../api/http";
 import { count } from "../model/text";
 import { Loading, Problem, messageOf } from "../parts/common";
@@ -8,6 +8,8 @@ import { Loading, Problem, messageOf } from "../parts/common";
 const REFRESH_MS = 2000;
 /** Children drawn of one supervisor until it is opened fully. */
 const SHOWN = 40;
+/** Heartbeats and bookmarks alone stay below this rate of messages. */
+const IDLE_PER_SECOND = 1;
 
 interface ActorNode {
   name: string;
@@ -68,7 +70,7 @@ export function Actors() {
               </tr>
             </thead>
             <tbody>
-              <Branch node={report.tree} depth={0} path="" />
+              <Branch node={report.tree} depth={0} />
             </tbody>
           </table>
         </>
@@ -79,10 +81,19 @@ export function Actors() {
   );
 }
 
-function Branch({ node, depth, path }: { node: ActorNode; depth: number; path: string }) {
-  const [open, setOpen] = useState(depth < 2);
+/** Whether an actor and all actors below it run without work and have never restarted. */
+function isIdle(node: ActorNode): boolean {
+  return node.state === "running" && node.perSecond < IDLE_PER_SECOND && !node.mailbox && !node.restarts && node.children.every(isIdle);
+}
+
+function Branch({ node, depth }: { node: ActorNode; depth: number }) {
+  const [open, setOpen] = useState(depth === 0 || !node.children.every(isIdle));
   const [all, setAll] = useState(false);
-  const shown = all ? node.children : node.children.slice(0, SHOWN);
+  // An actor that has worked stays in view, so that rows do not come and go.
+  const activeNames = useRef(new Set<string>()).current;
+  for (const child of node.children) if (depth === 0 || !isIdle(child)) activeNames.add(child.name);
+  const active = node.children.filter((child) => activeNames.has(child.name));
+  const shown = all ? node.children : (active.length ? active : node.children).slice(0, SHOWN);
   const name = depth === 1 && node.name === "door" ? "HTTP server" : node.name;
   return (
     <>
@@ -101,12 +112,12 @@ function Branch({ node, depth, path }: { node: ActorNode; depth: number; path: s
         <td class="number wide">{count(node.mailbox)}</td>
         <td class="number">{node.restarts ? <span class="badge bad">{node.restarts}</span> : 0}</td>
       </tr>
-      {open && shown.map((child) => <Branch key={child.name} node={child} depth={depth + 1} path={`${path}/${child.name}`} />)}
+      {open && shown.map((child) => <Branch key={child.name} node={child} depth={depth + 1} />)}
       {open && shown.length < node.children.length && (
         <tr>
           <td colSpan={4} style={{ paddingLeft: `${depth * 1.2 + 1.7}rem` }}>
             <button type="button" onClick={() => setAll(true)}>
-              Show {count(node.children.length - shown.length)} more
+              Show {count(node.children.length - shown.length)} {node.children.every((child) => shown.includes(child) || isIdle(child)) ? "idle" : "more"}
             </button>
           </td>
         </tr>

@@ -2,20 +2,24 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { ApiError, TABLE, request } from "../api/http";
-import { type Kind, getBuiltInName, pathOf, useKinds } from "../api/kinds";
+import { type Kind, POD_METRICS, getBuiltInName, pathOf, useKinds } from "../api/kinds";
 import { openSocket } from "../api/socket";
 import type { Meta, Table } from "../api/types";
+import { type Resource, useUsage } from "../api/usage";
 import { assessPodStatus } from "../model/health";
 import { buildNameQuery } from "../model/selectors";
-import { count, formatCell, formatPluralKind } from "../model/text";
+import { bytes, cores, count, formatCell, formatPluralKind } from "../model/text";
 import { Age, Badge, Link, Loading, Problem, describeForbidden, messageOf } from "../parts/common";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
+import { renderLink } from "../parts/values";
 import { chosen, listAddress, objectAddress, usePlace } from "../router";
 
 const PAGE = 500;
 /** Between two reads of a list that changes all the time. */
 const REFRESH_MS = 700;
+/** The columns of `kubectl get pods -o wide` that the list of pods shows too. */
+const POD_COLUMNS = ["IP", "Node"];
 
 interface Row {
   cells: unknown[];
@@ -87,8 +91,9 @@ function useTable(path: string, pages: number, name: string): { listing: Listing
 
 function columnsOf(kind: Kind, table: Table, everywhere: boolean): GridColumn<Row>[] {
   const found: GridColumn<Row>[] = [];
+  const isPod = getBuiltInName(kind) === "Pod";
   table.columnDefinitions.forEach((column, index) => {
-    if (column.priority) return;
+    if (column.priority && !(isPod && POD_COLUMNS.includes(column.name))) return;
     const text = ({ cells }: Row) => String(cells[index] ?? "");
     const isName = column.name === "Name";
     found.push({
@@ -97,7 +102,8 @@ function columnsOf(kind: Kind, table: Table, everywhere: boolean): GridColumn<Ro
       sort: column.name === "Age" ? ({ meta }) => -Date.parse(meta.creationTimestamp ?? "") : text,
       cell: ({ meta, cells }) => {
         if (isName) return <Link to={objectAddress(kind, meta.namespace, meta.name)}>{meta.name}</Link>;
-        if (getBuiltInName(kind) === "Pod" && column.name === "Status") {
+        if (isPod && column.name === "Node") return renderLink("Node", formatCell(column.name, cells[index]));
+        if (isPod && column.name === "Status") {
           const [ready, total] = String(cells[1]).split("/");
           return <Badge health={assessPodStatus(String(cells[index]), ready === total)} />;
         }
@@ -109,6 +115,22 @@ function columnsOf(kind: Kind, table: Table, everywhere: boolean): GridColumn<Ro
     }
   });
   return found;
+}
+
+/** The columns for the CPU and memory of the pods in `namespace`; none if that is null. */
+function usePodUsageColumns(namespace: string | null): GridColumn<Row>[] {
+  const getUsage = useUsage(namespace === null ? "" : pathOf(POD_METRICS, namespace));
+  const buildColumn = (title: string, resource: Resource, format: (amount: number) => string): GridColumn<Row> => ({
+    title,
+    wide: true,
+    number: true,
+    sort: ({ meta }) => getUsage(meta, resource) ?? -1,
+    cell: ({ meta }) => {
+      const amount = getUsage(meta, resource);
+      return amount === undefined ? "" : format(amount);
+    },
+  });
+  return namespace === null ? [] : [buildColumn("CPU", "cpu", cores), buildColumn("Memory", "memory", bytes)];
 }
 
 export function Browse() {
@@ -160,6 +182,9 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
   });
   const remaining = listing?.table.metadata.remainingItemCount ?? 0;
   const more = Boolean(listing?.table.metadata.continue);
+  const isPod = getBuiltInName(kind) === "Pod";
+  // The metrics API has no pages, so the usage of a long list would cost more than the list.
+  const usageColumns = usePodUsageColumns(isPod && listing && !more && !exact ? place : null);
   return (
     <main>
       <h1>{formatPluralKind(kind.kind, kind.resource)}</h1>
@@ -169,7 +194,7 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
         <Grid
           label={kind.kind}
           items={rows}
-          columns={columnsOf(kind, listing.table, kind.namespaced && !namespace)}
+          columns={[...columnsOf(kind, listing.table, kind.namespaced && !namespace), ...usageColumns]}
           keyOf={({ meta }) => meta.uid ?? `${meta.namespace}/${meta.name}`}
           empty={words.length || exact ? "Nothing matches the search." : `There is no ${kind.kind}${place ? ` in ${place}` : ""}.`}
         />
@@ -187,7 +212,7 @@ function List({ kind, namespace, search }: { kind: Kind; namespace: string; sear
       {more && (
         <p class="row">
           <span class="quiet">
-            {count(listing?.rows.length ?? 0)} shown{remaining ? `, ${count(remaining)} more` : ""}.
+            {count(listing?.rows.length ?? 0)} shown{remaining ? `, ${count(remaining)} more` : ""}.{isPod && " CPU and memory appear when the list is complete."}
           </span>
           <button type="button" onClick={() => setPages(pages + 4)}>
             Show more

@@ -2,8 +2,8 @@
 
 import { useFeed } from "../api/feed";
 import { NODES, NODE_METRICS, pathOf } from "../api/kinds";
-import { usePolled } from "../api/poll";
-import type { ListOf, Obj } from "../api/types";
+import type { Obj } from "../api/types";
+import { useUsage } from "../api/usage";
 import { nodeHealth } from "../model/health";
 import { bytes, cores, formatTaint, quantity } from "../model/text";
 import { Age, Badge, Bar, Link, Loading, Refusal } from "../parts/common";
@@ -11,19 +11,6 @@ import { Simulation } from "../parts/faults";
 import { Grid, type GridColumn } from "../parts/grid";
 import { Search } from "../parts/search";
 import { objectAddress, usePlace } from "../router";
-
-const USAGE_MS = 10_000;
-
-export interface Usage {
-  cpu: number;
-  memory: number;
-}
-
-/** CPU and memory that nodes use, by name; empty where nothing measures them. */
-export function useUsage(): Map<string, Usage> {
-  const metrics = usePolled<ListOf<Obj>>(pathOf(NODE_METRICS), { intervalMs: USAGE_MS }).value?.items ?? [];
-  return new Map(metrics.map(({ metadata, usage }) => [metadata.name, { cpu: quantity(usage?.cpu), memory: quantity(usage?.memory) }]));
-}
 
 function taintsOf(node: Obj): string {
   return (node.spec?.taints ?? []).map(formatTaint).join(", ");
@@ -36,7 +23,7 @@ function room(node: Obj, resource: "cpu" | "memory"): number {
 export function Nodes() {
   const { query } = usePlace();
   const feed = useFeed(pathOf(NODES));
-  const usage = useUsage();
+  const getUsage = useUsage(pathOf(NODE_METRICS));
   const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
   const nodes = feed?.items ?? [];
   const found = !words.length ? nodes : nodes.filter((node) => {
@@ -44,7 +31,7 @@ export function Nodes() {
     return words.every((word) => text.includes(word));
   });
   const used = (resource: "cpu" | "memory", write: (value: number) => string) => (node: Obj) => {
-    const amount = usage.get(node.metadata.name)?.[resource];
+    const amount = getUsage(node.metadata, resource);
     const limit = room(node, resource);
     if (amount === undefined) return write(limit);
     return (
@@ -56,8 +43,8 @@ export function Nodes() {
   const columns: GridColumn<Obj>[] = [
     { title: "Name", sort: (node) => node.metadata.name, cell: (node) => <Link to={objectAddress(NODES, "", node.metadata.name)}>{node.metadata.name}</Link> },
     { title: "State", sort: (node) => nodeHealth(node).word, cell: (node) => <Badge health={nodeHealth(node)} /> },
-    { title: "CPU", sort: (node) => usage.get(node.metadata.name)?.cpu ?? room(node, "cpu"), cell: used("cpu", cores) },
-    { title: "Memory", wide: true, sort: (node) => usage.get(node.metadata.name)?.memory ?? room(node, "memory"), cell: used("memory", bytes) },
+    { title: "CPU", sort: (node) => getUsage(node.metadata, "cpu") ?? room(node, "cpu"), cell: used("cpu", cores) },
+    { title: "Memory", wide: true, sort: (node) => getUsage(node.metadata, "memory") ?? room(node, "memory"), cell: used("memory", bytes) },
     { title: "Taints", wide: true, sort: taintsOf, cell: taintsOf },
     { title: "Version", wide: true, cell: (node) => node.status?.nodeInfo?.kubeletVersion },
     { title: "Age", number: true, sort: (node) => -Date.parse(node.metadata.creationTimestamp ?? ""), cell: (node) => <Age since={node.metadata.creationTimestamp} /> },

@@ -2,14 +2,15 @@
 
 import { useBackends } from "../api/backends";
 import { type Feed, useFeed, useObjects } from "../api/feed";
-import { CLAIMS, DAEMONSETS, DEPLOYMENTS, EVENTS, INGRESSES, JOBS, type Kind, NODES, PODS, SERVICES, STATEFULSETS, pathOf } from "../api/kinds";
+import { CLAIMS, DAEMONSETS, DEPLOYMENTS, EVENTS, INGRESSES, JOBS, type Kind, NODES, NODE_METRICS, PODS, SERVICES, STATEFULSETS, pathOf } from "../api/kinds";
 import { usePolled } from "../api/poll";
 import type { ListOf, Obj } from "../api/types";
+import { type Resource, useUsage } from "../api/usage";
 import { useWhy } from "../api/why";
 import { type Health, healthOf } from "../model/health";
 import { assessIngress, assessService } from "../model/network";
 import { buildFieldQuery } from "../model/selectors";
-import { count } from "../model/text";
+import { count, quantity } from "../model/text";
 import { Age, Badge, Link, Loading, Refusal } from "../parts/common";
 import { getLastSeen } from "../parts/events";
 import { listAddress, objectAddress, screen, usePlace } from "../router";
@@ -101,6 +102,13 @@ export function Now() {
   const total = workloads.reduce((sum, { feed }) => sum + (feed?.items.length ?? 0), 0);
   const loading = feeds.some((feed) => feed?.state === "loading");
   const ready = (nodes?.items ?? []).filter((node) => healthOf("Node", node)?.level !== "bad").length;
+  const getUsage = useUsage(nodes?.items.length ? pathOf(NODE_METRICS) : "");
+  const formatUsedShare = (resource: Resource) => {
+    const measured = (nodes?.items ?? []).filter((node) => getUsage(node.metadata, resource) !== undefined);
+    const used = measured.reduce((sum, node) => sum + getUsage(node.metadata, resource)!, 0);
+    const allocatable = measured.reduce((sum, node) => sum + quantity(node.status?.allocatable?.[resource]), 0);
+    return allocatable ? `${Math.round((100 * used) / allocatable)} %` : "–";
+  };
 
   return (
     <main>
@@ -109,8 +117,8 @@ export function Now() {
         <Figure name="Nodes ready" to={screen("nodes")} text={nodes?.state === "refused" ? "–" : `${nodes?.state === "loading" ? "…" : count(ready)} of ${count((nodes?.items.length ?? 0) + (nodes?.remaining ?? 0))}`} />
         <Figure name="Workloads settled" to={screen("workloads")} text={workloads.every(({ feed }) => feed?.state === "refused") ? "–" : `${count(total - broken.length)} of ${count(total)}`} />
         <Figure name="Pods" to={listAddress(PODS)} text={pods === null ? "–" : count(pods)} />
-        {status && <Figure name="Requests per second" to={screen("actors")} text={count(status.requestsPerSecond)} />}
-        {status && <Figure name="Revision" to={screen("actors")} text={count(status.revision)} />}
+        <Figure name="CPU used on nodes" to={screen("nodes")} text={formatUsedShare("cpu")} />
+        <Figure name="Memory used on nodes" to={screen("nodes")} text={formatUsedShare("memory")} />
       </dl>
       <h2>Needs attention</h2>
       <Refusal feeds={feeds} />
@@ -190,6 +198,4 @@ interface Degradation {
 
 interface Status {
   degradations?: Degradation[];
-  revision: number;
-  requestsPerSecond: number;
 }

@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/http";
+import { ChangedFields } from "../parts/changes";
 import { Age, Link, Loading, Problem, messageOf, useLoaded } from "../parts/common";
 import { Search } from "../parts/search";
 import { addressOfPath, go, usePlace, withQuery } from "../router";
@@ -89,6 +90,7 @@ export function Timeline() {
                   <td>
                     <Link to={addressOfPath(one.path)}>{titleOf(one)}</Link> {one.verb}
                     {!namespace && one.namespace && <span class="quiet"> in {one.namespace}</span>}
+                    {one.verb === "changed" && one.kind !== "Secret" && <ChangedFields path={one.path} revision={one.revision} />}
                   </td>
                   <td class="wide">{one.by.replace(/^control-plane\/(controllers\/)?/, "")}</td>
                   <td class="wide">{one.revision}</td>
