@@ -22,7 +22,7 @@ runs:
   using: composite
   steps:
     - id: python
-      uses: actions/setup-python@v5
+      uses: actions/setup-python@v6
       with:
         python-version: "3.13"
         update-environment: false
@@ -55,7 +55,7 @@ runs:
         exit "$code"
         SCRIPT
     - if: ${{ failure() && steps.test.outcome == 'failure' }}
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v6
       with:
         name: ${{ inputs.logs-artifact }}
         path: ${{ runner.temp }}/podium-logs.tar.gz

@@ -16,7 +16,7 @@ DIRECTORY_MODE = 0o700
 
 def open_private_file(path: str | Path, flags: int) -> int:
     """Like ``os.open``, and an ``opener`` for ``open``. A file that exists keeps its mode."""
-    return os.open(path, flags, FILE_MODE)
+    return os.open(path, flags | getattr(os, "O_BINARY", 0), FILE_MODE)  # Windows would otherwise change some bytes.
 
 
 def create_private_directory(path: Path) -> None:

@@ -17,16 +17,41 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v6
         with:
           fetch-depth: 0 # Compatibility tests use the commit of an earlier release.
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
       - run: .ci/run
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
           name: logs
           path: .cache/steps/ci
           include-hidden-files: true
+
+  portability:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 20
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: pip install --constraint requirements-dev.lock . pytest kopf
+      - run: cp -r tests/portability/project "$RUNNER_TEMP"
+      - working-directory: ${{ runner.temp }}/project
+        run: |
+          pytest cases.py
+          podium test -- podium get nodes
+          podium bench reconcile --pods 50 --nodes 5
+      - if: runner.os == 'macOS'
+        run: podium up --detach --runtime simulated && podium status && podium down

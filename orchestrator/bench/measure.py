@@ -6,12 +6,8 @@ scheduler and events. Its client is another process (``client_process``).
 
 from __future__ import annotations
 
-import asyncio
-import json
 import os
-import resource
 import signal
-import sys
 import time
 from collections import Counter
 from contextlib import suppress
@@ -23,19 +19,19 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.cell import BenchmarkCell
+from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.cpu_profile import CpuProfiler
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.memory_census import measure_actor_memory
 from orchestrator.bench.served_cluster import serve_cluster
 from orchestrator.client.kinds import PODS
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.profiling.sampler import CAN_SAMPLE_CPU
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes, resident_bytes
 from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.store.protocol import Range, StatusReply, StoreStatus
 
-MAX_LINE_BYTES = 64 << 20
-"""The maximum length of a line from the client's process: one phase's metrics, with its Ready pods over time."""
 PODS_PREFIX = "core/pods/"
 
 
@@ -86,39 +82,26 @@ async def measure_cell(
     kubeconfig = directory / "kubeconfig"
     async with serve_cluster(config, directory) as cluster:
         start_seconds = time.perf_counter() - began
-        client = await asyncio.create_subprocess_exec(
-            *(sys.executable, "-m", "orchestrator.bench.client_process"),
-            stdin=asyncio.subprocess.PIPE,
-            stdout=asyncio.subprocess.PIPE,
-            limit=MAX_LINE_BYTES,
-            start_new_session=True,  # Ctrl-C reaches only this process, which then ends the client.
-        )
+        client = ChildProcess("orchestrator.bench.client_process")
         try:
-            send_to_client(client, {"kubeconfig": str(kubeconfig), "cell": asdict(cell)})
+            client.send({"kubeconfig": str(kubeconfig), "cell": asdict(cell)})
             records = await _serve_client_process(cluster, cell, client, profile)
         finally:
-            signal.setitimer(signal.ITIMER_PROF, 0)  # An interrupted phase leaves its profiler running.
-            if client.returncode is None:
-                client.kill()
+            if CAN_SAMPLE_CPU:
+                signal.setitimer(signal.ITIMER_PROF, 0)  # An interrupted phase leaves its profiler running.
+            client.kill()
             await client.wait()
     return [{"start_seconds": round(start_seconds, 3), **record} for record in records]
 
 
-def send_to_client(client: asyncio.subprocess.Process, document: Object) -> None:
-    assert client.stdin is not None
-    client.stdin.write(json.dumps(document).encode() + b"\n")
-
-
 async def _serve_client_process(
-    cluster: ClusterRuntime, cell: BenchmarkCell, client: asyncio.subprocess.Process, profile: PhaseProfiles | None
+    cluster: ClusterRuntime, cell: BenchmarkCell, client: ChildProcess, profile: PhaseProfiles | None
 ) -> list[Object]:
     """Reply to the messages of the client's process until it ends."""
-    assert client.stdout is not None
     records: list[Object] = []
     phase: PhaseBaseline | None = None
     cost: Object = {}
-    while line := await client.stdout.readline():
-        message = json.loads(line)
+    while (message := await client.receive()) is not None:
         reply: Object = {}
         if "error" in message:
             raise BenchmarkError(message["error"])
@@ -139,16 +122,16 @@ async def _serve_client_process(
             reply = {"memory": _measure_memory(cluster)}
         elif message.get("need") == "fail":
             reply = {"nodes": await _fail_nodes(cluster, cell)}
-        send_to_client(client, reply)
-    if await client.wait():
-        raise BenchmarkError(f"the client's process exited with status {client.returncode}")
+        client.send(reply)
+    if status := await client.wait():
+        raise BenchmarkError(f"the client's process exited with status {status}")
     return records
 
 
 async def _begin_phase(cluster: ClusterRuntime) -> PhaseBaseline:
     status = await cluster.store.ask(StoreStatus())
     profiler = CpuProfiler()
-    cpu, child_cpu, began = _read_cpu_seconds(), _read_child_cpu_seconds(), time.perf_counter()
+    cpu, child_cpu, began = time.process_time(), _read_child_cpu_seconds(), time.perf_counter()
     phase = PhaseBaseline(
         cpu, child_cpu, time.thread_time(), _read_rss_mb(), status, _sum_busy_seconds(cluster), profiler, began
     )
@@ -160,17 +143,20 @@ async def _measure_phase_cost(cluster: ClusterRuntime, phase: PhaseBaseline, pod
     """Measure the cost of a phase. ``client_pid`` is the process id of the measuring client."""
     phase.profiler.__exit__(None, None, None)
     seconds = time.perf_counter() - phase.started_at
-    cpu, thread = _read_cpu_seconds() - phase.cpu, time.thread_time() - phase.thread_cpu
+    cpu, thread = time.process_time() - phase.cpu, time.thread_time() - phase.thread_cpu
     child_cpu = {process: cpu - phase.child_cpu.get(process, 0.0) for process, cpu in _read_child_cpu_seconds().items()}
-    client_cpu = child_cpu.pop(client_pid, 0.0)
+    client_cpu = child_cpu.pop(client_pid, None)
     before, after = phase.status, await cluster.store.ask(StoreStatus())
     busy = _sum_busy_seconds(cluster)
-    cpu_by_part = {"cpu": cpu, "main_thread": thread, "client": client_cpu}
-    if cluster.config.place:
-        cpu_by_part["workers"] = sum(child_cpu.values())
+    cpu_by_part = {"cpu": cpu, "main_thread": thread}
+    if client_cpu is not None:  # Only /proc has the CPU time of other processes.
+        cpu_by_part["client"] = client_cpu
+        if cluster.config.place:
+            cpu_by_part["workers"] = sum(child_cpu.values())
     cost_per_pod: Object = {}
     if pods:
         cost_per_pod = {f"{part}_microseconds_per_pod": round(cpu / pods * 1e6, 1) for part, cpu in cpu_by_part.items()}
+    if pods and CAN_SAMPLE_CPU:
         cost_per_pod["cpu_microseconds_per_pod_by_hop"] = phase.profiler.compute_microseconds_by_component(pods)
     return {
         "share_of_a_core": round((cpu + sum(child_cpu.values())) / seconds, 4),
@@ -259,22 +245,15 @@ def _sum_busy_seconds(cluster: ClusterRuntime) -> dict[str, float]:
     return dict(seconds_by_kind)
 
 
-def _read_cpu_seconds() -> float:
-    """CPU seconds of all threads of this process."""
-    usage = resource.getrusage(resource.RUSAGE_SELF)
-    return usage.ru_utime + usage.ru_stime
-
-
 def _read_child_cpu_seconds() -> dict[int, float]:
     """CPU seconds of each running child process."""
     seconds_by_pid: dict[int, float] = {}
-    tick = os.sysconf("SC_CLK_TCK")
     for children in Path("/proc/self/task").glob("*/children"):
         with suppress(OSError):  # A thread or a process may have ended.
             for process in map(int, children.read_text().split()):
                 with suppress(OSError):
                     fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
-                    seconds_by_pid[process] = (int(fields[11]) + int(fields[12])) / tick
+                    seconds_by_pid[process] = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
     return seconds_by_pid
 
 

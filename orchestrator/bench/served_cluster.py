@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -9,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.runtime import ClusterRuntime
@@ -20,6 +22,8 @@ from orchestrator.private_files import write_private_file
 @asynccontextmanager
 async def serve_cluster(config: ClusterConfig, directory: Path) -> AsyncIterator[ClusterRuntime]:
     """Run a cluster on a free port. Its state and its file ``kubeconfig`` are in ``directory``."""
+    if config.place and not hasattr(os, "fork"):
+        raise ConfigError("place", "worker processes need Linux or macOS; on Windows, run the benchmark in WSL 2")
     port = find_free_port()
     config = replace(config, data_dir=directory, listen=("127.0.0.1", port))
     pki = load_or_create_pki(config, f"https://127.0.0.1:{port}", time.time())

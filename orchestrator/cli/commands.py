@@ -21,7 +21,7 @@ FIRST_COMMANDS = ("up", "status", "apply", "get", "describe", "logs", "exec", "w
 """The commands that a newcomer needs."""
 UNIX_COMMANDS = (
     *("up", "down", "list", "doctor", "service", "join", "kubeconfig", "certificate", "image", "backup", "reset"),
-    *("store", "bench"),
+    "store",
 )
 """The commands that are refused on Windows."""
 FOREIGN_COMMANDS = {

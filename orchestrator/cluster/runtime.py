@@ -8,6 +8,7 @@ State is in memory unless ``data_dir`` is set; no HTTPS port is opened unless ``
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import cached_property, partial
@@ -234,7 +235,7 @@ class ClusterRuntime:
             await self._start_router()
         await system.spawn(self._build_metrics_supervisor(), name="metrics")
         self.components.started.set()
-        if self.config.data_dir is not None:
+        if self.config.data_dir is not None and hasattr(socket, "AF_UNIX"):
             await system.spawn(self._build_etcd_gateway_spec(self.config.data_dir))
 
     async def _start_api(self) -> None:

@@ -152,7 +152,10 @@ def _raise_file_limit() -> None:
 
     The usual limit of 1,024 is meant for programs that use ``select``.
     """
-    import resource
+    try:
+        import resource
+    except ImportError:  # Windows
+        return
 
     soft_limit, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
     for limit in (hard_limit, max(soft_limit, 10_240)):  # macOS has no hard limit, but may refuse more than this.

@@ -40,7 +40,7 @@ class BlockingCluster(HasDeprecatedMembers):
 
     def __init__(self, make: Callable[[], ClusterVerbs], *, serve: bool = False) -> None:
         self._make_cluster = make
-        self._new_loop = create_event_loop if serve else asyncio.new_event_loop
+        self._new_loop = create_event_loop if serve else asyncio.SelectorEventLoop
         self._started = threading.Event()
         self._failure: BaseException | None = None
         self._loop: asyncio.AbstractEventLoop

@@ -14,7 +14,7 @@ from struct import Struct
 from typing import BinaryIO
 from zlib import crc32
 
-from orchestrator.private_files import open_private_file
+from orchestrator.private_files import open_private_file, sync_directory
 
 MAGIC = b"podium-snapshot\x01"
 END_MARKER = 0xFFFFFFFF
@@ -63,11 +63,7 @@ def write_snapshot_file(path: str | os.PathLike[str], segments: Iterable[bytes])
         file.flush()
         os.fsync(file.fileno())
     draft.replace(target)
-    directory = os.open(target.parent, os.O_RDONLY)
-    try:
-        os.fsync(directory)
-    finally:
-        os.close(directory)
+    sync_directory(target.parent)
     return size
 
 

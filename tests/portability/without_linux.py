@@ -5,15 +5,18 @@
 """
 
 import asyncio  # noqa: F401  These modules choose their implementation by ``sys.platform``, which stays "linux".
+import ctypes
 import errno
 import importlib
 import runpy
+import selectors
 import shutil
 import socket
 import sys
 import tempfile  # noqa: F401
 import uuid  # noqa: F401
 from functools import partial
+from types import SimpleNamespace
 
 import numpy  # noqa: F401
 
@@ -30,7 +33,8 @@ MISSING_ON_WINDOWS = {
     "os": "fork sysconf getuid geteuid getgid getegid getloadavg uname killpg setsid setpgid fchown chown statvfs "
     "register_at_fork pread pwrite O_CLOEXEC O_NOFOLLOW O_DIRECTORY O_NONBLOCK WNOHANG",
     "select": "poll",
-    "signal": "SIGHUP SIGKILL SIGCHLD SIGUSR1 SIGUSR2 SIGALRM SIGPIPE SIGWINCH SIGQUIT SIGSTOP SIGCONT",
+    "signal": "SIGHUP SIGKILL SIGCHLD SIGUSR1 SIGUSR2 SIGALRM SIGPIPE SIGWINCH SIGQUIT SIGSTOP SIGCONT "
+    "SIGPROF setitimer",
     "socket": "AF_UNIX SO_REUSEPORT",
     "time": "clock_gettime CLOCK_MONOTONIC",
 }
@@ -49,6 +53,13 @@ def remove_names(system):
     sys.modules.update(dict.fromkeys(MISSING_MODULES[system].split()))
 
 
+def add_windows_names():
+    """The stand-ins for the functions of Windows do nothing."""
+    selectors.DefaultSelector = selectors.SelectSelector
+    sys.modules["msvcrt"] = SimpleNamespace(locking=lambda file, mode, size: None, LK_NBLCK=2)
+    ctypes.windll = SimpleNamespace(kernel32=SimpleNamespace(K32GetProcessMemoryInfo=lambda *arguments: 1))
+
+
 def hide_proc(event, arguments):
     if event == "open" and str(arguments[0]).startswith("/proc/"):
         raise FileNotFoundError(errno.ENOENT, "No such file or directory", arguments[0])
@@ -56,6 +67,8 @@ def hide_proc(event, arguments):
 
 if __name__ == "__main__":
     remove_names(sys.argv[1])
+    if sys.argv[1] == "windows":
+        add_windows_names()
     sys.addaudithook(hide_proc)
     sys.argv = sys.argv[2:]
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -23,7 +23,7 @@ from orchestrator.cluster.config import ClusterConfig, load, placement
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.kubelet_settings import read_node_settings
-from orchestrator.cluster.profiling.sampler import sample_cpu
+from orchestrator.cluster.profiling.sampler import CAN_SAMPLE_CPU, sample_cpu
 from orchestrator.daemon.process import configure_logging, tune_process
 
 BASE_CONFIG = ClusterConfig(nodes=100, runtime="simulated")
@@ -67,7 +67,7 @@ async def serve_benchmark(settings: dict[str, Any]) -> None:
         print(json.dumps({"nodes": config.nodes, "normal_events": normal_events, "place": config.place}), flush=True)
         with sample_cpu(sampler.record_sample, SAMPLE_SECONDS):
             while await asyncio.to_thread(sys.stdin.readline):
-                print(json.dumps(sampler.read_seconds()), flush=True)
+                print(json.dumps(sampler.read_seconds() if CAN_SAMPLE_CPU else {}), flush=True)
 
 
 def main() -> None:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
-import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import asdict, dataclass
@@ -16,6 +14,7 @@ from orchestrator.bench.burner.api import ClusterApi, find_target
 from orchestrator.bench.burner.processes import stop_process_group, wait_until_idle
 from orchestrator.bench.burner.readiness import list_stages
 from orchestrator.bench.burner.results import ClusterFacts
+from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.objects import build_pod
 from orchestrator.client.kinds import NODES, PODS
@@ -38,7 +37,7 @@ class ClusterOptions:
 
 @dataclass(frozen=True, slots=True)
 class OwnCluster:
-    process: asyncio.subprocess.Process
+    process: ChildProcess
     kubeconfig: Path
     facts: ClusterFacts
 
@@ -64,12 +63,7 @@ class OwnCluster:
 @asynccontextmanager
 async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIterator[OwnCluster]:
     """Raises ``BenchmarkError``."""
-    process = await asyncio.create_subprocess_exec(
-        *(sys.executable, "-m", "orchestrator.bench.burner.cluster_process"),
-        stdin=asyncio.subprocess.PIPE,
-        stdout=asyncio.subprocess.PIPE,
-        start_new_session=True,
-    )
+    process = ChildProcess("orchestrator.bench.burner.cluster_process")
     try:
         reply = await _exchange_lines(process, {**asdict(options), "directory": str(directory)})
         if "error" in reply:
@@ -80,11 +74,8 @@ async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIt
         await stop_process_group(process)
 
 
-async def _exchange_lines(process: asyncio.subprocess.Process, request: dict[str, Any]) -> dict[str, Any]:
-    assert process.stdin is not None
-    assert process.stdout is not None
-    if process.returncode is None:
-        process.stdin.write(json.dumps(request).encode() + b"\n")
-    if not (line := await process.stdout.readline()):
+async def _exchange_lines(process: ChildProcess, request: dict[str, Any]) -> dict[str, Any]:
+    process.send(request)
+    if (reply := await process.receive()) is None:
         raise BenchmarkError(f"the process of the cluster exited with status {await process.wait()}")
-    return dict(json.loads(line))
+    return reply

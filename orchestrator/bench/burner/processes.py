@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
+from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.failure import BenchmarkError
 
 STOP_SECONDS = 10.0
@@ -62,8 +63,12 @@ async def wait_until_idle(pid: int) -> None:
             return
 
 
-async def stop_process_group(process: asyncio.subprocess.Process) -> None:
+async def stop_process_group(process: asyncio.subprocess.Process | ChildProcess) -> None:
     """Stop a process that leads its own session, and its descendants."""
+    if not hasattr(os, "killpg"):  # On Windows, a benchmark's processes have no descendants.
+        process.kill()
+        await process.wait()
+        return
     try:
         with suppress(ProcessLookupError, TimeoutError):
             os.killpg(process.pid, signal.SIGTERM)
@@ -85,6 +90,8 @@ async def run_operator(
         last_line = (await asyncio.to_thread(log.read_text, errors="replace")).strip().rpartition("\n")[2]
         raise BenchmarkError(f"{name} exited with status {code}" + (f": {last_line}" if last_line else ""))
 
+    if not hasattr(os, "killpg"):
+        raise BenchmarkError(f"{name} needs Linux or macOS; on Windows, run the benchmark in WSL 2")
     try:
         with log.open("wb") as output:
             process = await asyncio.create_subprocess_exec(

@@ -31,7 +31,8 @@ def describe_conditions(report: RunReport) -> Iterator[str]:
         yield f"The cluster's settings are those of {cluster.config}."
     if cluster.place:
         yield f"The worker processes {', '.join(sorted(set(cluster.place.values())))} are not split by actor."
-    yield f"Started at {report.started} on {machine['cores']} cores, load average {machine['load_average'][0]}."
+    load = f", load average {machine['load_average'][0]}" if machine["load_average"] else ""
+    yield f"Started at {report.started} on {machine['cores']} cores{load}."
     yield from report.notes
 
 

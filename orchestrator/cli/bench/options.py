@@ -135,6 +135,8 @@ def check_options(options: argparse.Namespace) -> None:
     all_names = {name for names in OPTIONS_BY_BENCHMARK.values() for name in names}
     foreign_names = sorted(all_names - set(OPTIONS_BY_BENCHMARK[options.what]))
     refuse_options(options, foreign_names, f"is not an option of `podium bench {options.what}`")
+    if not hasattr(os, "fork"):
+        refuse_options(options, ["profile"], "needs Linux or macOS; on Windows, run the benchmark in WSL 2")
     options.operands += options.after
     count, description = OPERANDS_BY_BENCHMARK[options.what]
     if len(options.operands) != count:

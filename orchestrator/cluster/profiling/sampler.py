@@ -21,6 +21,8 @@ import msgspec
 from actors import Refused
 from actors._core import current
 
+CAN_SAMPLE_CPU = hasattr(signal, "setitimer")
+"""False on Windows, where ``sample_cpu`` takes no samples."""
 SAMPLE_SECONDS = 0.01
 """The CPU time between two samples."""
 NO_ACTOR = "(event loop)"
@@ -51,6 +53,9 @@ class ProcessProfile(msgspec.Struct, frozen=True):
 @contextmanager
 def sample_cpu(record_sample: Callable[[int, FrameType | None], None], interval_seconds: float) -> Iterator[None]:
     """Call ``record_sample`` in the main thread each time the process has used ``interval_seconds`` of CPU time."""
+    if not CAN_SAMPLE_CPU:
+        yield
+        return
     previous_handler = signal.signal(signal.SIGPROF, record_sample)
     signal.siginterrupt(signal.SIGPROF, False)  # System calls of C extensions must not fail with EINTR.
     signal.setitimer(signal.ITIMER_PROF, interval_seconds, interval_seconds)

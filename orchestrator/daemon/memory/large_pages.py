@@ -112,7 +112,18 @@ def resident_bytes() -> int:
 
 
 def read_peak_resident_bytes() -> int:
-    import resource
+    try:
+        import resource
+    except ImportError:
+        return _read_peak_working_set()
 
     unit_bytes = 1 if sys.platform == "darwin" else 1024
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * unit_bytes
+
+
+def _read_peak_working_set() -> int:
+    """Ask Windows. In 64-bit processes, PROCESS_MEMORY_COUNTERS has nine words, and the second is the peak."""
+    counters, current_process = (ctypes.c_uint64 * 9)(), ctypes.c_void_p(-1)
+    kernel = ctypes.windll.kernel32  # type: ignore[attr-defined]
+    kernel.K32GetProcessMemoryInfo(current_process, counters, ctypes.sizeof(counters))
+    return int(counters[1])

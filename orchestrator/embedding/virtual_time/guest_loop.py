@@ -38,10 +38,42 @@ T = TypeVar("T")
 
 
 class NonBlockingSelector(selectors.DefaultSelector):
-    """A selector that never blocks, because the cluster's loop does the waiting."""
+    """A selector that never blocks. The cluster's loop does the waiting, and calls ``on_ready`` for a ready socket.
+
+    That loop watches the descriptor of epoll or kqueue. On Windows, which has neither, it watches each socket.
+    """
+
+    def __init__(self, on_ready: Callable[[], None]) -> None:
+        super().__init__()
+        self._host_loop, self._on_ready = asyncio.get_running_loop(), on_ready
+        self._has_descriptor = hasattr(self, "fileno")
+        if self._has_descriptor:
+            self._host_loop.add_reader(self.fileno(), on_ready)
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
         return super().select(0)
+
+    def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
+        key = super().register(fileobj, events, data)
+        if not self._has_descriptor and events & selectors.EVENT_READ:
+            self._host_loop.add_reader(key.fd, self._on_ready)
+        if not self._has_descriptor and events & selectors.EVENT_WRITE:
+            self._host_loop.add_writer(key.fd, self._on_ready)
+        return key
+
+    def unregister(self, fileobj: Any) -> selectors.SelectorKey:
+        key = super().unregister(fileobj)
+        if not self._has_descriptor:
+            self._host_loop.remove_reader(key.fd)
+            self._host_loop.remove_writer(key.fd)
+        return key
+
+    def close(self) -> None:
+        if self._has_descriptor:
+            self._host_loop.remove_reader(self.fileno())
+        for key in list(self.get_map().values()):
+            self.unregister(key.fd)
+        super().close()
 
 
 class GuestLoop(asyncio.SelectorEventLoop):
@@ -49,8 +81,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def __init__(self, clock: Clock) -> None:
         self._cluster_clock = clock
-        self._polling_selector = NonBlockingSelector()
-        super().__init__(self._polling_selector)
+        super().__init__(NonBlockingSelector(self.run_due_work))
         self._clock_resolution = RESOLUTION_SECONDS
         self._host_loop = asyncio.get_running_loop()
         self._wall_clock_patch = WallClockPatch(clock) if isinstance(clock, VirtualClock) else None
@@ -58,7 +89,6 @@ class GuestLoop(asyncio.SelectorEventLoop):
         """The connections that this loop has opened, by local port."""
         self._due: float | None = None
         self._timer: Handle | None = None
-        self._host_loop.add_reader(self._polling_selector.fileno(), self.run_due_work)
 
     def time(self) -> float:
         return self._cluster_clock.monotonic()
@@ -115,7 +145,6 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def release(self) -> None:
         """Close the loop, whose tasks have ended."""
-        self._host_loop.remove_reader(self._polling_selector.fileno())
         if self._timer is not None:
             self._timer.cancel()
         self.close()

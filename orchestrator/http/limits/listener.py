@@ -86,7 +86,10 @@ class Listener:
 
     def _resume_accepting(self) -> None:
         for listening in self._sockets:
-            self._loop.add_reader(listening.fileno(), self._accept_connections, listening)
+            try:
+                self._loop.add_reader(listening.fileno(), self._accept_connections, listening)
+            except NotImplementedError:
+                raise OSError("the default event loop of Windows cannot serve; use asyncio.SelectorEventLoop") from None
 
     def _pause_accepting(self) -> None:
         if self._retry_timer is not None:

@@ -8,6 +8,9 @@ from contextlib import suppress
 from orchestrator.private_files import open_private_file
 from orchestrator.store.errors import LogLocked
 
+WINDOWS_LOCK_OFFSET = 1024
+"""Other processes cannot read a locked byte on Windows, so the lock lies beyond the pid."""
+
 
 class FileLock:
     def __init__(self, path: str) -> None:
@@ -16,14 +19,9 @@ class FileLock:
 
     def acquire(self, log_path: str) -> None:
         """Acquires the lock. Raises ``LogLocked`` for ``log_path`` if another process has it."""
+        file = open_private_file(self._path, os.O_RDWR | os.O_CREAT)
         try:
-            import fcntl
-        except ImportError:
-            raise OSError("a data directory needs Linux or macOS; on Windows, use WSL 2") from None
-
-        file = open_private_file(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
-        try:
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            _lock_file(file)
         except BlockingIOError:
             holder = os.read(file, 32).decode("ascii", "replace").strip()
             os.close(file)
@@ -40,3 +38,21 @@ class FileLock:
         if self._file is not None:
             os.close(self._file)
             self._file = None
+
+
+def _lock_file(file: int) -> None:
+    """Raises ``BlockingIOError`` if the file is locked already."""
+    try:
+        import fcntl
+    except ImportError:
+        import msvcrt
+
+        os.lseek(file, WINDOWS_LOCK_OFFSET, os.SEEK_SET)
+        try:
+            msvcrt.locking(file, msvcrt.LK_NBLCK, 1)  # type: ignore[attr-defined]
+        except PermissionError as error:
+            raise BlockingIOError from error
+        finally:
+            os.lseek(file, 0, os.SEEK_SET)
+    else:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)

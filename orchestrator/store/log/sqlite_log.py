@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 from zlib import crc32
 
 from actors.patterns.tasks import RequestTasks
-from orchestrator.private_files import create_private_directory, open_private_file
+from orchestrator.private_files import create_private_directory, open_private_file, sync_directory
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log.batch import AppendBatch, BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.log.connection import Connect, InlineWriteConnection, SqliteConnection, connect
@@ -335,23 +335,18 @@ def _create_and_lock_file(path: str, lock: FileLock) -> None:
     directory = os.path.dirname(os.path.abspath(path))
     create_private_directory(Path(directory))
     lock.acquire(path)
-    descriptor = open_private_file(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
-    os.close(descriptor)
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
+    os.close(open_private_file(path, os.O_RDWR | os.O_CREAT))
+    sync_directory(Path(directory))
 
 
 def _preallocate_wal(path: str, size: int) -> None:
     """Fills the WAL with zeros, which SQLite ignores as invalid frames. If the disk is full, the WAL grows later."""
-    descriptor = open_private_file(path, os.O_WRONLY | os.O_CREAT | os.O_CLOEXEC)
+    descriptor = open_private_file(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND)
     try:
         current_size = os.fstat(descriptor).st_size
         with suppress(OSError):
             while current_size < size:
-                current_size += os.pwrite(descriptor, bytes(min(1 << 20, size - current_size)), current_size)
+                current_size += os.write(descriptor, bytes(min(1 << 20, size - current_size)))
             os.fsync(descriptor)
     finally:
         os.close(descriptor)

@@ -24,11 +24,11 @@ class Watermark:
 
     def open(self) -> int:
         """The last row that was stored; 0 if there is none or it cannot be read."""
-        descriptor = open_private_file(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC)
+        descriptor = open_private_file(self._path, os.O_RDWR | os.O_CREAT)
         try:
             if os.fstat(descriptor).st_size < mmap.PAGESIZE:
                 # Not a sparse file: on a full disk, touching an unallocated page of a mapping raises SIGBUS.
-                os.pwrite(descriptor, bytes(mmap.PAGESIZE), 0)
+                os.write(descriptor, bytes(mmap.PAGESIZE))
             self._map = mmap.mmap(descriptor, mmap.PAGESIZE)
         finally:
             os.close(descriptor)
