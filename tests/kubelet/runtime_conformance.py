@@ -313,6 +313,14 @@ async def exec_gives_output_and_status(kit: RuntimeKit) -> None:
     assert (result.code, result.output) == (3, b"out\n")
 
 
+async def exec_of_a_missing_program_is_an_error_and_no_exit_status(kit: RuntimeKit) -> None:
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    container_id = await run_container(kit)
+    with pytest.raises(RuntimeFailure, match="no-such-program"):
+        await kit.runtime.exec(container_id, ["no-such-program"], WAIT_SECONDS)
+
+
 async def exec_that_takes_too_long_is_ended(kit: RuntimeKit) -> None:
     await start_runtime(kit)
     await create_sandbox(kit)
@@ -454,6 +462,7 @@ REAL_PROGRAM_GUARANTEES: tuple[Guarantee, ...] = (
     input_ends_with_its_first_client_if_configured,
     followed_logs_end_with_the_container,
     exec_gives_output_and_status,
+    exec_of_a_missing_program_is_an_error_and_no_exit_status,
     exec_that_takes_too_long_is_ended,
     a_session_carries_input_output_and_status,
     a_session_ends_with_its_program_even_if_input_is_left,

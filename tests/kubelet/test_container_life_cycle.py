@@ -179,6 +179,14 @@ async def test_no_sidecar_restarts_while_the_last_main_container_stops_for_good(
     assert max(node.runtime.times["start", "side"]) < node.runtime.times["hook", "app"][0]
 
 
+async def test_a_post_start_hook_holds_back_the_containers_below_it(node):
+    hook = {"postStart": {"exec": {"command": ["40"]}}}
+    await node.create(container("above"), container("proxy", lifecycle=hook), container())
+    assert all(status["ready"] for status in (await node.status(after=45))["containerStatuses"])
+    [above], [proxy], [below] = (node.runtime.times["start", name] for name in ("above", "proxy", "app"))
+    assert above <= proxy <= below - 40
+
+
 async def test_any_response_to_an_http_hook_is_a_success(node):
     await node.create(container(lifecycle={"postStart": {"httpGet": {"port": 80}}}))
     [status] = (await node.status(after=5))["containerStatuses"]

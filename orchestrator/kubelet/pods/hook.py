@@ -11,7 +11,7 @@ from orchestrator.kubelet.pods.pod import Container, HttpGet, LifecycleHandler, 
 from orchestrator.kubelet.probes.http_probe import USER_AGENT
 from orchestrator.kubelet.probes.prober import Prober
 from orchestrator.kubelet.probes.schedule import ProbeKind
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
 
 
@@ -51,8 +51,11 @@ class HookRunner:
         return ""
 
     async def _run_exec_hook(self, command: list[str], container_id: str, seconds: float) -> str:
+        """The error does not quote the command, which may hold a secret that readers of Events must not see."""
         try:
             result = await self._runtime.exec(container_id, command, seconds)
+        except ExecTimeout:
+            return "the command timed out"
         except RuntimeFailure as failure:
             return failure.message
-        return "" if result.code == 0 else f'command "{" ".join(command)}" exited with {result.code}'
+        return "" if result.code == 0 else f"the command exited with {result.code}"

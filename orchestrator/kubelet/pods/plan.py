@@ -153,13 +153,26 @@ def _plan_running(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBui
             builder.actions.append(action.StopSandbox())
         builder.actions.append(action.CreateSandbox(0 if sandbox is None else sandbox.attempt + 1))
     if _plan_init(pod, observed, now, builder):
-        for container in pod.spec.containers:
-            _plan_container(pod, container, observed, now, builder)
+        _plan_main_containers(pod, observed, now, builder)
     for container in pod.ephemeral_containers():  # These also serve to debug an init container.
         if container.name not in observed.containers:
             _plan_container_start(container, observed, now, builder)
     if observed.resize is not None and sandbox is not None and sandbox.ready:
         plan_pod_level_resize(observed.resize, now, builder)
+
+
+def _plan_main_containers(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
+    """As in Kubernetes, a container does not start before the postStart hooks of the containers above it have ended."""
+    waits_for_hook = False
+    for container in pod.spec.containers:
+        if waits_for_hook and not observed.is_running(container.name):
+            continue
+        planned = len(builder.actions)
+        _plan_container(pod, container, observed, now, builder)
+        if container.lifecycle is not None and container.lifecycle.post_start is not None:
+            local_state = observed.container_states.get(container.name)
+            waits_for_hook |= local_state is not None and local_state.post_start and observed.is_running(container.name)
+            waits_for_hook |= any(isinstance(step, action.RunContainer) for step in builder.actions[planned:])
 
 
 def _stop_orphaned_containers(observed: ObservedPod, now: float, builder: _PlanBuilder) -> bool:

@@ -19,8 +19,9 @@ async def collect_exec_result(session: Session, command: list[str], seconds: flo
         async with asyncio.timeout(seconds):
             async for _, data in session.output():
                 output += data[: MAX_EXEC_OUTPUT - len(output)]
-            return ExecResult(await session.wait(), bytes(output))
     except TimeoutError:
         raise ExecTimeout(command, seconds) from None
+    else:  # The output ends with the command. The time that an engine takes to report the status does not count.
+        return ExecResult(await session.wait(), bytes(output))
     finally:
         await session.close()

@@ -44,3 +44,11 @@ async def test_a_command_that_takes_too_long_is_closed() -> None:
     with pytest.raises(ExecTimeout, match='command "talk" timed out after 5s'):
         await collect_exec_result(session, ["talk"], 5.0)
     assert session.closed
+
+
+async def test_a_slow_report_of_the_exit_status_is_no_timeout() -> None:
+    class SlowEngineSession(StreamingSession):
+        async def wait(self) -> int:
+            return await asyncio.sleep(4, 0)
+
+    assert (await collect_exec_result(SlowEngineSession(1), ["true"], 1.0)).code == 0

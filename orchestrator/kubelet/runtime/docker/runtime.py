@@ -39,7 +39,7 @@ from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
-from orchestrator.kubelet.runtime.docker.session import open_attach, open_exec
+from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, SUPPORT_WITH_POD_LIMITS
 from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
@@ -524,7 +524,10 @@ class DockerRuntime:
         session = await open_exec(
             self._docker_client, container_id, command, tty=False, stdin=False, kill_on_close=True
         )
-        return await collect_exec_result(session, command, timeout)
+        result = await collect_exec_result(session, command, timeout)
+        if result.code in (126, 127) and EXEC_START_ERROR.search(result.output):
+            raise RuntimeFailure("ExecFailed", result.output.decode(errors="replace").strip())
+        return result
 
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
         return await open_exec(self._docker_client, container_id, command, tty=tty, stdin=stdin, kill_on_close=tty)

@@ -21,6 +21,8 @@ UNREAD_INPUT_ERROR = re.compile(
     rb"Error: (read|write) unixpacket \S+/attach: \1: (connection reset by peer|broken pipe)\n"
 )
 """What Podman appends to the output of a program that ends before it has read all of its input."""
+EXEC_START_ERROR = re.compile(rb"^OCI runtime exec failed|OCI runtime attempted to invoke a command that was not found")
+"""Docker and Podman report a program that they cannot start as if it had written this text."""
 
 log = Log(name="orchestrator.kubelet")
 
