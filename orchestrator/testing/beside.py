@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import asyncio
+import atexit
 import importlib.util
 import os
+import shutil
 import subprocess
 import sys
+import tempfile
+from base64 import b64decode
 from collections.abc import Callable, Coroutine
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -119,13 +124,29 @@ def load_kopf_handlers(path: Path) -> Any:
     import kopf
 
     default_registry, registry = kopf.get_default_registry(), kopf.OperatorRegistry()
-    kopf.on.login(registry=registry)(kopf.login_with_kubeconfig)
+    kopf.on.login(registry=registry)(_log_in_with_files if os.name == "nt" else kopf.login_with_kubeconfig)
     kopf.set_default_registry(registry)
     try:
         import_file(path)
     finally:
         kopf.set_default_registry(default_registry)
     return registry
+
+
+def _log_in_with_files(**arguments: Any) -> Any:
+    """Give kopf the client's certificate and key as files. On Windows, kopf cannot load them from a kubeconfig."""
+    import kopf
+
+    login = kopf.login_with_kubeconfig(**arguments)
+    if login is None or not (login.certificate_data and login.private_key_data):
+        return login
+    folder = tempfile.mkdtemp(prefix="podium-")
+    atexit.register(shutil.rmtree, folder, ignore_errors=True)
+    path = Path(folder, "client.pem")
+    path.write_bytes(b64decode(login.certificate_data) + b64decode(login.private_key_data))
+    return replace(
+        login, certificate_data=None, private_key_data=None, certificate_path=str(path), private_key_path=str(path)
+    )
 
 
 def import_file(path: Path) -> None:

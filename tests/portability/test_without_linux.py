@@ -15,15 +15,8 @@ WITHOUT_LINUX = [sys.executable, str(Path(__file__).with_name("without_linux.py"
 @pytest.mark.parametrize("system", ["macos", "windows"])
 def test_the_plugin_runs_clusters(system, tmp_path):
     shutil.copytree(Path(__file__).with_name("project"), tmp_path, dirs_exist_ok=True)
-    command = [
-        *WITHOUT_LINUX,
-        system,
-        "pytest",
-        "cases.py",
-        "-porchestrator.testing.plugin",
-        "-Werror",
-        "--basetemp=tmp",
-    ]
+    options = ["-p", "orchestrator.testing.plugin", "-Werror", "--basetemp=tmp"]
+    command = [*WITHOUT_LINUX, system, "pytest", "cases.py", *options]
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     process = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert "4 passed" in process.stdout, process.stdout + process.stderr

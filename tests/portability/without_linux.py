@@ -8,10 +8,12 @@ import asyncio  # noqa: F401  These modules choose their implementation by ``sys
 import ctypes
 import errno
 import importlib
+import os
 import runpy
 import selectors
 import shutil
 import socket
+import subprocess
 import sys
 import tempfile  # noqa: F401
 import uuid  # noqa: F401
@@ -55,6 +57,8 @@ def remove_names(system):
 
 def add_windows_names():
     """The stand-ins for the functions of Windows do nothing."""
+    os.environ["USERNAME"] = "user"
+    subprocess.Popen.kill = subprocess.Popen.terminate
     selectors.DefaultSelector = selectors.SelectSelector
     sys.modules["msvcrt"] = SimpleNamespace(locking=lambda file, mode, size: None, LK_NBLCK=2)
     ctypes.windll = SimpleNamespace(kernel32=SimpleNamespace(K32GetProcessMemoryInfo=lambda *arguments: 1))

@@ -7,7 +7,6 @@ completes its handshakes has already taken the memory and the file descriptors.
 from __future__ import annotations
 
 import asyncio
-import os
 import socket
 import ssl
 from collections.abc import Awaitable, Callable, Sequence
@@ -34,7 +33,7 @@ async def bind_sockets(**arguments: Any) -> list[socket.socket]:
     """The sockets that ``loop.create_server`` binds for these arguments. Raises ``OSError``."""
     server = await asyncio.get_running_loop().create_server(asyncio.Protocol, start_serving=False, **arguments)
     try:
-        return [socket.socket(fileno=os.dup(bound.fileno())) for bound in server.sockets]
+        return [socket.socket(fileno=socket.dup(bound.fileno())) for bound in server.sockets]
     finally:
         server.close()
 

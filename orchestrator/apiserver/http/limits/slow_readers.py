@@ -198,8 +198,10 @@ def _count_kernel_bytes(transport: asyncio.Transport | None) -> int:
     """The bytes in the send queue of the socket; 0 on systems other than Linux."""
     if sys.platform != "linux" or transport is None or transport.is_closing():
         return 0
-    import fcntl
-    import termios
-
+    try:
+        import fcntl
+        import termios
+    except ImportError:
+        return 0
     count = fcntl.ioctl(transport.get_extra_info("socket").fileno(), termios.TIOCOUTQ, bytes(4))
     return int.from_bytes(count, sys.byteorder)
