@@ -55,6 +55,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("completion", "completion", "print the completion script for bash, zsh or fish", CLUSTER_GROUP),
     Command("store", "store", "manage the store: serve, check, repair, snapshots, members", CLUSTER_GROUP),
     Command("test", "test", "run a command with a cluster of its own", CLUSTER_GROUP),
+    Command("explore", "explore", "find the bugs of an operator by injecting faults", CLUSTER_GROUP),
     Command("advance", "verb.advance", "let time pass in a cluster under test", CLUSTER_GROUP),
     Command("fault", "verb.fault", "make parts of a cluster under test fail", CLUSTER_GROUP),
     Command("simulate", "simulate", "play a trace of pods, or test seeded clusters, in virtual time", CLUSTER_GROUP),

@@ -107,23 +107,13 @@ def read_feature_flags(options: argparse.Namespace) -> dict[str, str]:
 
 def read_rules(path: Path) -> list[Rule]:
     """The rules for simulated containers in a file. Other settings of a daemon in it have no effect."""
-    from orchestrator.api.files.syntax import FileSyntaxError, load_yaml_document
-    from orchestrator.cluster.config import settings
-    from orchestrator.cluster.errors import ConfigError
     from orchestrator.kubelet.runtime.behaviour import read_rule
+    from orchestrator.testing.behaviour_files import read_rule_documents
 
     try:
-        document = load_yaml_document(path.read_bytes())
-        rules = document.get("behaviours") if isinstance(document, dict) else document
-        if not isinstance(rules, list):
-            raise ConfigError("behaviours", "expected a list of rules, such as [{image: busybox, runSeconds: 1}]")
-        return [read_rule(rule) for rule in settings({"behaviours": rules})["behaviours"]]
-    except OSError as error:
-        raise CommandError(f"podium test: cannot read {path}: {error.strerror}", code=2) from error
-    except FileSyntaxError as error:
-        raise CommandError(f"podium test: {path} is not YAML: {error}", code=2) from error
-    except ConfigError as error:
-        raise CommandError(f"podium test: {path}: {error}", code=2) from error
+        return [read_rule(rule) for rule in read_rule_documents(path)]
+    except ValueError as error:
+        raise CommandError(f"podium test: {error}", code=2) from error
 
 
 def _run_with_cluster(folder: Path, options: argparse.Namespace) -> int:

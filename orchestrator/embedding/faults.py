@@ -114,6 +114,36 @@ class Outage(Ask[bool], wire_name="orchestrator.embedding.faults.Outage"):
     times: int = 0
 
 
+class FailWrite(Ask[bool], wire_name="orchestrator.embedding.faults.FailWrite"):
+    """Fail one write of an HTTPS client: the ``nth`` that matches and changes something, including all ``fields``.
+
+    ``effect`` is "withhold" (apply it, and do not respond until ``Heal``), "lose" (apply it, and respond with 504) or
+    "reject" (409 if it has a resource version, else 500). The path of a create ends with the object's name.
+    """
+
+    effect: str
+    who: str = "*"
+    verb: str = "*"
+    path: str = "*"
+    fields: tuple[str, ...] = ()
+    nth: int = 1
+
+
+class HoldWatch(Ask[bool], wire_name="orchestrator.embedding.faults.HoldWatch"):
+    """Hold back the watch events of the resources ``path`` from the HTTPS clients ``who`` until ``Heal``."""
+
+    path: str
+    who: str = "*"
+
+
+class OldList(Ask[bool], wire_name="orchestrator.embedding.faults.OldList"):
+    """Answer HTTPS lists of the resources ``path`` from ``revision``, if they accept any (``resourceVersion=0``)."""
+
+    path: str
+    revision: int
+    who: str = "*"
+
+
 class SlowDisk(Ask[bool], wire_name="orchestrator.embedding.faults.SlowDisk"):
     """Delay each append to the log by a random time up to ``seconds``."""
 
@@ -180,6 +210,9 @@ Fault = (
     | Refuse
     | TimeOut
     | Outage
+    | FailWrite
+    | HoldWatch
+    | OldList
     | Lag
     | CutWatches
     | Compact
@@ -242,6 +275,14 @@ def describe(fault: Fault) -> str:
             )
         case Outage(seconds=seconds):
             return f"no API server for {seconds:g} s for {_describe_affected_requests(fault)}"
+        case FailWrite(effect=effect, who=who, verb=verb, path=path, fields=fields, nth=nth):
+            action = "reject" if effect == "reject" else f"{effect} the response to"
+            changes = f" that changes {', '.join(fields)}" if fields else ""
+            return f"{action} {'write' if verb == '*' else verb} {nth} of {who} for {path}{changes}"
+        case HoldWatch(path=path, who=who):
+            return f"hold the events of {path} for {who}"
+        case OldList(path=path, revision=revision, who=who):
+            return f"answer the lists of {path} by {who} from revision {revision}"
         case Lag(seconds=seconds, kind=kind):
             return f"the caches of {kind} are up to {seconds:g} s late"
         case CutWatches(resource=resource, silent=silent, who=who):

@@ -36,7 +36,7 @@ from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
 from orchestrator.embedding.virtual_time.pace import TimePacer
-from orchestrator.store.protocol import Changes
+from orchestrator.store.protocol import Changes, WatchFrame
 
 ADVANCE_PATH = "/podium/v1/advance"
 STREAMING_SUBRESOURCES = ("log", "exec", "attach", "portforward", "proxy")
@@ -45,6 +45,8 @@ DECODED_REQUEST: ContextVar[Request | None] = ContextVar("decoded", default=None
 """The decoded form of the request that the current task answers."""
 IS_GUEST_REQUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
 """Whether the client of the current request runs on the cluster's clock."""
+CURRENT_CALL: ContextVar[ClientCall] = ContextVar("call")
+"""The call that the current task answers."""
 TORN_RESPONSE = b"HTTP/1.1"
 """What a client gets in an outage before its connection breaks. The port cannot refuse connections, because it takes
 ``heal`` too; and if a connection breaks before the first byte, client-go hides the outage by ten seconds of retries."""
@@ -94,6 +96,25 @@ class NotifyingWatcher(DelayedWatcher):
         if isinstance(message, Changes) and message.has_events:
             self._on_events()
         return await super().receive(message)
+
+
+class HoldingSink(WatchSink):
+    """Keeps the frames of a watch from the client while a ``HoldWatch`` is in force. Flow control bounds them."""
+
+    def __init__(self, frames: asyncio.Queue[Any], hold: Callable[[Callable[[], None]], bool]) -> None:
+        super().__init__(frames)
+        self._hold = hold
+        self._held: list[WatchFrame] = []
+
+    async def receive(self, message: WatchFrame) -> Any:
+        if self._held or (isinstance(message, Changes) and message.has_events and self._hold(self._deliver_held)):
+            self._held.append(message)
+        else:
+            await super().receive(message)
+
+    def _deliver_held(self) -> None:
+        while self._held:
+            self._frames.put_nowait(self._held.pop(0))
 
 
 class EmbeddedServer(HttpServer):
@@ -195,6 +216,7 @@ class EmbeddedServer(HttpServer):
         if pause_time:
             self.rest(REQUEST_SECONDS)
         call = describe_call(request, exchange.user, None if guest else LoopClock())
+        CURRENT_CALL.set(call)
         DECODED_REQUEST.set(None)
         at, code = self.context.clock.monotonic() - self._start_time, 0
         try:
@@ -249,15 +271,19 @@ class EmbeddedServer(HttpServer):
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         DECODED_REQUEST.set(call.request)
         clock = None if IS_GUEST_REQUEST.get() else LoopClock()
-        return await self._links.call_with_faults(
-            describe_call(request, call.identity, clock),
-            lambda: super(EmbeddedServer, self).call_api_server(request, call, seconds),
-        )
+        links, client_call = self._links, describe_call(request, call.identity, clock)
+        send = partial(super().call_api_server, request, seconds=seconds)
+        return await links.call_with_faults(client_call, lambda: links.clients.perform(client_call, call, send))
 
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         links, kind = self._links, resource.plural
         on_events = (lambda: None) if IS_GUEST_REQUEST.get() else (lambda: self.rest(REACTION_SECONDS))
-        return lambda frames: NotifyingWatcher(WatchSink(frames), lambda: links.draw_watch_lag(kind), on_events)
+        call = CURRENT_CALL.get(None)
+
+        def hold(deliver: Callable[[], None]) -> bool:
+            return call is not None and links.clients.hold_events(call, deliver)
+
+        return lambda frames: NotifyingWatcher(HoldingSink(frames, hold), lambda: links.draw_watch_lag(kind), on_events)
 
     async def _serve_cuttable_watch(
         self, call: ClientCall, call_next: Handler, exchange: Exchange

@@ -23,16 +23,17 @@ async def wait_until_settled(cluster: ClusterVerbs, seconds: float) -> None:
     end = cluster.age() + seconds
     while True:
         await cluster.settle(timeout=max(end - cluster.age(), POLL_SECONDS))
-        if not (pending := await _find_pending_change(cluster)):
+        if not (pending := await find_pending_change(cluster)):
             return
         while pending:
             if cluster.age() >= end:
                 raise Unmet("the copy", "to settle", seconds, Evidence(None, obstacle=pending), cluster.replay)
             await cluster.advance(POLL_SECONDS)
-            pending = await _find_pending_change(cluster)
+            pending = await find_pending_change(cluster)
 
 
-async def _find_pending_change(cluster: ClusterVerbs) -> str:
+async def find_pending_change(cluster: ClusterVerbs) -> str:
+    """What will change when time passes; "" if nothing will."""
     runtime, now = get_runtime(cluster), cluster.system.clock.time()
     nodes = {node["metadata"]["name"]: node for node in (await cluster.client.list(NODES)).objects()}
     for pod in (await cluster.client.list(PODS)).objects():

@@ -11,10 +11,11 @@ from urllib.parse import unquote
 from actors import Clock
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.protocol import Request
-from orchestrator.embedding.faults import Delay, Drop, Late, Outage, Refuse, TimeOut
+from orchestrator.client.protocol import Request, Verb
+from orchestrator.embedding.faults import Delay, Drop, FailWrite, HoldWatch, Late, OldList, Outage, Refuse, TimeOut
 
-RequestFault = Drop | Late | Delay | Refuse | TimeOut | Outage
+RequestFault = Drop | Late | Delay | Refuse | TimeOut | Outage | FailWrite | HoldWatch | OldList
+READ_VERBS = (Verb.GET, Verb.LIST, Verb.WATCH)
 F = TypeVar("F")
 
 REASONS_BY_CODE = {
@@ -57,16 +58,17 @@ class ClientCall(NamedTuple):
 
 
 class ActiveFault:
-    """One fault in force. ``left`` is how many more requests it hits."""
+    """One fault in force. ``left`` is how many more requests it hits, or for ``FailWrite``, counts."""
 
-    __slots__ = ("fault", "left")
+    __slots__ = ("fault", "has_matched", "left")
 
     def __init__(self, fault: RequestFault) -> None:
         self.fault = fault
-        self.left: float = fault.times or math.inf
+        self.left: float = fault.nth if isinstance(fault, FailWrite) else getattr(fault, "times", 0) or math.inf
+        self.has_matched = False
 
     def matches(self, call: ClientCall) -> bool:
-        return matches_call(call, self.fault.who, self.fault.verb, self.fault.path)
+        return matches_call(call, self.fault.who, getattr(self.fault, "verb", "*"), self.fault.path)
 
 
 def matches_call(call: ClientCall, who: str, verb: str, path: str) -> bool:
@@ -85,16 +87,21 @@ def _matches_verb(request: Request, verbs: str) -> bool:
 def _matches_path(call: ClientCall, request: Request, path: str) -> bool:
     if path == "*":
         return True
-    if "/" in path:
-        return fnmatchcase(call.path(request), path)
+    if "/" in path and fnmatchcase(call.path(request), path):
+        return True
     target = request.target
-    return fnmatchcase(target.resource, path) or fnmatchcase(f"{target.resource}.{target.group}", path)
+    suffix = f"/{target.subresource}" if "/" in path and target.subresource else ""
+    return any(fnmatchcase(name + suffix, path) for name in (target.resource, f"{target.resource}.{target.group}"))
 
 
 class ActiveFaults:
-    """All faults of requests, in the order in which they were injected."""
+    """All faults of requests, in the order in which they were injected.
 
-    def __init__(self) -> None:
+    ``report_unmatched`` is called with each fault that ends without having matched a request.
+    """
+
+    def __init__(self, report_unmatched: Callable[[RequestFault], object] = lambda fault: None) -> None:
+        self._report_unmatched = report_unmatched
         self._active: list[ActiveFault] = []
 
     def __bool__(self) -> bool:
@@ -105,9 +112,9 @@ class ActiveFaults:
 
         A fault whose amount is 0 only ends the earlier one.
         """
-        self._active = [
-            existing for existing in self._active if _replacement_key(existing.fault) != _replacement_key(fault)
-        ]
+        for existing in list(self._active):
+            if _replacement_key(existing.fault) == _replacement_key(fault):
+                self.end(existing)
         active = ActiveFault(fault)
         if _fault_strength(fault) > 0:
             self._active.append(active)
@@ -121,12 +128,22 @@ class ActiveFaults:
     def end(self, active: ActiveFault) -> None:
         if active in self._active:
             self._active.remove(active)
+            if not active.has_matched:
+                self._report_unmatched(active.fault)
 
     def clear(self) -> None:
-        self._active.clear()
+        for active in list(self._active):
+            self.end(active)
 
     def find_matching(self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
         """The faults of a type that hit ``call``."""
+        matching = self.list_candidates(kind, call)
+        for _, active in matching:
+            active.has_matched = True
+        return matching
+
+    def list_candidates(self, kind: type[F], call: ClientCall) -> list[tuple[F, ActiveFault]]:
+        """Like ``find_matching``, for faults that have further conditions."""
         return [
             (active.fault, active) for active in self._active if isinstance(active.fault, kind) and active.matches(call)
         ]
@@ -143,11 +160,12 @@ class ActiveFaults:
         if active is not None:
             active.left -= 1
             if active.left <= 0:
+                active.has_matched = True
                 self.end(active)
 
 
 def _replacement_key(fault: RequestFault) -> tuple[Any, ...]:
-    return type(fault), fault.who, fault.verb, fault.path
+    return type(fault), fault.who, getattr(fault, "verb", "*"), fault.path
 
 
 def _fault_strength(fault: RequestFault) -> float:

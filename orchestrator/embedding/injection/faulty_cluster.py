@@ -13,9 +13,10 @@ import msgspec
 from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused
 from actors.message import type_name
 from actors.system import Tap
+from orchestrator.apiserver.keys import object_key
 from orchestrator.client.client import Client
 from orchestrator.client.messages import InformerRequest
-from orchestrator.client.protocol import Identity
+from orchestrator.client.protocol import Identity, Target
 from orchestrator.client.transport import Transport
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import build_node_identity
@@ -32,13 +33,16 @@ from orchestrator.embedding.faults import (
     Drop,
     FailPull,
     FailStarts,
+    FailWrite,
     Fault,
     FaultActor,
     Heal,
+    HoldWatch,
     Kill,
     Lag,
     Late,
     Lost,
+    OldList,
     Outage,
     Partition,
     PowerOff,
@@ -110,6 +114,8 @@ class FaultyCluster(ClusterRuntime):
         """Nodes without power."""
         self.fault_history: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
         """The newest faults, a line each: when and what."""
+        self.fault_warnings: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
+        """A line for each fault that has ended without matching a request, until ``take_fault_warnings``."""
         self._start_time = 0.0
         self.counts: Counter[str] = Counter()
         """How often each fault was injected, and how often each of its effects occurred."""
@@ -135,6 +141,8 @@ class FaultyCluster(ClusterRuntime):
             spawn=system.create_task,
             kill=system.kill,
             counts=self.counts,
+            touch=self._touch_object,
+            report_unmatched=self._record_unmatched_fault,
         )
         if self._disk is not None:
             self._disk.attach(system.clock, system.random_for("disk"), self.counts)
@@ -146,6 +154,7 @@ class FaultyCluster(ClusterRuntime):
         await super()._start_components()
 
     async def _stop_components(self) -> None:
+        self.links.clients.release()
         await super()._stop_components()
         if self._listener is not None:
             self._listener.close()
@@ -215,6 +224,18 @@ class FaultyCluster(ClusterRuntime):
     def _record_lost_request(self, lost: Lost) -> None:
         self._fault_actor.tell_nowait(lost)
 
+    def _record_unmatched_fault(self, fault: Fault) -> None:
+        self.fault_warnings.append(f"this fault never matched a request: {describe(fault)}")
+
+    def take_fault_warnings(self) -> list[str]:
+        warnings = list(self.fault_warnings)
+        self.fault_warnings.clear()
+        return warnings
+
+    async def _touch_object(self, target: Target) -> None:
+        key = object_key(target.group, target.resource, target.namespace, target.name)
+        await self.store.ask(protocol.Batch([protocol.Change(key, (None, None, None))]))
+
     def node_names(self) -> list[str]:
         return self._list_node_names()
 
@@ -268,7 +289,7 @@ class FaultyCluster(ClusterRuntime):
             case Partition(nodes=names):
                 for name in names:
                     self.links.cut(build_node_identity(name).user)
-            case Drop() | Delay() | Late() | Refuse() | TimeOut():
+            case Drop() | Delay() | Late() | Refuse() | TimeOut() | FailWrite() | HoldWatch() | OldList():
                 self.links.faults.add(fault)
             case Outage():
                 self.links.begin_outage(fault)

@@ -125,6 +125,24 @@ class Faults:
         """Answer requests with 504 after ``seconds``. ``applied``: the server performs them nevertheless."""
         await self.do(faults.TimeOut(seconds, applied, who, verb, path, times))
 
+    async def fail_write(
+        self, effect: str, who: str = "*", *, verb: str = "*", path: str = "*", fields: str = "", nth: int = 1
+    ) -> None:
+        """Fail the ``nth`` matching write of an HTTPS client that changes something, including all ``fields``.
+
+        ``effect`` is "withhold" (apply it, and do not respond until ``heal``), "lose" (apply it, and respond with 504)
+        or "reject" (409 if it has a resource version, else 500). ``fields`` is as ``spec.replicas,metadata.labels``.
+        """
+        await self.do(faults.FailWrite(effect, who, verb, path, tuple(filter(None, fields.split(","))), nth))
+
+    async def hold_watch(self, resource: str, who: str = "*") -> None:
+        """Hold back the watch events of ``resource`` from HTTPS clients, and deliver them at ``heal``."""
+        await self.do(faults.HoldWatch(resource, who))
+
+    async def old_list(self, resource: str, revision: int, who: str = "*") -> None:
+        """Answer HTTPS lists of ``resource`` from an earlier revision, if they accept any (``resourceVersion=0``)."""
+        await self.do(faults.OldList(resource, revision, who))
+
     async def outage(self, seconds: float, who: str = "*") -> None:
         """Break all connections and watches; for ``seconds`` there is no API server. Returns when the outage begins."""
         await self.do(faults.Outage(seconds, who))

@@ -5,28 +5,30 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import Counter
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine
 from fnmatch import fnmatchcase
 from typing import Any, Protocol, TypeVar
 
 from actors import Clock, Handle
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.errors import TransportError
-from orchestrator.client.protocol import Verb
+from orchestrator.client.protocol import Target
 from orchestrator.embedding.faults import Delay, Drop, Late, Lost, Outage, Refuse, TimeOut
 from orchestrator.embedding.injection.active_faults import (
+    READ_VERBS,
     ActiveFault,
     ActiveFaults,
     ClientCall,
+    RequestFault,
     error_for_fault,
     is_request_still_applied,
 )
+from orchestrator.embedding.injection.client_faults import ClientFaults
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 
 UNREACHABLE_SECONDS = 5.0
 """A request over a cut link fails after this time."""
 LINK_CUT_MESSAGE = "the link is cut"
-READ_VERBS = (Verb.GET, Verb.LIST, Verb.WATCH)
 T = TypeVar("T")
 
 
@@ -47,7 +49,7 @@ class SimulatedLinks:
     """The current faults of all links.
 
     ``record_loss`` records a loss, ``spawn`` starts a background task, ``kill`` ends the actor at a path. ``counts``
-    counts the effects of faults.
+    counts the effects of faults. ``touch`` is for ``ClientFaults``, ``report_unmatched`` for ``ActiveFaults``.
     """
 
     def __init__(
@@ -59,6 +61,8 @@ class SimulatedLinks:
         spawn: Callable[[Coroutine[Any, Any, Any], str], object],
         kill: Callable[[str], bool],
         counts: Counter[str],
+        touch: Callable[[Target], Awaitable[object]] = lambda target: asyncio.sleep(0),
+        report_unmatched: Callable[[RequestFault], object] = lambda fault: None,
     ) -> None:
         self.clock = clock
         self.random = source
@@ -66,8 +70,9 @@ class SimulatedLinks:
         self.spawn = spawn
         self.kill = kill
         self.counts = counts
-        self.faults = ActiveFaults()
+        self.faults = ActiveFaults(report_unmatched)
         """The injected faults that affect requests."""
+        self.clients = ClientFaults(self.faults, counts, touch)
         self.lags: dict[str, float] = {}
         self.ambushes: dict[str, str] = {}
         """By user: the path of the actor to kill after its next write."""
@@ -96,6 +101,7 @@ class SimulatedLinks:
 
     def heal(self) -> None:
         self.faults.clear()
+        self.clients.release()
         self.lags.clear()
         self.ambushes.clear()
         self._cut_users.clear()
@@ -125,7 +131,7 @@ class SimulatedLinks:
         real time, while virtual time may stand still.
         """
         active = self.faults.add(fault)
-        self.cut_watches(fault.who, "*", silent=False)
+        active.has_matched = self.cut_watches(fault.who, "*", silent=False)
         for call_later in (self.clock.call_later, asyncio.get_running_loop().call_later):
             self._outage_timers.append(call_later(fault.seconds, lambda: self.faults.end(active)))
 

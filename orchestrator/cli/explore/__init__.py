@@ -1,0 +1,136 @@
+"""``podium explore``: finds the bugs of an unmodified operator. ``orchestrator.testing.explore`` makes the search."""
+
+from __future__ import annotations
+
+import argparse
+import math
+import shlex
+import signal
+import sys
+import time
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from orchestrator.cli.errors import CommandError
+
+if TYPE_CHECKING:
+    from orchestrator.testing.explore.report import Report
+    from orchestrator.testing.explore.search import Search
+
+PROGRESS_SECONDS = 10.0
+SECONDS_BY_UNIT = {"s": 1, "m": 60, "h": 3600}
+REPEATED_OPTIONS = ("setup", "step", "ignore", "service_account", "upgrade_from", "behaviours", "patience")
+
+
+def arguments(parser: argparse.ArgumentParser) -> None:
+    parser.usage = "podium explore [--setup SOURCE] --step SOURCE [options] -- COMMAND [ARGUMENT ...]"
+    add_list = partial(parser.add_argument, action="append", default=[])
+    add_list("--setup", metavar="SOURCE", help="a manifest, folder or shell command for before the operator starts")
+    add_list("--step", metavar="SOURCE", help="the same for a step; one manifest alone is created, deleted and created")
+    add_list("--ignore", metavar="[OBJECT:]FIELD", help="do not compare these fields, as in 'secret/*:data.token'")
+    add_list("--only", metavar="PLAN", help="run only these plans, as in crash-7c1e0a or 'crash-*'")
+    parser.add_argument("--service-account", metavar="[NAMESPACE/]NAME", help="give the operator only these rights")
+    parser.add_argument("--upgrade-from", metavar="OLD_COMMAND", help="also report the pods that an upgrade replaces")
+    parser.add_argument("--behaviours", type=Path, metavar="FILE", help="what simulated containers do")
+    parser.add_argument(
+        "--patience", type=parse_seconds, metavar="TIME", help="the longest silence of a working operator (default 30s)"
+    )
+    parser.add_argument("--budget", type=parse_seconds, metavar="TIME", help="end the search after this time, as in 10m")
+    parser.add_argument("--jobs", type=int, metavar="N", help="plans that run at once (default: 3 for each core)")
+    parser.add_argument(
+        "--output",
+        type=Path,
+        default=Path("podium-explore"),
+        metavar="FOLDER",
+        help="for report.html, report.json, junit.xml and the logs of failed plans (default podium-explore)",
+    )
+
+
+def parse_seconds(text: str) -> float:
+    try:
+        seconds = float(text[:-1]) * SECONDS_BY_UNIT[text[-1]] if text[-1:] in SECONDS_BY_UNIT else float(text)
+    except ValueError:
+        seconds = 0.0
+    if not 0 < seconds < math.inf:
+        raise argparse.ArgumentTypeError(f"expected a time such as 30s or 10m, found {text!r}")
+    return seconds
+
+
+def run(options: argparse.Namespace) -> int:
+    import asyncio
+
+    from orchestrator.testing.explore.page import write_files
+    from orchestrator.testing.explore.report import Report
+    from orchestrator.testing.explore.scenario import ExploreError, load_scenario
+
+    if options.jobs is not None and options.jobs < 1:
+        raise CommandError(f"podium explore: --jobs: expected 1 or more, found {options.jobs}", code=2)
+    settings = {name: value for name in REPEATED_OPTIONS if (value := getattr(options, name))}
+    try:
+        scenario = load_scenario(options.after, Path.cwd(), steps=settings.pop("step", ()), **settings)
+        options.output.mkdir(parents=True, exist_ok=True)
+    except (ExploreError, OSError) as error:
+        raise CommandError(f"podium explore: {error}", code=2) from error
+    from orchestrator.testing.explore.search import Search
+
+    report = Report(partial(format_repeat_command, options))
+    limits = {"only": options.only, "jobs": options.jobs or 0, "budget": options.budget or 0.0}
+    print(f"running without faults; each step ends after {scenario.patience:g} s of silence", file=sys.stderr)
+    is_complete = asyncio.run(_run_until_signal(Search(scenario, report, on_progress=Progress(report), **limits)))
+    if not is_complete:
+        report.notes.append("the search was interrupted")
+    write_files(report, options.output)
+    if report.outcomes or report.notes:
+        print(report.format_text())
+        print(f"report: {options.output / 'report.html'}")
+    if report.problem and is_complete:
+        raise CommandError(f"podium explore: {report.problem}", code=2)
+    return 1 if report.findings else 0 if is_complete else 130
+
+
+async def _run_until_signal(search: Search) -> bool:
+    """Returns False if a signal has ended the search."""
+    import asyncio
+
+    task = asyncio.current_task()
+    assert task is not None
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        asyncio.get_running_loop().add_signal_handler(number, lambda: task.cancelling() or task.cancel())
+    try:
+        await search.run()
+    except asyncio.CancelledError:
+        return False
+    return True
+
+
+def format_repeat_command(options: argparse.Namespace, plan: str) -> str:
+    words = ["podium", "explore"]
+    for name in REPEATED_OPTIONS:
+        given = getattr(options, name) or []
+        for value in given if isinstance(given, list) else [given]:
+            words += [f"--{name.replace('_', '-')}", f"{value:g}" if isinstance(value, float) else str(value)]
+    return shlex.join([*words, *(("--only", plan) if plan else ()), "--", *options.after])
+
+
+class Progress:
+    """Prints the good runs, each new finding, and from time to time the counts."""
+
+    def __init__(self, report: Report) -> None:
+        self._report = report
+        self._shown_findings: set[tuple[str, str]] = set()
+        self._last_time: float | None = None
+
+    def __call__(self) -> None:
+        report, now = self._report, time.monotonic()
+        if self._last_time is None:
+            self._last_time = now
+            if report.good_runs:
+                print(report.format_start(), flush=True)
+        for first, *_ in report.findings:
+            if (key := (first.differences[0].subject, first.differences[0].field)) not in self._shown_findings:
+                self._shown_findings.add(key)
+                print(f"found: {first.headline}", file=sys.stderr, flush=True)
+        if now - self._last_time >= PROGRESS_SECONDS:
+            self._last_time = now
+            print(f"so far: {report.format_summary()}", file=sys.stderr, flush=True)

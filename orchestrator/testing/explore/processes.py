@@ -1,0 +1,77 @@
+"""The processes of a run: their network namespace, their start and end, and whether they are at work. Linux only."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+import signal
+import socket
+import struct
+import subprocess
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from orchestrator.kubelet.runtime.process.isolation.syscalls import CLONE_NEWUSER, call_kernel
+from orchestrator.kubelet.runtime.process.shim_tree import children_of, kill_tree
+
+CLONE_NEWNET = 0x40000000
+SIOCSIFFLAGS, IFF_UP = 0x8914, 0x1
+MAX_OUTPUT_BYTES = 1024 * 1024
+LAST_LINES = 20
+
+
+def enter_network_namespace() -> None:
+    """Give this process a loopback interface of its own, and no other. Raises ``OSError``."""
+    user, group = os.geteuid(), os.getegid()
+    try:
+        call_kernel("unshare", CLONE_NEWNET)
+    except PermissionError:
+        call_kernel("unshare", CLONE_NEWUSER | CLONE_NEWNET)
+        for name, text in (("setgroups", "deny"), ("uid_map", f"{user} {user} 1"), ("gid_map", f"{group} {group} 1")):
+            Path("/proc/self", name).write_text(text)
+    with socket.socket() as control:
+        fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+
+
+def start_process(command: Sequence[str], folder: str, kubeconfig: Path, log: Path) -> subprocess.Popen[bytes]:
+    """Start a process group whose output is appended to ``log``. Raises ``OSError``."""
+    # With these variables, a client in a pod would prefer the cluster of that pod.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("KUBERNETES_SERVICE_")}
+    environment |= {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(kubeconfig.parent / "cache")}
+    environment.pop("PODIUM_DATA_DIR", None)
+    with log.open("ab") as output:
+        return subprocess.Popen(
+            command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0
+        )
+
+
+def kill_process(process: subprocess.Popen[bytes]) -> None:
+    kill_tree(process.pid)
+    with suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+
+
+def has_runnable_descendant(pid: int) -> bool:
+    """Whether a thread below ``pid`` runs, or waits for a processor or the disk."""
+    for child in children_of(pid):
+        with suppress(OSError):  # The process or thread has just ended.
+            for thread in os.listdir(f"/proc/{child}/task"):
+                with open(f"/proc/{child}/task/{thread}/stat", "rb", buffering=0) as file:
+                    if file.read(128).rpartition(b") ")[2][:1] in (b"R", b"D"):
+                        return True
+        if has_runnable_descendant(child):
+            return True
+    return False
+
+
+def read_output(log: Path) -> str:
+    with suppress(FileNotFoundError), log.open("rb") as file:
+        file.seek(max(log.stat().st_size - MAX_OUTPUT_BYTES, 0))
+        return file.read().decode(errors="replace")
+    return ""
+
+
+def format_last_lines(output: str) -> str:
+    return "".join(f"\n  {line}" for line in output.splitlines()[-LAST_LINES:] or ["(no output)"])
