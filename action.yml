@@ -4,7 +4,10 @@ description: Run a command against a throwaway Kubernetes cluster, and upload th
 inputs:
   run:
     description: The Bash script to run. KUBECONFIG points to the cluster, and podium is on the PATH.
-    required: true
+    default: ""
+  explore:
+    description: In place of run, the arguments of podium explore. The report is uploaded as the artifact of logs-artifact.
+    default: ""
   runtime:
     description: What runs the pods (docker, process or simulated).
     default: docker
@@ -39,7 +42,24 @@ runs:
           ln -s "$home/venv/bin/podium" "$home/bin/podium"
           echo "$home/bin" >> "$GITHUB_PATH"
         fi
+    - if: ${{ (inputs.run == '') == (inputs.explore == '') }}
+      shell: bash
+      run: echo "::error::Give either the input run or the input explore." && exit 2
+    - id: explore
+      if: ${{ inputs.explore != '' }}
+      name: Explore the operator
+      shell: bash
+      working-directory: ${{ inputs.working-directory }}
+      env:
+        PODIUM_ARGUMENTS: ${{ inputs.explore }}
+      run: eval 'podium explore --output "$RUNNER_TEMP/podium-explore"' "$PODIUM_ARGUMENTS"
+    - if: ${{ !cancelled() && steps.explore.outcome != 'skipped' }}
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ inputs.logs-artifact }}
+        path: ${{ runner.temp }}/podium-explore
     - id: test
+      if: ${{ inputs.run != '' }}
       name: Run the script
       shell: bash
       working-directory: ${{ inputs.working-directory }}

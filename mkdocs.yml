@@ -31,6 +31,7 @@ nav:
       - getting-started/installation.md
       - getting-started/run-containers.md
       - getting-started/test-an-operator.md
+      - getting-started/find-operator-bugs.md
       - getting-started/simulate-a-large-cluster.md
       - getting-started/build-with-actors.md
   - Guides:
@@ -55,6 +56,7 @@ nav:
       - Test and simulate:
           - guides/pytest.md
           - guides/test-operators.md
+          - guides/explore.md
           - guides/podium-test.md
           - guides/kubernetes-versions.md
           - guides/embedding.md

@@ -211,6 +211,8 @@ def _wait_and_report(
     code = _wait_for_exit_code(command)
     if companion.failure:
         return _report_cluster_failure(companion, code or 1)
+    for warning in companion.end_faults():
+        print(f"podium test: {warning}", file=sys.stderr)
     if code:
         _print_cluster_report(companion, f"{options.after[0]} ended with {code}")
     return code

@@ -52,5 +52,5 @@ class FaultyDaemon(FaultyCluster):
     def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
         self.usable.set()
         server = super().make_http_server(*args, **options)
-        server.switches = ClusterControlRoutes(self)
+        server.switches = ClusterControlRoutes(self, self.take_fault_warnings)
         return server

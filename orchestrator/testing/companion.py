@@ -47,6 +47,20 @@ class BackgroundCluster:
         if self._options["clock"] == "virtual":
             cluster.call(advance_time_for_clients(cluster.cluster))  # type: ignore[arg-type]
 
+    def end_faults(self) -> list[str]:
+        """End the faults of requests. Returns the warnings about those that never matched."""
+        if self._cluster is None:
+            return []
+        from orchestrator.embedding.verbs import get_runtime
+
+        runtime = get_runtime(self._cluster.cluster)
+
+        async def clear_faults() -> list[str]:
+            runtime.links.faults.clear()
+            return runtime.take_fault_warnings()
+
+        return self._cluster.call(clear_faults()) if runtime.links.faults or runtime.fault_warnings else []
+
     def report(self) -> list[tuple[str, str]]:
         """The cluster's state as pairs of title and text; empty if no client has used the cluster."""
         from orchestrator.embedding.verbs import get_runtime

@@ -11,7 +11,8 @@ import asyncio
 import functools
 import gc
 import inspect
-from collections.abc import Callable, Iterator
+import warnings
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -294,10 +295,19 @@ def cluster(request: pytest.FixtureRequest) -> Iterator[Any]:
         yield tenant
         tenant.delete_own_namespace()
     elif is_async:
-        yield LazyCluster(setup)
+        yield (lazy := LazyCluster(setup))
+        _warn_about_faults(lazy._started)
     else:
         with _start_blocking_cluster(setup) as blocking_cluster:
             yield blocking_cluster
+        _warn_about_faults(blocking_cluster.cluster)
+
+
+def _warn_about_faults(stopped_cluster: Any) -> None:
+    from orchestrator.embedding.verbs import get_runtime
+
+    for line in get_runtime(stopped_cluster).take_fault_warnings() if stopped_cluster else ():
+        warnings.warn(line, stacklevel=1)
 
 
 def _start_blocking_cluster(setup: ClusterSetup) -> Any:
@@ -383,3 +393,29 @@ def beside(
     programs = BackgroundRunner(make_task_runner(cluster), request.path.parent)
     yield programs
     programs.end()
+
+
+@pytest.fixture
+def explore(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[..., None]:
+    """Searches for an operator's bugs, and fails the test if it finds any: ``explore("./manager", steps=["a.yaml"])``.
+
+    The options are those of ``podium explore``. Paths are relative to the test's file. The test must not be async.
+    """
+
+    def search(
+        *command: str | Path, only: Sequence[str] = (), jobs: int = 0, budget: float = 0, **options: Any
+    ) -> None:
+        from orchestrator.testing.explore.page import write_files
+        from orchestrator.testing.explore.scenario import load_scenario
+        from orchestrator.testing.explore.search import Search
+
+        scenario = load_scenario(command, request.path.parent, **options)
+        started = Search(scenario, only=only, jobs=jobs, budget=budget)
+        asyncio.run(started.run())
+        write_files(report := started.report, tmp_path)
+        text = f"in {scenario.folder}:\n{report.format_text()}\nreport: {tmp_path / 'report.html'}"
+        if report.findings or report.problem:
+            pytest.fail(f"{report.problem}\n{text}".lstrip(), pytrace=False)
+        print(text)
+
+    return search

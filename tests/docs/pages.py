@@ -14,6 +14,7 @@ EXPECTED_OUTPUT = {
     "installation.md": [r"^node-1 +Ready"],
     "run-containers.md": [r"^web-\S+ +1/1 +Running", r"^Hello from web-", r"asks for 1000 cpu", r"rolled back"],
     "test-an-operator.md": [r"1 passed", r"^node-3 +Ready"],
+    "find-operator-bugs.md": [r"^FAIL step 1: service/shop is missing", r"^exit code 1$", r"^\d+ passed, 0 failed"],
     "simulate-a-large-cluster.md": [r"^web +1000/1000", r"^1000$"],
     "build-with-actors.md": [r"^balance: 100$", r"^balance after the crash: 5$"],
 }
@@ -28,7 +29,7 @@ def build_script(page, *, install):
     for block in BLOCK.finditer((PAGES / page).read_text()):
         if block["file"]:
             commands.append(f"cat > {block['file']} <<'END_OF_BLOCK'\n{block['code']}END_OF_BLOCK")
-        else:
+        elif block["language"] != "text":
             assert block["language"] == "sh", f"{page} has a {block['language']} block that no test runs"
             if install or not block["install"]:
                 commands.append(block["code"])

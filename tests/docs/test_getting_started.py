@@ -8,13 +8,17 @@ import pytest
 
 from tests.docs.pages import EXPECTED_OUTPUT, PAGES, ROOT, build_script, check_output, run_script
 
+LONG_PAGES = ("find-operator-bugs.md",)
+
 
 def test_every_page_is_tested():
     assert {path.name for path in PAGES.iterdir()} == set(EXPECTED_OUTPUT)
 
 
-@pytest.mark.e2e
-@pytest.mark.parametrize("page", EXPECTED_OUTPUT)
+@pytest.mark.parametrize(
+    "page",
+    [pytest.param(page, marks=pytest.mark.prove if page in LONG_PAGES else pytest.mark.e2e) for page in EXPECTED_OUTPUT],
+)
 def test_the_page_works_as_written(page, tmp_path_factory):
     home = tmp_path_factory.mktemp("home")
     environment = {

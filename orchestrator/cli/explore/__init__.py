@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import asyncio
 import math
-import shlex
 import signal
 import sys
 import time
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 PROGRESS_SECONDS = 10.0
 SECONDS_BY_UNIT = {"s": 1, "m": 60, "h": 3600}
-REPEATED_OPTIONS = ("setup", "step", "ignore", "service_account", "upgrade_from", "behaviours", "patience")
+SCENARIO_OPTIONS = ("setup", "ignore", "service_account", "upgrade_from", "behaviours", "patience")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -36,8 +36,12 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--patience", type=parse_seconds, metavar="TIME", help="the longest silence of a working operator (default 30s)"
     )
-    parser.add_argument("--budget", type=parse_seconds, metavar="TIME", help="end the search after this time, as in 10m")
-    parser.add_argument("--jobs", type=int, metavar="N", help="plans that run at once (default: 3 for each core)")
+    parser.add_argument(
+        "--budget", type=parse_seconds, default=0.0, metavar="TIME", help="end the search after this time, as in 10m"
+    )
+    parser.add_argument(
+        "--jobs", type=int, default=0, metavar="N", help="plans that run at once (default: 3 for each core)"
+    )
     parser.add_argument(
         "--output",
         type=Path,
@@ -58,26 +62,21 @@ def parse_seconds(text: str) -> float:
 
 
 def run(options: argparse.Namespace) -> int:
-    import asyncio
-
     from orchestrator.testing.explore.page import write_files
-    from orchestrator.testing.explore.report import Report
     from orchestrator.testing.explore.scenario import ExploreError, load_scenario
+    from orchestrator.testing.explore.search import Search
 
-    if options.jobs is not None and options.jobs < 1:
+    if options.jobs < 0:
         raise CommandError(f"podium explore: --jobs: expected 1 or more, found {options.jobs}", code=2)
-    settings = {name: value for name in REPEATED_OPTIONS if (value := getattr(options, name))}
+    settings = {name: value for name in SCENARIO_OPTIONS if (value := getattr(options, name))}
     try:
-        scenario = load_scenario(options.after, Path.cwd(), steps=settings.pop("step", ()), **settings)
+        scenario = load_scenario(options.after, Path.cwd(), steps=options.step, **settings)
         options.output.mkdir(parents=True, exist_ok=True)
     except (ExploreError, OSError) as error:
         raise CommandError(f"podium explore: {error}", code=2) from error
-    from orchestrator.testing.explore.search import Search
-
-    report = Report(partial(format_repeat_command, options))
-    limits = {"only": options.only, "jobs": options.jobs or 0, "budget": options.budget or 0.0}
+    search = Search(scenario, only=options.only, jobs=options.jobs, budget=options.budget, on_progress=Progress())
     print(f"running without faults; each step ends after {scenario.patience:g} s of silence", file=sys.stderr)
-    is_complete = asyncio.run(_run_until_signal(Search(scenario, report, on_progress=Progress(report), **limits)))
+    is_complete, report = asyncio.run(_run_until_signal(search)), search.report
     if not is_complete:
         report.notes.append("the search was interrupted")
     write_files(report, options.output)
@@ -91,8 +90,6 @@ def run(options: argparse.Namespace) -> int:
 
 async def _run_until_signal(search: Search) -> bool:
     """Returns False if a signal has ended the search."""
-    import asyncio
-
     task = asyncio.current_task()
     assert task is not None
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
@@ -104,25 +101,15 @@ async def _run_until_signal(search: Search) -> bool:
     return True
 
 
-def format_repeat_command(options: argparse.Namespace, plan: str) -> str:
-    words = ["podium", "explore"]
-    for name in REPEATED_OPTIONS:
-        given = getattr(options, name) or []
-        for value in given if isinstance(given, list) else [given]:
-            words += [f"--{name.replace('_', '-')}", f"{value:g}" if isinstance(value, float) else str(value)]
-    return shlex.join([*words, *(("--only", plan) if plan else ()), "--", *options.after])
-
-
 class Progress:
     """Prints the good runs, each new finding, and from time to time the counts."""
 
-    def __init__(self, report: Report) -> None:
-        self._report = report
+    def __init__(self) -> None:
         self._shown_findings: set[tuple[str, str]] = set()
         self._last_time: float | None = None
 
-    def __call__(self) -> None:
-        report, now = self._report, time.monotonic()
+    def __call__(self, report: Report) -> None:
+        now = time.monotonic()
         if self._last_time is None:
             self._last_time = now
             if report.good_runs:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
@@ -12,7 +13,7 @@ from orchestrator.cli.remote.session import CommandSession
 
 FAULTS_PATH = "/podium/v1/faults"
 FAULTS_DISABLED_MESSAGE = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"
-OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message")
+OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message", "fields", "nth")
 NODE_FAULTS = ("kill", "power-off", "revive", "partition", "clock-skew")
 
 
@@ -20,6 +21,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "fault",
         help="drop SHARE · delay SECONDS · refuse CODE · time-out SECONDS · outage SECONDS · cut-watches [RESOURCE] · "
+        "fail-write withhold|lose|reject · hold-watch RESOURCE · old-list RESOURCE REVISION · "
         "kill NODE|ACTOR · power-off NODE · revive NODE · partition NODE... · slow-disk SECONDS · "
         "fail-pull IMAGE · clock-skew NODE SECONDS · heal",
     )
@@ -32,6 +34,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--retry-after", type=int, metavar="SECONDS", help="refuse: the header Retry-After")
     parser.add_argument("--applied", action="store_true", default=None, help="time-out: perform the request anyway")
     parser.add_argument("--silent", action="store_true", default=None, help="cut-watches: do not notify the watcher")
+    parser.add_argument("--fields", metavar="PATHS", help="fail-write: only a write that changes these fields")
+    parser.add_argument("--nth", type=int, metavar="N", help="fail-write: which of the matching writes (default 1)")
     parser.add_argument("--message", help="refuse, fail-pull: the text of the error")
     sessions.add_cluster_arguments(parser)
 
@@ -57,6 +61,8 @@ def _inject_fault(session: CommandSession, body: dict[str, Any]) -> int:
         if error.code != 404:
             raise
         raise CommandError(f"podium fault: {FAULTS_DISABLED_MESSAGE}") from error
+    for warning in response.get("warnings", ()):
+        print(f"podium fault: {warning}", file=sys.stderr)
     print(response["fault"] if response["done"] else f"{response['fault']}: there was none")
     return 0 if response["done"] else 1
 

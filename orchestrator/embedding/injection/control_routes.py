@@ -62,8 +62,9 @@ class ClusterControlRoutes:
 
     paths = (ADVANCE_PATH, FAULTS_PATH)
 
-    def __init__(self, cluster: ControlledCluster) -> None:
+    def __init__(self, cluster: ControlledCluster, take_warnings: Callable[[], list[str]] = list) -> None:
         self._cluster = cluster
+        self._take_warnings = take_warnings
 
     def state(self) -> Object:
         cluster = self._cluster
@@ -106,7 +107,8 @@ class ClusterControlRoutes:
         description = self._cluster.faults.history[-1].split("  ")[-1]
         if request.fault == "kill" and values["what"] in self._cluster.faults.off:
             description += " and taint it as out of service"
-        return {"done": done is not False, "fault": description}
+        warnings = self._take_warnings()
+        return {"done": done is not False, "fault": description} | ({"warnings": warnings} if warnings else {})
 
 
 def _bind_arguments(request: InjectRequest, method: Callable[..., object]) -> dict[str, Any]:

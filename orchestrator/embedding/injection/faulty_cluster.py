@@ -11,6 +11,7 @@ from typing import Any, assert_never
 import msgspec
 
 from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused
+from actors.log import Log
 from actors.message import type_name
 from actors.system import Tap
 from orchestrator.apiserver.keys import object_key
@@ -72,6 +73,9 @@ MAX_RECENT_FAULTS = 100
 """The maximum number of recent faults that are kept for a test's failure report."""
 FAULT_SECONDS = 600.0
 """Time limit, on the cluster's clock, for putting one fault into effect."""
+UNMATCHED_MESSAGE = "a fault never matched a request"
+
+log = Log(name="orchestrator.embedding")
 
 
 class PoweredOffKubelet(Actor):
@@ -225,7 +229,8 @@ class FaultyCluster(ClusterRuntime):
         self._fault_actor.tell_nowait(lost)
 
     def _record_unmatched_fault(self, fault: Fault) -> None:
-        self.fault_warnings.append(f"this fault never matched a request: {describe(fault)}")
+        self.fault_warnings.append(f"{UNMATCHED_MESSAGE}: {describe(fault)}")
+        log.warning(UNMATCHED_MESSAGE, fault=describe(fault))
 
     def take_fault_warnings(self) -> list[str]:
         warnings = list(self.fault_warnings)

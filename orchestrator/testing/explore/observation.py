@@ -53,7 +53,8 @@ class Journal:
         """The resources that the current process of the operator has begun to watch."""
         self.has_requests = False
         self.open_requests = 0
-        self.refusals: set[str] = set()
+        self.refusals: dict[str, float] = {}
+        """The permissions that the operator lacks, each with the time of its first refusal."""
         self._result = result
         self._ignore = ignore
         self._originals: dict[str, Object] = {}
@@ -133,7 +134,7 @@ class Journal:
         resource = ".".join(filter(None, (target.resource, target.group))) + f"/{target.subresource}".rstrip("/")
         permission = f"{'escalate' if 'attempting to grant' in message else request.verb} {resource}"
         if resource and RBAC_REFUSAL.search(message) and not is_ignored(self._ignore, "rbac", permission):
-            self.refusals.add(permission)
+            self.refusals.setdefault(permission, time.monotonic())
 
     def update_snapshot(self) -> bool:
         """Put the present objects into the record of the step. Returns whether a compared field has changed."""

@@ -24,7 +24,11 @@ EFFECT_TEXTS = {"withhold": "then the crash", "lose": "response lost", "reject":
 
 def write_files(report: Report, folder: Path) -> None:
     """Write the report, and the operator's output and writes in each plan that has failed or is inconclusive."""
-    files = {"report.json": report.format_json(), "junit.xml": report.format_junit(), "report.html": format_page(report)}
+    files = {
+        "report.json": report.format_json(),
+        "junit.xml": report.format_junit(),
+        "report.html": format_page(report),
+    }
     for outcome in report.outcomes:
         if outcome.run is not None:
             lines = [outcome.plan.description, "", *_list_writes(outcome.run), "", outcome.run.output]

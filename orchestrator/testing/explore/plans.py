@@ -106,4 +106,8 @@ def _rank_plan(plan: Plan) -> tuple[int, bool, int]:
         promise = 0 if plan.terminating or plan.perturbation is Perturbation.MISSED_STEP else 2
     else:
         promise = 0 if write.verb.startswith("delete") else 3 if write.path.endswith("/status") else 1
-    return promise + 2 * (plan.perturbation is Perturbation.LOST), plan.perturbation is Perturbation.REJECTED, -plan.step
+    return (
+        promise + 2 * (plan.perturbation is Perturbation.LOST),
+        plan.perturbation is Perturbation.REJECTED,
+        -plan.step,
+    )

@@ -42,7 +42,13 @@ def start_process(command: Sequence[str], folder: str, kubeconfig: Path, log: Pa
     environment.pop("PODIUM_DATA_DIR", None)
     with log.open("ab") as output:
         return subprocess.Popen(
-            command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0
+            command,
+            cwd=folder,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            process_group=0,
         )
 
 

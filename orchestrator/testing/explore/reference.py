@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import os
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
+from itertools import takewhile
 
 import msgspec
 
@@ -56,7 +56,9 @@ class Reference(msgspec.Struct):
             groups[self.generalize(title)].append(general)
         objects = {}
         for title, group in groups.items():
-            group.sort(key=lambda fields: sorted(item for item in fields.items() if (title, item[0]) not in self.varying))
+            group.sort(
+                key=lambda fields: sorted(item for item in fields.items() if (title, item[0]) not in self.varying)
+            )
             objects |= {title + f" #{number}" * (number > 1): fields for number, fields in enumerate(group, 1)}
         return objects
 
@@ -134,7 +136,11 @@ def compare_objects(reference: Reference, records: Sequence[StepRecord]) -> list
 def _compare_fields(reference: Reference, title: str, expected: Fields, found: Fields) -> Iterator[Difference]:
     for path in expected.keys() | found.keys():
         place, wanted, value = (_strip_number(title), path), expected.get(path), found.get(path)
-        if wanted == value or place in reference.optional or (place in reference.varying and None not in (wanted, value)):
+        if (
+            wanted == value
+            or place in reference.optional
+            or (place in reference.varying and None not in (wanted, value))
+        ):
             continue
         if title.startswith("secret/") and path.startswith("data."):
             value, wanted = value and "a value", wanted and "another value" if value else wanted and "a value"
@@ -151,12 +157,18 @@ def compare_counts(reference: Reference, records: Sequence[StepRecord], fault: P
     """
     expectation, differences = reference.steps[len(records) - 2], []
     limits = {place: (in_step, in_total) for place, in_step, in_total in expectation.limits}
-    totals = reference.count_events(records)
-    for (title, event), count in reference.count_events(records[-1:]).items():
-        step_limit, total_limit = limits.get((title, event), (0, 0))
-        is_destroyed = event == OWN_DELETION and title in expectation.objects
-        if count > step_limit and totals[title, event] > total_limit and (is_destroyed or fault not in STALE_READS):
-            text = f"{title} is {event} {'once' if count == 1 else f'{count} times'}, expected {step_limit}"
+    counts, totals = reference.count_events(records[-1:]), reference.count_events(records)
+
+    def is_excess(place: Place) -> bool:
+        step_limit, total_limit = limits.get(place, (0, 0))
+        return counts[place] > step_limit and totals[place] > total_limit
+
+    for title, event in filter(is_excess, counts):
+        is_destroyed = event == "deleted" and is_excess((title, OWN_DELETION)) and title in expectation.objects
+        if is_destroyed or (event != OWN_DELETION and fault not in STALE_READS):
+            count, limit = counts[title, event], limits.get((title, event), (0, 0))[0]
+            times = "once" if count == 1 else f"{count} times"
+            text = f"{title} is {OWN_DELETION if is_destroyed else event} {times}, expected {limit}"
             differences.append(_build_difference(RANK_DESTROYED if is_destroyed else RANK_COUNT, title, event, text))
     return differences
 
@@ -166,7 +178,8 @@ def show_value(value: str | None, other: str | None) -> str:
     if value is None:
         return "absent"
     if len(value) > MAX_SHOWN_LENGTH:
-        start = max(len(os.path.commonprefix([value, other or ""])) - MAX_SHOWN_LENGTH // 3, 0)
+        common = takewhile(lambda pair: pair[0] == pair[1], zip(value, other or "", strict=False))
+        start = max(len(list(common)) - MAX_SHOWN_LENGTH // 3, 0)
         end = start + MAX_SHOWN_LENGTH
         value = "..." * (start > 0) + value[start:end] + "..." * (end < len(value))
     return value if value and value.isprintable() else repr(value)

@@ -55,6 +55,8 @@ BRIEF_SECONDS = 0.3
 REACTION_SECONDS = 1.5
 """The silence that is needed after a fault, a start or during a stale read: enough for a first retry."""
 MAX_STALE_SECONDS = 15.0
+REFUSAL_SECONDS = 3.0
+"""After RBAC has refused a request, the run goes on for this long to collect further refusals."""
 START_SECONDS = 30.0
 """The operator has not started if it is idle for this long before it watches its resources."""
 POLLER_SECONDS = 5.0
@@ -170,7 +172,9 @@ class Run:
     async def _play_faulty_step(self, step: Step) -> None:
         plan, faults = self._plan, self._cluster.faults
         if (write := plan.write) is not None:
-            await faults.do(FailWrite(EFFECTS[plan.perturbation], self._user, write.verb, write.path, write.fields, plan.nth))
+            await faults.do(
+                FailWrite(EFFECTS[plan.perturbation], self._user, write.verb, write.path, write.fields, plan.nth)
+            )
         elif plan.perturbation is Perturbation.SLOW_WATCH:
             await faults.hold_watch(plan.resource, self._user)
         await self._begin_action(step)
@@ -297,7 +301,7 @@ class Run:
             await self._supervise_processes()
             await self._count_silence()
             self._check_hot_loop()
-            if self._journal.refusals and self._stable >= REACTION_SECONDS:
+            if any(time.monotonic() > moment + REFUSAL_SECONDS for moment in self._journal.refusals.values()):
                 raise RunEnded
             if not self._is_starting and is_done():
                 return

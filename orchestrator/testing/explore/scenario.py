@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 import shutil
 import subprocess
 import sys
@@ -43,6 +44,13 @@ class Scenario(msgspec.Struct, frozen=True):
     service_account: str
     upgrade_from: str
     behaviours: list[Object]
+    options: list[str]
+    """The options of ``podium explore`` that give this scenario."""
+
+    def format_command(self, plan: str = "") -> str:
+        return shlex.join(
+            ["podium", "explore", *self.options, *(("--only", plan) if plan else ()), "--", *self.command]
+        )
 
 
 def load_scenario(
@@ -62,6 +70,12 @@ def load_scenario(
         raise ExploreError("this needs Linux")
     if not command:
         raise ExploreError("expected the operator's command, as in: podium explore --step sample.yaml -- ./manager")
+    lists = {"--setup": setup, "--step": steps, "--ignore": ignore}
+    if any(isinstance(values, str | Path) for values in lists.values()):
+        raise ExploreError("expected lists for setup, steps and ignore")
+    singles = {"--service-account": service_account, "--upgrade-from": upgrade_from, "--behaviours": behaviours}
+    singles["--patience"] = "" if patience == PATIENCE_SECONDS else f"{patience:g}"
+    options = [*((name, value) for name, values in lists.items() for value in values), *singles.items()]
     return Scenario(
         list(map(str, command)),
         [_load_step(str(source), folder) for source in setup],
@@ -72,6 +86,7 @@ def load_scenario(
         service_account,
         upgrade_from,
         _load_behaviours(folder / behaviours) if behaviours else [],
+        [word for name, value in options if value for word in (name, str(value))],
     )
 
 

@@ -41,14 +41,14 @@ class Search:
     def __init__(
         self,
         scenario: Scenario,
-        report: Report,
         *,
         only: Sequence[str] = (),
         jobs: int = 0,
         budget: float = 0.0,
-        on_progress: Callable[[], None] = lambda: None,
+        on_progress: Callable[[Report], None] = lambda report: None,
     ) -> None:
-        self._scenario, self._report = scenario, report
+        self.report = Report(scenario.format_command)
+        self._scenario = scenario
         self._only, self._jobs, self._budget = only, jobs, budget
         self._on_progress = on_progress
         self._workers: list[asyncio.subprocess.Process] = []
@@ -57,7 +57,7 @@ class Search:
 
     async def run(self) -> None:
         """Fill the report. If this is cancelled, the report has what was found so far."""
-        report, start_time = self._report, time.monotonic()
+        report, start_time = self.report, time.monotonic()
         try:
             async with asyncio.timeout(self._budget or None):
                 await self._search()
@@ -72,7 +72,7 @@ class Search:
     async def _search(self) -> None:
         if not await self._start_worker() and not self._jobs:
             self._jobs = 1
-            self._report.notes.append("without network namespaces, one plan runs at a time; --jobs overrides that")
+            self.report.notes.append("without network namespaces, one plan runs at a time; --jobs overrides that")
         self._jobs = self._jobs or min(JOBS_PER_CORE * len(os.sched_getaffinity(0)), MAX_DEFAULT_JOBS)
         self._slots = asyncio.Semaphore(self._jobs)
         plans = [UPGRADE] if self._scenario.upgrade_from else []
@@ -84,16 +84,16 @@ class Search:
             if not any(fnmatchcase(plan.id, pattern) for plan in plans):
                 raise ExploreError(f"no plan matches {pattern}: the operator or the steps may have changed")
         chosen = [plan for plan in plans if any(fnmatchcase(plan.id, pattern) for pattern in self._only or "*")]
-        self._report.outcomes = [Outcome(plan) for plan in chosen]
-        self._on_progress()
-        waiting = deque(self._report.outcomes)
+        self.report.outcomes = [Outcome(plan) for plan in chosen]
+        self._on_progress(self.report)
+        waiting = deque(self.report.outcomes)
         async with asyncio.TaskGroup() as group:
             for _ in range(self._jobs):
                 group.create_task(self._work_off(waiting))
 
     async def _make_good_runs(self) -> bool:
         """Learn the reference. Returns False if there is a finding even without a fault."""
-        report = self._report
+        report = self.report
         for offsets in REVISION_OFFSETS:
             async with asyncio.TaskGroup() as group:
                 tasks = [group.create_task(self._make_good_run(offset)) for offset in offsets]
@@ -118,7 +118,7 @@ class Search:
     def _build_plans(self) -> list[Plan]:
         """A plan that is named exactly is found even if its write has not recurred in all of today's good runs."""
         assert self._reference is not None
-        arguments = (self._scenario.steps, self._report.good_runs, self._reference)
+        arguments = (self._scenario.steps, self.report.good_runs, self._reference)
         plans = build_plans(*arguments, rare=False)
         missing = set(self._only) - {plan.id for plan in plans}
         return plans + [plan for plan in build_plans(*arguments, rare=True) if plan.id in missing]
@@ -126,7 +126,7 @@ class Search:
     async def _work_off(self, waiting: deque[Outcome]) -> None:
         while waiting:
             await self._try_plan(waiting.popleft())
-            self._on_progress()
+            self._on_progress(self.report)
 
     async def _try_plan(self, outcome: Outcome) -> None:
         plan, patience = outcome.plan, self._scenario.patience
@@ -140,9 +140,11 @@ class Search:
             outcome.run = first if outcome.verdict is Verdict.INCONCLUSIVE else None
             return
         outcome.run, differences = first, first.differences
-        if not any(_identify(finding[0].differences) == _identify(differences) for finding in self._report.findings):
+        if not any(_identify(finding[0].differences) == _identify(differences) for finding in self.report.findings):
             outcome.verdict, outcome.reason = Verdict.INCONCLUSIVE, f"it failed only once: {differences[0].text}"
-            second = await self._make_run(RunRequest(plan, patience * (REPEAT_PATIENCES if reference else 1), reference))
+            second = await self._make_run(
+                RunRequest(plan, patience * (REPEAT_PATIENCES if reference else 1), reference)
+            )
             outcome.cpu_seconds += second.cpu_seconds
             verdict, _ = _judge_run(second)
             if verdict is Verdict.PASSED and reference and second.longest_silence > patience:
