@@ -17,7 +17,10 @@ def test_every_page_is_tested():
 
 @pytest.mark.parametrize(
     "page",
-    [pytest.param(page, marks=pytest.mark.prove if page in LONG_PAGES else pytest.mark.e2e) for page in EXPECTED_OUTPUT],
+    [
+        pytest.param(page, marks=pytest.mark.prove if page in LONG_PAGES else pytest.mark.e2e)
+        for page in EXPECTED_OUTPUT
+    ],
 )
 def test_the_page_works_as_written(page, tmp_path_factory):
     home = tmp_path_factory.mktemp("home")

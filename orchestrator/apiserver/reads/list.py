@@ -21,10 +21,10 @@ PAGE_OF_SELECTED = 1000
 async def list_objects(storage: StoreClient, call: Call) -> Response:
     validate_list_options(call)
     selectors = parse_selectors(call.resource, call.options)
-    if selectors.name:
-        return await list_by_name(storage, call, selectors)
     page = _get_start_page(call)
     try:
+        if selectors.name:
+            return await list_by_name(storage, call, selectors, page.revision)
         if call.options.limit and not selectors.matches_everything:
             return await _list_filtered_page(storage, call, selectors, page)
         return await _list_page(storage, call, selectors, page)
@@ -145,15 +145,15 @@ async def _list_filtered_page(
         after = reply.values[-1].key
 
 
-async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelectors) -> Response:
+async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelectors, revision: int = 0) -> Response:
     """Serve a list that selects one name. It reads a single key, unless it covers all namespaces."""
     if call.resource.namespaced and not call.namespace:
-        reply = await storage.range(call.prefix, fields=selectors.indexed)
+        reply = await storage.range(call.prefix, revision=revision, fields=selectors.indexed)
         suffix = f"/{selectors.name}"
         items = [to_encoded_object(value) for value in reply.values if value.key.endswith(suffix)]
         return Response(200, reply.revision, items=[item for item in items if selectors.matches(item)])
     key = object_key(call.resource.group, call.resource.plural, call.namespace, selectors.name)
-    get_reply = await storage.get([key])
+    get_reply = await storage.get([key], revision)
     value = get_reply.values[0]
     items = [] if value is None else [to_encoded_object(value)]
     if value is not None and any(value.fields.get(name) != expected for name, expected in selectors.indexed.items()):

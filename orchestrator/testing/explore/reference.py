@@ -54,7 +54,7 @@ class Reference(msgspec.Struct):
         for title, fields in record.objects:
             general = {self.generalize(path): self.generalize(value) for path, value in fields.items()}
             groups[self.generalize(title)].append(general)
-        objects = {}
+        objects: Objects = {}
         for title, group in groups.items():
             group.sort(
                 key=lambda fields: sorted(item for item in fields.items() if (title, item[0]) not in self.varying)
@@ -117,7 +117,8 @@ def _learn_expectation(reference: Reference, runs: Sequence[RunResult], number: 
 def compare_objects(reference: Reference, records: Sequence[StepRecord]) -> list[Difference]:
     """How the objects of the last record differ from those of the good runs."""
     expectation, found = reference.steps[len(records) - 2], reference.index_objects(records[-1])
-    expected, differences = expectation.objects, []
+    expected = expectation.objects
+    differences: list[Difference] = []
     for title in expected.keys() | found.keys():
         if title in expected and title in found:
             differences += _compare_fields(reference, title, expected[title], found[title])

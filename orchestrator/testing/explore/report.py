@@ -42,6 +42,12 @@ class Outcome:
         moment = "upgrade" if self.plan.perturbation is Perturbation.UPGRADE else f"step {step}" if step else "start"
         return f"{moment}: {self.differences[0].text}"
 
+    def has_same_cause(self, other: Outcome) -> bool:
+        """Whether the main differences are in one object, and in the same field or after the same kind of write."""
+        mine, theirs = self.differences[0], other.differences[0]
+        writes = {write and (write.verb, write.path) for write in (self.plan.write, other.plan.write)}
+        return mine.subject == theirs.subject and (mine.field == theirs.field or (len(writes) == 1 and any(writes)))
+
 
 @dataclass
 class Report:
@@ -57,12 +63,14 @@ class Report:
 
     @property
     def findings(self) -> list[list[Outcome]]:
-        """The failed plans, grouped by the difference that explains most."""
-        groups: dict[tuple[str, str], list[Outcome]] = {}
-        for outcome in self.outcomes:
-            for difference in outcome.differences[:1]:
-                groups.setdefault((difference.subject, difference.field), []).append(outcome)
-        return list(groups.values())
+        """The failed plans, grouped by their cause."""
+        groups: list[list[Outcome]] = []
+        for outcome in (outcome for outcome in self.outcomes if outcome.differences):
+            if group := next((group for group in groups if any(map(outcome.has_same_cause, group))), None):
+                group.append(outcome)
+            else:
+                groups.append([outcome])
+        return groups
 
     @property
     def counts(self) -> Counter[Verdict]:

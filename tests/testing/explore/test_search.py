@@ -21,10 +21,10 @@ STEPS = ("1-create.yaml", "2-upgrade.yaml", "3-tidy.yaml")
 ALL_STEPS = [f"--step={step}" for step in STEPS]
 ONE_STEP = ("--step=1-create.yaml", "--step=true")
 PLANTED_BUGS = {
-    "ID1": "step 1: service/docs is missing",
-    "ID2": "step 2: deployment/docs: spec.template.spec.containers.wiki.image is wiki:1, expected wiki:2",
-    "ID3": "step 3: configmap/docs-search exists, but not in the good runs",
-    "ID4": "step 1: configmap/docs-page-* #2 exists, but not in the good runs",
+    "rejected-25d526": "step 1: service/docs is missing",
+    "rejected-942877": "step 2: deployment/docs: spec.template.spec.containers.wiki.image is wiki:1, expected wiki:2",
+    "missed-fb4166": "step 3: configmap/docs-search exists, but not in the good runs",
+    "crash-9f0311": "step 1: configmap/docs-page-* #2 exists, but not in the good runs",
 }
 """A plan that shows each bug, and its finding."""
 HOT_LOOP = """
@@ -63,19 +63,20 @@ def list_summaries(report):
 
 @pytest.mark.slow
 def test_the_four_planted_bugs_are_found_and_reported(tmp_path):
-    report, text = search(tmp_path, 1, *ALL_STEPS, *(f"--only={plan}" for plan in PLANTED_BUGS), "--", *KOPF, "buggy.py")
+    report, text = search(
+        tmp_path, 1, *ALL_STEPS, *(f"--only={plan}" for plan in PLANTED_BUGS), "--", *KOPF, "buggy.py"
+    )
     assert {finding["plans"][0]: finding["summary"] for finding in report["findings"]} == PLANTED_BUGS
-    assert "when in step 1 the operator crashes after: create secret/docs" in text
+    assert "when in step 1 the operator crashes after: create configmap/docs-page-*" in text
     assert all(f"--only {finding['plans'][0]} -- " in finding["repeat"] for finding in report["findings"])
     assert ElementTree.parse(tmp_path / "junit.xml").getroot().get("failures") == "4"
-    assert "create secret/docs\n← then the crash" in (tmp_path / "report.html").read_text()
+    assert "create configmap/docs-page-*\n← then the crash" in (tmp_path / "report.html").read_text()
 
 
 @pytest.mark.slow
 def test_the_corrected_operator_passes_in_a_pytest_test(explore, capsys):
-    plans = [plan for plan in PLANTED_BUGS if plan != "ID2"] + ["ID5"]
     setup, steps = [EXAMPLE / "definition.yaml"], [EXAMPLE / step for step in STEPS]
-    explore(*KOPF, EXAMPLE / "corrected.py", setup=setup, steps=steps, patience=2, jobs=2, only=plans)
+    explore(*KOPF, EXAMPLE / "corrected.py", setup=setup, steps=steps, patience=2, jobs=2, only=list(PLANTED_BUGS))
     assert "4 passed, 0 failed" in capsys.readouterr().out
 
 
@@ -83,7 +84,9 @@ def test_the_corrected_operator_passes_in_a_pytest_test(explore, capsys):
 def test_a_missing_rbac_rule_is_found(tmp_path):
     options = ("--setup=rbac.yaml", "--service-account=wiki-operator")
     report, _ = search(tmp_path, 1, *ONE_STEP, *options, "--", *KOPF, "corrected.py")
-    assert list_summaries(report) == ["step 1: no RBAC rule lets system:serviceaccount:default:wiki-operator create secrets"]
+    assert list_summaries(report) == [
+        "step 1: no RBAC rule lets system:serviceaccount:default:wiki-operator create secrets"
+    ]
 
 
 @pytest.mark.slow
