@@ -14,7 +14,7 @@ from typing import Any
 from actors import Actor, ActorError, Ask, Ref
 from orchestrator.api.usage import Measurement, ResourceAmount, Usage
 from orchestrator.client.node_requests import NodeRequest
-from orchestrator.client.nodes.usage import ContainerUsage, NodeStats, NodeUsage
+from orchestrator.client.nodes.usage import ContainerUsage, MachineUsage, NodeStats, NodeUsage
 
 CACHE_SECONDS = 10.0
 """How long the computed resource usage is cached."""
@@ -79,7 +79,7 @@ class UsageCollector(Actor):
         async def read_node_usage(name: str) -> NodeUsage | None:
             async with limit:
                 try:
-                    return await self._find_kubelet(name).ask(NodeStats(), NODE_TIMEOUT_SECONDS)
+                    return await self._find_kubelet(name).ask(NodeStats(machine=True), NODE_TIMEOUT_SECONDS)
                 except ActorError as failure:
                     if name not in self._unresponsive_nodes:  # A node's failure is logged once, not with each sample.
                         self.context.log.warning("a node gave no stats", node=name, reason=str(failure))
@@ -128,7 +128,8 @@ def compute_usage_between(before: Mapping[str, NodeUsage], after: Mapping[str, N
             total += amounts.values()
             if amounts and len(amounts) == len(pod.containers):
                 pods[f"{pod.namespace}/{pod.name}"] = Measurement(current.taken_at, window, amounts)
-        nodes[name] = Measurement(current.taken_at, window, {"": _sum_amounts(total)})
+        node_amount = _compute_machine_usage(previous.machine, current.machine, window) or _sum_amounts(total)
+        nodes[name] = Measurement(current.taken_at, window, {"": node_amount})
     return Usage(pods, nodes)
 
 
@@ -143,6 +144,16 @@ def _compute_container_usage(
     if previous is not None and previous.started_at == current.started_at and previous.cpu_nanoseconds <= used:
         used, seconds = used - previous.cpu_nanoseconds, window
     return ResourceAmount(round(used / seconds), current.memory_bytes) if seconds > 0 else None
+
+
+def _compute_machine_usage(
+    previous: MachineUsage | None, current: MachineUsage | None, window: float
+) -> ResourceAmount | None:
+    """A machine's CPU rate and memory, which its kubelet reports as the node's; None if it was not measured."""
+    if current is None:
+        return None
+    used = 0 if previous is None else max(current.cpu_nanoseconds - previous.cpu_nanoseconds, 0)  # 0 after a reboot
+    return ResourceAmount(round(used / window), current.memory_bytes)
 
 
 def _sum_amounts(amounts: Sequence[ResourceAmount]) -> ResourceAmount:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
+import msgspec
 import pytest
 
 from actors import Actor, System
 from orchestrator.api.usage import ResourceAmount, Usage
-from orchestrator.client.nodes.usage import ContainerUsage, NodeStats, NodeUsage, PodUsage
+from orchestrator.client.nodes.usage import ContainerUsage, MachineUsage, NodeStats, NodeUsage, PodUsage
 from orchestrator.cluster.metrics import NODES_PER_TURN, MeasureNow, UsageCollector, compute_usage_between
 
 SECOND = 1_000_000_000
@@ -35,6 +36,15 @@ def test_counters_of_a_restarted_container_begin_at_its_start() -> None:
     assert usage.pods["default/p"].amounts["c"].cpu_nanocores == SECOND // 4
 
 
+@pytest.mark.parametrize(("cpu_seconds", "cores"), [(520, 2), (3, 0)], ids=["running", "rebooted"])
+def test_a_real_node_has_the_usage_of_its_machine(cpu_seconds: int, cores: int) -> None:
+    before = msgspec.structs.replace(node_usage(100, 10)["n"], machine=MachineUsage(500 * SECOND, 4096))
+    after = msgspec.structs.replace(node_usage(110, 15)["n"], machine=MachineUsage(cpu_seconds * SECOND, 8192))
+    usage = compute_usage_between({"n": before}, {"n": after})
+    assert usage.nodes["n"].amounts == {"": ResourceAmount(cores * SECOND, 8192)}
+    assert usage.pods["default/p"].amounts == {"c": ResourceAmount(SECOND // 2, 1024)}
+
+
 def test_a_node_with_one_sample_has_no_usage() -> None:
     assert compute_usage_between({}, node_usage(110, 15)) == Usage({}, {})
 
@@ -46,7 +56,7 @@ class FakeKubelet(Actor):
         self._asked = request_times
 
     async def receive(self, message: Any) -> NodeUsage:
-        assert isinstance(message, NodeStats)
+        assert message == NodeStats(machine=True)
         now = self.context.clock.time()
         self._asked.append(now)
         return node_usage(now, now)["n"]

@@ -113,12 +113,14 @@ class KubeletRequestContext:
         )
         return node_usage
 
-    async def read_pod_metrics(self) -> dict[tuple[str, str], Object]:
-        """The measured pods by namespace and name. Empty if nothing measures the cluster."""
-        target = Target("metrics.k8s.io", "v1beta1", "pods")
-        response = await self._call_api_server(Request(Verb.LIST, target, options=self._build_node_selector()))
-        pods = [item.decode() for item in response.items or ()]
-        return {(pod["metadata"]["namespace"], pod["metadata"]["name"]): pod for pod in pods}
+    async def read_metrics(self) -> dict[tuple[str, str], Object]:
+        """The metrics of the node and its pods, by namespace and name. Empty if nothing measures the cluster."""
+        selectors = {"pods": self._build_node_selector(), "nodes": Options(field_selector=f"metadata.name={self.node}")}
+        objects: list[Object] = []
+        for plural, options in selectors.items():
+            request = Request(Verb.LIST, Target("metrics.k8s.io", "v1beta1", plural), options=options)
+            objects += (item.decode() for item in (await self._call_api_server(request)).items or ())
+        return {(obj["metadata"].get("namespace", ""), obj["metadata"]["name"]): obj for obj in objects}
 
     async def locate_container(self, namespace: str, name: str, container: str, uid: str = "") -> PodLocation:
         """The container on this node. Raises NotFound."""
@@ -174,7 +176,7 @@ async def _serve_summary(kubelet: KubeletRequestContext) -> web.Response:
         build_summary(
             await kubelet.read_usage(traffic=True, volumes=True),
             await kubelet.list_pods(),
-            await kubelet.read_pod_metrics(),
+            await kubelet.read_metrics(),
         )
     )
 

@@ -18,7 +18,7 @@ from orchestrator.client.nodes.usage import (
 
 
 def build_summary(usage: NodeUsage, pods: Iterable[Object], rates: Mapping[tuple[str, str], Object]) -> Object:
-    """Build a node's ``Summary``. ``rates`` has each pod's metrics from ``metrics.k8s.io``, by namespace and name."""
+    """Build a node's ``Summary``. ``rates`` has the objects of ``metrics.k8s.io``, by namespace and name."""
     usage_by_uid = {pod.uid: pod for pod in usage.pods}
     timestamp = rfc3339(usage.taken_at)
     all_pod_stats = []
@@ -30,10 +30,10 @@ def build_summary(usage: NodeUsage, pods: Iterable[Object], rates: Mapping[tuple
         all_pod_stats.append(
             pod_stats | ({"volume": [_build_volume_stats(volume, timestamp) for volume in volumes]} if volumes else {})
         )
-    return {"node": _build_node_stats(usage, all_pod_stats, timestamp), "pods": all_pod_stats}
+    return {"node": _build_node_stats(usage, rates.get(("", usage.node)), timestamp), "pods": all_pod_stats}
 
 
-def _build_node_stats(usage: NodeUsage, pods: Iterable[Object], timestamp: str) -> Object:
+def _build_node_stats(usage: NodeUsage, rate: Object | None, timestamp: str) -> Object:
     machine = usage.machine
     cpu, memory = usage.cpu_nanoseconds, usage.memory_bytes
     stats: Object = {"nodeName": usage.node}
@@ -43,8 +43,8 @@ def _build_node_stats(usage: NodeUsage, pods: Iterable[Object], timestamp: str) 
         if machine.disk is not None:
             stats["fs"] = _build_filesystem_stats(machine.disk, timestamp)
             stats["runtime"] = {"imageFs": stats["fs"], "containerFs": stats["fs"]}
-    rates = [pod["cpu"]["usageNanoCores"] for pod in pods if "usageNanoCores" in pod.get("cpu", ())]
-    stats |= _build_cpu_memory_stats(timestamp, cpu, memory, sum(rates) if rates or not usage.pods else None)
+    cores = None if rate is None else Quantity.parse(rate["usage"]["cpu"]).nanos
+    stats |= _build_cpu_memory_stats(timestamp, cpu, memory, cores)
     if machine is not None:
         stats["memory"] |= {
             "availableBytes": max(machine.memory_capacity_bytes - memory, 0),

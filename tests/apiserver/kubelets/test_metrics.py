@@ -102,7 +102,8 @@ def test_the_ends_of_containers_have_their_kind_code_and_reason() -> None:
 
 def test_the_summary_has_totals_and_current_rates() -> None:
     rate = {"containers": [{"name": "c", "usage": {"cpu": "250m", "memory": "1Ki"}}]}
-    summary = build_summary(USAGE, [POD], {("default", "web"): rate})
+    summary = build_summary(USAGE, [POD], {("default", "web"): rate, ("", USAGE.node): {"usage": {"cpu": "2"}}})
+    assert summary["node"]["cpu"]["usageNanoCores"] == 2_000_000_000
     [pod] = summary["pods"]
     assert (pod["cpu"]["usageNanoCores"], pod["cpu"]["usageCoreNanoSeconds"]) == (250_000_000, 2_000_000_000)
     assert pod["containers"][0]["memory"]["rssBytes"] == 512
