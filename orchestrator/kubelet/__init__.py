@@ -9,7 +9,8 @@ In reading order:
 - ``kubelet`` (the actor), ``messages``, ``settings``, ``kwok_kubelet`` (leaves pods to Stages of KWOK)
 - ``admission``, ``node_fit``, ``support`` (whether the node can run a pod)
 - ``pods/`` (observe, plan, execute), ``status/`` (the status of pods), ``probes/``, ``static/`` (pods from files)
-- ``runtime/`` (runs the containers), ``container_config/``, ``images/``, ``volumes/``, ``csi/``, ``devices/``
+- ``runtime/`` (runs the containers), ``container_config/``, ``images/``, ``volumes/``, ``csi/``, ``devices/``,
+  ``logs/`` (for log collectors)
 - ``node/`` (the Node and Lease objects), ``housekeeping`` (periodic work), ``eviction/``, ``garbage/``
 - ``node_requests`` (from the API server), ``streaming/`` (logs, exec, attach, port-forward), ``remote/`` (kubelets of
   other machines)

@@ -485,6 +485,7 @@ class NodeFactory:
         from orchestrator.kubelet.csi.volumes import CsiVolumes
         from orchestrator.kubelet.devices.plugins import DevicePlugins
         from orchestrator.kubelet.garbage.collector import create_image_provider
+        from orchestrator.kubelet.logs.publisher import LogFileRuntime, LogPublisher, LogStreamRuntime
         from orchestrator.kubelet.probes.network_prober import NetworkProber
         from orchestrator.kubelet.runtime.process.proc_stats import read_machine_info
         from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
@@ -506,6 +507,7 @@ class NodeFactory:
         mounts = VolumeMounter(root, sources, csi)
         regroup = getattr(runtime, "regroup", None)
         local = self._create_local_volume_directories()
+        assert isinstance(runtime, LogFileRuntime | LogStreamRuntime)
         volumes = PodVolumes(
             folder / "volumes",
             sources,
@@ -516,6 +518,7 @@ class NodeFactory:
             regroup,
             local=local,
             shares_memory=MemorySharing(runtime, engine_socket).is_shared,
+            logs=LogPublisher(runtime, folder.absolute() / "log", folder / "volumes", self._clock),
         )
         strictness = None
         if runtime.name == "process":

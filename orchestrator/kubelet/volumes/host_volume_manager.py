@@ -223,10 +223,14 @@ class HostVolumeManager:
     async def open(self) -> None:
         if self._volumes.mounts is not None and self._volumes.mounts.csi is not None:
             await self._volumes.mounts.csi.open()
+        if self._volumes.logs is not None:
+            await self._volumes.logs.open()
 
     async def close(self) -> None:
         if self._volumes.mounts is not None and self._volumes.mounts.csi is not None:
             await self._volumes.mounts.csi.close()
+        if self._volumes.logs is not None:
+            await self._volumes.logs.close()
 
     async def release(self, pod_uid: str) -> None:
         await self._volumes.release(pod_uid)

@@ -76,7 +76,7 @@ class LocalVolumeManager(Protocol):
         """Remove the volumes with Secrets and tokens of a pod that has ended. May be called again."""
 
     async def open(self) -> None:
-        """Begin to look for volume drivers. The kubelet calls this when it starts."""
+        """Begin to look for volume drivers and to publish logs. The kubelet calls this when it starts."""
 
     async def close(self) -> None: ...
 

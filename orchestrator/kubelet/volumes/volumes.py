@@ -11,6 +11,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
+from orchestrator.kubelet.logs.publisher import LogPublisher
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
@@ -62,13 +63,15 @@ class PodVolumes:
         *,
         local: LocalVolumeDirectories,
         shares_memory: Callable[[], Awaitable[bool]] | None = None,
+        logs: LogPublisher | None = None,
     ) -> None:
         """Manage the volumes below ``root``.
 
         ``plugins`` is the node's directory that replaces the fixed hostPath of device plugins. Without ``mounts`` there
         are no volumes of CSI drivers and NFS servers. ``shares_memory`` tells whether the runtime sees the daemon's
-        volumes in memory; otherwise Secrets are written to the disk.
+        volumes in memory; otherwise Secrets are written to the disk. ``logs`` provides the hostPath ``/var/log``.
         """
+        self.logs = logs
         self._images = images
         self.mounts = mounts
         self._plugins = plugins
@@ -116,7 +119,7 @@ class PodVolumes:
             payload = await build_volume_payload(pod, volume, placement, self._sources, volume_access)
             await asyncio.to_thread(write_atomically, folder, payload, volume_access.group)
         elif "hostPath" in volume:
-            await self._prepare_host_path(volume)
+            await self._prepare_host_path(pod, volume)
         elif self.mounts is not None and await self.mounts.prepare(pod, volume, volume_access):
             return
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
@@ -138,12 +141,14 @@ class PodVolumes:
         if is_new and group is not None and self._regroup is not None:
             await self._regroup(folder, group, False)
 
-    async def _prepare_host_path(self, volume: Object) -> None:
+    async def _prepare_host_path(self, pod: Pod, volume: Object) -> None:
         path, mounts = self._resolve_host_path(volume), self.mounts
         if mounts is not None and mounts.root.real_path(volume["hostPath"]["path"]) is not None:
             await asyncio.to_thread(mounts.root.prepare)
             if mounts.csi is not None:
                 mounts.csi.drivers.open()
+        if self.logs is not None and self.logs.directory.translate_host_path(Path(volume["hostPath"]["path"])):
+            await self.logs.add_reader(pod)
         await asyncio.to_thread(_check_host_path, volume["hostPath"] | {"path": path})
 
     def pod_folder(self, uid: str) -> Path:
@@ -182,10 +187,12 @@ class PodVolumes:
         return await asyncio.to_thread(disk_usage, await self.find_path(pod, spec, volume["name"]))
 
     def _resolve_host_path(self, volume: Object) -> str:
-        """The real path of a hostPath volume. The kubelet's plugin and CSI paths map to this node's directories."""
+        """The real path of a hostPath volume. The paths of plugins, CSI and logs map to this node's directories."""
         path: str = volume["hostPath"]["path"]
         if self._plugins is not None and Path(path) == DEFAULT_PLUGIN_FOLDER:
             return str(self._plugins)
+        if self.logs is not None and (log_path := self.logs.directory.translate_host_path(Path(path))):
+            return str(log_path)
         node_path = self.mounts.root.real_path(path) if self.mounts is not None else None
         return path if node_path is None else str(node_path)
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from ipaddress import IPv6Network
 from pathlib import Path
 from typing import Any
@@ -68,6 +68,7 @@ from orchestrator.kubelet.runtime.runtime import (
     MachineInfo,
     Notify,
     PodMetrics,
+    RuntimeContainer,
     RuntimePod,
     Sandbox,
     SandboxConfig,
@@ -111,6 +112,7 @@ class CriRuntime:
         self.name = "cri"
         self.support = SUPPORT
         self.does_io = True
+        self.before_removal: Callable[[str], Awaitable[None]] | None = None
         self.problem = ""
         self.starts: asyncio.Semaphore | None = asyncio.Semaphore(MAX_STARTS)
         self._owner = owner
@@ -321,6 +323,8 @@ class CriRuntime:
                 )
 
     async def remove_pod(self, pod_uid: str) -> None:
+        if self.before_removal is not None:
+            await self.before_removal(pod_uid)
         await self._remove_sandboxes(pod_uid)
         for container in await self._runtime_view.list_containers(
             pod_uid
@@ -526,9 +530,12 @@ class CriRuntime:
 
     async def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
         container = await self._runtime_view.fetch_container(container_id)
-        file = self._root / container.pod_uid / specification.log_name(container.name, container.attempt)
+        file = self.locate_log(container)
         async for chunk in read_log(file, options, lambda: self._runtime_view.is_running(container_id)):
             yield chunk
+
+    def locate_log(self, container: RuntimeContainer) -> Path:
+        return self._root / container.pod_uid / specification.log_name(container.name, container.attempt)
 
     async def disk_bytes(self, container_id: str) -> int:
         stats = await self._list_container_stats(api.StatsFilter(id=container_id))

@@ -12,7 +12,7 @@ import contextlib
 import json
 import os
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -34,7 +34,7 @@ from orchestrator.kubelet.runtime.docker.engine import (
 from orchestrator.kubelet.runtime.docker.image_users import ImageUserCache
 from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 from orchestrator.kubelet.runtime.docker.localhost import open_localhost
-from orchestrator.kubelet.runtime.docker.logs.reader import ResponseCloser, read_log
+from orchestrator.kubelet.runtime.docker.logs.reader import ResponseCloser, fetch_cri_lines, read_log
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
@@ -129,6 +129,7 @@ class DockerRuntime:
         self.name = "docker"
         self.support = SUPPORT
         self.does_io = True
+        self.before_removal: Callable[[str], Awaitable[None]] | None = None
         self.problem = ""
         self._engine = engine or DockerEngine()
         self.starts: asyncio.Semaphore | None = self._engine.starts
@@ -401,6 +402,8 @@ class DockerRuntime:
         raise NoSuchContainer(f"the sandbox of pod {pod_uid}")
 
     async def remove_pod(self, pod_uid: str) -> None:
+        if self.before_removal is not None:
+            await self.before_removal(pod_uid)
         for inspected in reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}")):
             await self._remove_sandbox_or_container(inspected)
         self._configs.pop(pod_uid, None)
@@ -540,6 +543,10 @@ class DockerRuntime:
 
     def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
         return read_log(self._docker_client, container_id, options, tail_counts_lines=self._is_podman)
+
+    async def fetch_log_lines(self, container_id: str, count: int | None) -> list[bytes]:
+        inspected = self._inspect_cache.get_cached(container_id) or await self._inspect_container(container_id)
+        return await fetch_cri_lines(self._docker_client, container_id, count, tty=bool(inspected["Config"]["Tty"]))
 
     async def disk_bytes(self, container_id: str) -> int:
         inspected: parsing.InspectResult = {}  # A pruned container uses no space.

@@ -14,7 +14,7 @@ import resource
 import shutil
 import signal
 import time
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -114,6 +114,7 @@ class ProcessRuntime:
         self.name = "process"
         self.support = select_support(own_network=not network.shared, confined=isolation.kernel.confines_pods)
         self.does_io = True
+        self.before_removal: Callable[[str], Awaitable[None]] | None = None
         self.starts: asyncio.Semaphore | None = None
         self.problem = ""
         self._root = root
@@ -265,6 +266,8 @@ class ProcessRuntime:
         return None if pod is None or pod.link is None else await asyncio.to_thread(shim_pid, pod.folder)
 
     async def remove_pod(self, pod_uid: str) -> None:
+        if self.before_removal is not None:
+            await self.before_removal(pod_uid)
         pod = self._pods.get(pod_uid)
         if pod is None:
             return
@@ -384,6 +387,9 @@ class ProcessRuntime:
         return read_log(
             Path(stored.spec["log"]), options, lambda: self._container_phase(pod, container_id) is not Phase.EXITED
         )
+
+    def locate_log(self, container: RuntimeContainer) -> Path:
+        return Path(self._find_container(container.id)[1].spec["log"])
 
     async def disk_bytes(self, container_id: str) -> int:
         _, stored = self._find_container(container_id)

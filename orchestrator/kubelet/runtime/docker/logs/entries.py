@@ -89,6 +89,12 @@ class LineJoiner:
         return entry.time + b" " + entry.text if entry.time and first else entry.text
 
 
+def format_cri_line(entry: LogEntry) -> bytes:
+    """The entry as a line of a log file in the CRI format."""
+    stream, tag = b"stdout" if entry.stream == 1 else b"stderr", b"F" if entry.text.endswith(b"\n") else b"P"
+    return b"%s %s %s %s\n" % (entry.time, stream, tag, entry.text.removesuffix(b"\n"))
+
+
 def count_tail_entries(entries: list[LogEntry], lines: int) -> int:
     """The number of entries that make up the last ``lines`` lines; ``len(entries) + 1`` if earlier entries are
     needed."""

@@ -10,8 +10,15 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from orchestrator.kubelet.runtime.docker.engine import open_request, translate_engine_errors
-from orchestrator.kubelet.runtime.docker.logs.entries import LineJoiner, LogEntry, LogEntryParser, count_tail_entries
+from orchestrator.kubelet.runtime.docker.logs.entries import (
+    LineJoiner,
+    LogEntry,
+    LogEntryParser,
+    count_tail_entries,
+    format_cri_line,
+)
 from orchestrator.kubelet.runtime.docker.logs.position import FollowPosition
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions
 
 if TYPE_CHECKING:
@@ -57,6 +64,20 @@ async def read_log(
                         return
 
 
+async def fetch_cri_lines(docker: aiodocker.Docker, container_id: str, count: int | None, *, tty: bool) -> list[bytes]:
+    """The last ``count`` entries, or all of them, as lines in the CRI format. Raises ``RuntimeFailure``."""
+    options, lines = LogOptions(timestamps=True), []
+    batches = _LogReader(docker, container_id, options, tty=tty).stream_entries(str(count or "all"), options)
+    with translate_engine_errors("LogFailed"):
+        async with contextlib.aclosing(batches):
+            async for batch in batches:
+                for entry in batch:
+                    if not entry.time:
+                        raise RuntimeFailure("LogFailed", entry.text.decode(errors="replace").strip())
+                    lines.append(format_cri_line(entry))
+    return lines
+
+
 class _LogReader:
     def __init__(self, docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tty: bool) -> None:
         self._docker = docker
@@ -77,7 +98,7 @@ class _LogReader:
                         if options.stream != ("Stderr" if entry.stream == STDOUT else "Stdout")
                     ]
         elif tail_entries is None:
-            async with contextlib.aclosing(self._stream_entries("all", options)) as batches:
+            async with contextlib.aclosing(self.stream_entries("all", options)) as batches:
                 async for batch in batches:
                     yield batch
         else:
@@ -93,7 +114,7 @@ class _LogReader:
         position = FollowPosition(await self._fetch_newest_entry() if tail == "0" else None)
         while True:
             ended = False
-            async with contextlib.aclosing(self._stream_entries(tail, options)) as batches:
+            async with contextlib.aclosing(self.stream_entries(tail, options)) as batches:
                 async for batch in batches:
                     yield [entry for entry in batch if position.advance(entry)]
                     if not batch and await self._is_ahead_of(position):
@@ -130,9 +151,9 @@ class _LogReader:
         return []
 
     async def _fetch_entries(self, tail: str, options: LogOptions) -> list[LogEntry]:
-        return [entry async for batch in self._stream_entries(tail, options) for entry in batch]
+        return [entry async for batch in self.stream_entries(tail, options) for entry in batch]
 
-    async def _stream_entries(self, tail: str, options: LogOptions) -> AsyncGenerator[list[LogEntry], None]:
+    async def stream_entries(self, tail: str, options: LogOptions) -> AsyncGenerator[list[LogEntry], None]:
         """The entries as they arrive. While a followed log is silent, an empty list is yielded now and then."""
         params: dict[str, str | int] = {
             "stdout": int(options.stream != "Stderr"),

@@ -1,0 +1,119 @@
+"""The layout and the files of a node's ``/var/log``. Blocking; the methods raise ``OSError``.
+
+Pods can write to the directory, so no symbolic link in it is followed.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import re
+import shutil
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from pathlib import Path, PurePath
+
+from orchestrator.kubelet.runtime.process.isolation.beneath import DIRECTORY, create_link_beneath, open_beneath
+from orchestrator.kubelet.runtime.process.shim_log import MAX_LOG_BYTES
+from orchestrator.kubelet.runtime.runtime import RuntimeContainer
+
+MACHINE_LOGS = Path("/var/log")
+PODS, CONTAINERS = PurePath("pods"), PurePath("containers")
+MAX_NAME_LENGTH = 255
+TAIL_BYTES = 64 * 1024
+"""How much of the end of a copy is read to continue it. This holds several lines of the greatest length."""
+
+
+def format_pod_path(namespace: str, name: str, uid: str) -> PurePath:
+    return PODS / (f"{namespace}_{name}"[: MAX_NAME_LENGTH - len(uid) - 1] + f"_{uid}")
+
+
+def format_link_path(namespace: str, name: str, container: RuntimeContainer) -> PurePath:
+    """The link to a container's log. Collectors expect an ID of 64 digits, which the process runtime does not have."""
+    is_usual = re.fullmatch("[0-9a-f]{64}", container.id)
+    suffix = f"-{container.id if is_usual else hashlib.sha256(container.id.encode()).hexdigest()}.log"
+    return CONTAINERS / (f"{name}_{namespace}_{container.name}"[: MAX_NAME_LENGTH - len(suffix)] + suffix)
+
+
+class LogDirectory:
+    """The directory ``root``. The methods take paths relative to it. A rotated log gets the suffix ``.1``."""
+
+    def __init__(self, root: Path) -> None:
+        self._root = root
+
+    def translate_host_path(self, path: Path) -> Path | None:
+        """The place of a hostPath in this directory; None if it is elsewhere, or is one of the machine's own logs."""
+        if not path.is_relative_to(MACHINE_LOGS) or ".." in path.parts:
+            return None
+        parts = path.relative_to(MACHINE_LOGS).parts
+        if parts and PurePath(parts[0]) not in (PODS, CONTAINERS) and os.path.lexists(MACHINE_LOGS / parts[0]):
+            return None
+        return self._root.joinpath(*parts)
+
+    def create_folder(self, folder: PurePath) -> None:
+        with self._enter_folder(folder):
+            pass
+
+    def link_log(self, log: PurePath, source: Path) -> None:
+        """Make ``log`` a hard link to the runtime's file, and follow the rotation of that file."""
+        with self._enter_folder(log.parent) as folder:
+            if not source.exists():  # The runtime is rotating or removing it.
+                return
+            if os.path.lexists(file := folder / log.name):
+                if os.path.samestat(file.lstat(), source.stat()):
+                    return
+                file.replace(f"{file}.1")
+            os.link(source, file)
+
+    def read_last_lines(self, log: PurePath) -> list[bytes]:
+        """The last lines of a copy. A line that a crash or a full disk has cut off is removed from the file."""
+        with self._enter_folder(log.parent) as folder:
+            for name in (log.name, f"{log.name}.1"):
+                with suppress(FileNotFoundError), open(folder / name, "rb+", opener=_open_in_place) as file:
+                    size = file.seek(0, os.SEEK_END)
+                    file.seek(max(size - TAIL_BYTES, 0))
+                    *lines, unfinished = file.read(TAIL_BYTES).split(b"\n")
+                    if unfinished:
+                        file.truncate(size - len(unfinished))
+                    if lines:
+                        return [line + b"\n" for line in lines]
+        return []
+
+    def append_lines(self, log: PurePath, lines: Sequence[bytes]) -> None:
+        with self._enter_folder(log.parent) as folder:
+            file = folder / log.name
+            if lines and os.path.lexists(file) and file.lstat().st_size >= MAX_LOG_BYTES:
+                file.replace(f"{file}.1")
+            with open(file, "ab", opener=_open_in_place) as output:
+                output.writelines(lines)
+
+    def create_link(self, link: PurePath, log: PurePath) -> None:
+        """The link is relative, so that it works wherever a pod mounts the directory."""
+        create_link_beneath(str(self._root), str(link), f"../{log}")
+
+    def list_entries(self) -> list[PurePath]:
+        """The links, the directories of pods, and their logs."""
+        patterns = (f"{CONTAINERS}/*", f"{PODS}/*", f"{PODS}/*/*/*.log")
+        return [path.relative_to(self._root) for pattern in patterns for path in self._root.glob(pattern)]
+
+    def remove_entry(self, entry: PurePath) -> None:
+        with suppress(FileNotFoundError), self._enter_folder(entry.parent, create="") as folder:
+            for path in (folder / entry.name, folder / f"{entry.name}.1"):
+                if path.is_dir() and not path.is_symlink():
+                    shutil.rmtree(path)
+                else:
+                    path.unlink(missing_ok=True)
+
+    @contextmanager
+    def _enter_folder(self, folder: PurePath, create: str = DIRECTORY) -> Iterator[Path]:
+        """Yield a path that leads to ``folder`` even if a pod replaces the folder with a link."""
+        self._root.mkdir(exist_ok=True)
+        descriptor = open_beneath(str(self._root), str(folder), create)
+        try:
+            yield Path(f"/proc/self/fd/{descriptor}")
+        finally:
+            os.close(descriptor)
+
+
+def _open_in_place(path: str, flags: int) -> int:
+    return os.open(path, flags | os.O_NOFOLLOW | os.O_NONBLOCK, 0o644)

@@ -1,0 +1,59 @@
+"""The files of a node's /var/log."""
+
+import re
+from pathlib import Path, PurePath
+
+import pytest
+
+from orchestrator.kubelet.logs import directory
+from orchestrator.kubelet.logs.directory import LogDirectory, format_link_path, format_pod_path
+from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
+
+LOG = PurePath("pods/default_web_uid/main/0.log")
+
+
+def test_only_the_existing_logs_of_the_machine_keep_their_paths(tmp_path, monkeypatch):
+    monkeypatch.setattr(directory, "MACHINE_LOGS", tmp_path)
+    for name in ("journal", "pods"):
+        (tmp_path / name).mkdir()
+    translate = LogDirectory(Path("/node")).translate_host_path
+    for name in ("", "pods/x", "containers", "app"):
+        assert translate(tmp_path / name) == Path("/node", name)
+    assert [translate(tmp_path / name) for name in ("journal/x", "pods/../..")] == [None, None]
+
+
+def test_names_fit_the_file_system_and_the_patterns_of_collectors():
+    container = RuntimeContainer("uid.main.0", "uid", "main", 0, "", "", RunState.RUNNING)
+    assert re.fullmatch(
+        r"containers/web_default_main-[0-9a-f]{64}\.log", str(format_link_path("default", "web", container))
+    )
+    assert len(format_link_path("default", "w" * 253, container).name) == 255
+    assert len(format_pod_path("default", "w" * 253, "uid").name) == 255
+
+
+def test_a_line_that_was_cut_off_is_removed(tmp_path):
+    logs = LogDirectory(tmp_path)
+    logs.append_lines(LOG, [b"one\n", b"tw"])
+    assert logs.read_last_lines(LOG) == [b"one\n"]
+    assert (tmp_path / LOG).read_bytes() == b"one\n"
+
+
+def test_a_copy_continues_after_a_crash_during_its_rotation(tmp_path):
+    logs = LogDirectory(tmp_path)
+    logs.append_lines(LOG, [b"one\n"])
+    (tmp_path / LOG).rename(tmp_path / f"{LOG}.1")
+    assert logs.read_last_lines(LOG) == [b"one\n"]
+
+
+@pytest.mark.parametrize(("place", "target"), [(LOG, "0.log"), (LOG.parent, "")])
+def test_links_of_pods_are_not_followed(tmp_path, place, target):
+    root, outside = tmp_path / "log", tmp_path / "outside"
+    outside.mkdir()
+    (outside / "0.log").write_text("kept")
+    (root / place).parent.mkdir(parents=True)
+    (root / place).symlink_to(outside / target)
+    logs = LogDirectory(root)
+    with pytest.raises(OSError, match="symbolic link"):
+        logs.append_lines(LOG, [b"line\n"])
+    logs.remove_entry(LOG.parents[1])
+    assert ((outside / "0.log").read_text(), logs.list_entries()) == ("kept", [])
