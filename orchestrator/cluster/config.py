@@ -140,6 +140,8 @@ class ClusterConfig:
     """Files and folders of manifests that the daemon applies, besides those in ``data_dir/manifests``."""
     local_registry: str = field(default="", kw_only=True)
     """The ``HOST:PORT`` of a registry for development images, which the daemon announces to Tilt and Skaffold."""
+    dns: dict[str, dict[str, list[str]]] = field(default_factory=dict, kw_only=True)
+    """Additions to cluster DNS: ``hosts`` maps names to addresses, and ``forward`` maps zones to name servers."""
 
     def __post_init__(self) -> None:
         if self.place:
@@ -160,6 +162,9 @@ class ClusterConfig:
             raise ConfigError("nodePrefix", f"expected lower-case letters, digits and '-', found {self.node_prefix!r}")
         if self.local_registry and not re.fullmatch(r"([\w.-]+|\[[\da-fA-F:]+\])(:\d{1,5})?", self.local_registry):
             raise ConfigError("localRegistry", f"expected a host such as localhost:5001, found {self.local_registry!r}")
+        for zone in self.dns.get("forward", ()):
+            if f".{zone}".endswith(f".{self.cluster_domain}"):
+                raise ConfigError("dns.forward", f"expected a zone outside of {self.cluster_domain}, found {zone!r}")
         if self.history and self.data_dir is None:
             raise ConfigError("history", "expected a data directory to record it in")
         services = _parse_networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
@@ -330,6 +335,10 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         return parse_apiserver_flags(expect_type(name, value, dict), folder)
     if name == "etcd":
         return parse_etcd_settings(expect_type(name, value, dict), folder)
+    if name == "dns":
+        from orchestrator.cluster.network.dns_settings import parse_dns_settings
+
+        return parse_dns_settings(expect_type(name, value, dict))
     if name == "kubelet":
         from orchestrator.cluster.kubelet_settings import validate_section
 
@@ -442,6 +451,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "name": config.name,
         "manifests": [str(path) for path in config.manifests],
         "localRegistry": config.local_registry,
+        "dns": config.dns,
         "tlsSAN": list(config.tls_names),
         "ingressAllowedNetworks": [str(network) for network in config.ingress_allowed_networks],
         "apiserver": config.apiserver,

@@ -93,7 +93,8 @@ def _explain_selectorless(name: str, service: Object) -> Search[RootCause | None
     slices = yield from list_objects(
         ENDPOINTSLICES, meta["namespace"], labels=format_labels({"kubernetes.io/service-name": meta["name"]})
     )
-    if any(endpoint_slice.get("endpoints") for endpoint_slice in slices) or meta["name"] == "kubernetes":
+    is_built_in = meta["name"] == "kubernetes" or (meta["namespace"], meta["name"]) == ("kube-system", "kube-dns")
+    if is_built_in or any(endpoint_slice.get("endpoints") for endpoint_slice in slices):
         return None
     return RootCause(
         f"{name} has no endpoints: it has no spec.selector, and no EndpointSlice names it",

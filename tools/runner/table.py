@@ -56,6 +56,7 @@ STEPS = [
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
         Part("ui", "ci", "e2e/test_ui.py e2e/test_degradations.py"),
         Part("other", "ci", "."),
+        Part("addons", "full", "e2e/test_cluster_dns.py e2e/test_log_collectors.py"),
         Part("shutdown", "full", "e2e/test_down.py"),
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),

@@ -48,6 +48,9 @@ for path in $(findmnt --raw --noheadings --output TARGET --types sysfs,cgroup,cg
     mount --options remount,bind,rw "$path"
 done
 delegate_cgroups
+# Docker Desktop and Podman name the user's machine. With other engines, that machine is the gateway.
+PODIUM_OUTER_MACHINE=$(timeout 2 getent ahostsv4 host.docker.internal | awk 'NR == 1 {print $1}')
+export PODIUM_OUTER_MACHINE=${PODIUM_OUTER_MACHINE:-$(ip -4 route show default | awk '$2 == "via" {print $3; exit}')}
 set -m # Without job control, background programs and all pods would ignore SIGINT.
 start_engine
 podium up --runtime docker --listen 0.0.0.0:6443 "$@" &

@@ -3,5 +3,6 @@
 In reading order: ``builder`` (creates the proxy, DNS and routers), ``service_range``, ``dual_stack`` and
 ``node_addresses`` (choose addresses), ``network_container`` and ``engine_range`` (Docker without root), ``routes`` (to
 other machines), ``machine_ranges`` (the ranges that this machine uses), ``nftables_rules``, ``pod_rules`` (what is
-restored for each runtime), ``degradations`` (why pods reach no Services), ``cleanup`` (after killed clusters).
+restored for each runtime), ``degradations`` (why pods reach no Services), ``cleanup`` (after killed clusters),
+``dns_settings`` (the setting ``dns``).
 """

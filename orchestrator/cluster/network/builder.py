@@ -80,6 +80,9 @@ DNS_HOST_NUMBER = 10
 """Cluster DNS has the tenth address of the Service range, as with kubeadm."""
 DNS_PORT = 53
 UNPRIVILEGED_DNS_PORT = 5353
+MACHINE_NAME = "host.docker.internal"
+OUTER_MACHINE_VARIABLE = "PODIUM_OUTER_MACHINE"
+"""The address of the user's machine, which the entry point sets for a daemon in a container."""
 RESOLV_CONF = Path("/etc/resolv.conf")
 UNPRIVILEGED_PORT_START_FILE = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
 
@@ -96,7 +99,7 @@ class ClusterNetwork:
         self._config = config
         self._has_real_nodes = config.runtime != "simulated"
         first = parse_networks(config.service_cidr)[0]
-        self._dns_address = str(first[DNS_HOST_NUMBER])
+        self.dns_address = str(first[DNS_HOST_NUMBER])
         loopback = first[0].is_loopback
         routed = config.kernel and self._has_real_nodes and not loopback
         if self._has_real_nodes:
@@ -137,7 +140,7 @@ class ClusterNetwork:
         """The name servers of containers: cluster DNS, if it listens on port 53 and containers reach it."""
         # Containers cannot reach a name server at a loopback address: each has its own loopback interface.
         routed = self._is_routed and self._reachable
-        return (self._dns_address,) if self.contained or (routed and self._is_root) else ()
+        return (self.dns_address,) if self.contained or (routed and self._is_root) else ()
 
     @property
     def _is_root(self) -> bool:
@@ -295,6 +298,7 @@ class ClusterNetwork:
             node_addresses=self.list_external_addresses() + self.list_external_ipv6(),
             nodes=tuple(nodes),
             pod_ranges=tuple(self.pod_ranges),
+            dns_listener=(self.dns_address, DNS_PORT),
         )
 
         def create_proxy() -> ServiceProxy:
@@ -441,10 +445,27 @@ class ClusterNetwork:
             return None
         from orchestrator.network.dns.server import DnsServer
 
-        upstream = MachineNameservers(RESOLV_CONF, self._dns_address, time.monotonic)
+        upstream = MachineNameservers(RESOLV_CONF, self.dns_address, time.monotonic)
         port = DNS_PORT if self._is_root or self.contained else UNPRIVILEGED_DNS_PORT
-        domain, host, sockets = self._config.cluster_domain, self._dns_address, self._sockets
-        return lambda: DnsServer(informers, domain=domain, host=host, port=port, upstream=upstream, sockets=sockets)
+        return partial(
+            DnsServer,
+            informers,
+            domain=self._config.cluster_domain,
+            host=self.dns_address,
+            port=port,
+            upstream=upstream,
+            sockets=self._sockets,
+            hosts={MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})},
+            servers_by_zone=self._config.dns.get("forward", {}),
+        )
+
+    def _list_machine_addresses(self) -> list[str]:
+        """The address at which pods reach the programs of this machine; empty if there is none."""
+        if self.contained is not None:  # A rootless engine has no gateway, but connects to the machine as a client.
+            address = self.contained.gateway or addresses.external_address()
+        else:
+            address = next(map(self.get_node_address, list_node_names(self._config)), "")
+        return list(filter(None, [os.environ.get(OUTER_MACHINE_VARIABLE) or address]))
 
 
 def _create_container_addresses(config: ClusterConfig) -> ContainerServiceAddresses | None:

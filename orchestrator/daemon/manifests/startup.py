@@ -16,12 +16,15 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier, wait_until_usable
+from orchestrator.daemon.manifests.dns_service import DnsServiceCreator
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
 from orchestrator.health import BackgroundWork
 
 FIRST_APPLY_SECONDS = 20.0
 """How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""
+DNS_SERVICE_SECONDS = 2.0
+"""How long the start waits for the Service kube-dns, which a webhook can delay."""
 MAX_PROBLEMS = 5
 """The most problems that are shown as degradations. The Events have all of them."""
 REMEDY = "correct the file, which is applied when it changes"
@@ -35,7 +38,7 @@ LOCAL_REGISTRY = BackgroundWork(
 
 
 async def apply_startup_objects(cluster: ClusterRuntime) -> None:
-    """Wait until pods can be created, publish the local registry, and start applying the manifests."""
+    """Wait until pods can be created, publish the local registry, apply the manifests, and create kube-dns."""
     config, client = cluster.config, cluster.client_for(ADMIN_IDENTITY)
     assert config.data_dir is not None
     await wait_until_usable(client, [("Namespace", "default"), ("Namespace", "kube-system")])
@@ -50,6 +53,15 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
     applier = await cluster.system.spawn(build_component_spec(factory, "manifests"))
     with suppress(AskTimeout, Down):  # The cluster is usable without its manifests, and the actor keeps trying.
         await applier.ask(ApplyManifests(), timeout=FIRST_APPLY_SECONDS)
+    await _create_dns_service(cluster)  # After the manifests, which may have a Service of this name or address.
+
+
+async def _create_dns_service(cluster: ClusterRuntime) -> None:
+    attempted, client = asyncio.Event(), cluster.client_for(ADMIN_IDENTITY)
+    factory = partial(DnsServiceCreator, client, cluster.network.dns_address, cluster.config.cluster_domain, attempted)
+    await cluster.system.spawn(build_component_spec(factory, "dns-service"))
+    with suppress(TimeoutError):
+        await asyncio.wait_for(attempted.wait(), DNS_SERVICE_SECONDS)
 
 
 async def _read_in_thread(path: Path) -> list[Manifest]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from dnslib import AAAA, CNAME, PTR, QTYPE, RCODE, RR, SOA, SRV, TXT, A, DNSRecord
 
@@ -28,6 +28,9 @@ def resolve_query(query: DNSRecord, zone: Zone, domain: str) -> DNSRecord | None
     question = query.q
     name = str(question.qname).rstrip(".").lower()
     reply = query.reply(ra=1, aa=1)
+    if name in zone.hosts:
+        reply.add_answer(*_resolve_custom_name(name, zone.hosts[name], QTYPE[question.qtype]))
+        return reply
     try:
         if name == domain or name.endswith(f".{domain}"):
             labels = name[: -len(domain)].rstrip(".").split(".") if name != domain else []
@@ -61,6 +64,13 @@ def max_udp_reply_size(query: DNSRecord) -> int:
         if record.rtype == QTYPE.OPT:
             return max(MAX_UDP_BYTES, min(int(record.edns_len), EDNS_BYTES))
     return MAX_UDP_BYTES
+
+
+def _resolve_custom_name(name: str, targets: Sequence[str], qtype: str) -> Records:
+    try:
+        return _address_records(name, [str(ipaddress.ip_address(target)) for target in targets], qtype)
+    except ValueError:
+        return [_make_record(name, CNAME(targets[0]))]
 
 
 def _resolve_cluster_name(labels: list[str], name: str, qtype: str, zone: Zone, domain: str) -> Records:

@@ -9,8 +9,7 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
-from collections.abc import Iterable
-from functools import partial
+from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, assert_never, cast
 
 import msgspec
@@ -73,7 +72,8 @@ class DnsServer(Actor):
     """The actor that serves cluster DNS over UDP and TCP.
 
     ``port`` 0 chooses a free port. ``upstream`` lists the name servers for names outside ``domain``. With ``sockets``,
-    ``host`` is an address of the network container.
+    ``host`` is an address of the network container. ``hosts`` and ``servers_by_zone`` are those of the setting ``dns``.
+    While a Service at ``host`` has ready endpoints, such as CoreDNS, all queries are forwarded to them.
     """
 
     def __init__(
@@ -85,6 +85,8 @@ class DnsServer(Actor):
         port: int = 53,
         upstream: Iterable[str] = (),
         sockets: ContainerSockets | None = None,
+        hosts: Mapping[str, Sequence[str]] | None = None,
+        servers_by_zone: Mapping[str, Sequence[str]] | None = None,
     ) -> None:
         self._sockets = sockets
         self._informers = informers
@@ -92,7 +94,10 @@ class DnsServer(Actor):
         self._host = host
         self._port = port
         self._upstream = UpstreamResolver(upstream)
-        self._zone = Zone()
+        self._upstreams_by_zone = {zone: UpstreamResolver(servers) for zone, servers in (servers_by_zone or {}).items()}
+        self._replacement_servers: list[str] = []
+        self._replacement = UpstreamResolver(self._replacement_servers)
+        self._zone = Zone(hosts)
         self._questions = self._forwarded = self._failed = 0
         self._connection_table = ConnectionTable(MAX_TCP_CONNECTIONS, MAX_ADDRESS_TCP_CONNECTIONS)
         self._udp: asyncio.DatagramTransport | None = None
@@ -166,6 +171,7 @@ class DnsServer(Actor):
                 return DnsStatistics(self._host, self._port, self._questions, self._forwarded, self._failed)
             case _:
                 assert_never(message)
+        self._replacement_servers[:] = self._zone.list_name_servers(self._host)
         return None
 
     def _update_services(self, cache: Cache, keys: Iterable[str]) -> None:
@@ -197,7 +203,7 @@ class DnsServer(Actor):
             query = DNSRecord.parse(data)
             if query.header.qr or not query.questions:
                 raise DNSError("not a question")
-            return query, resolve_query(query, self._zone, self._domain)
+            return query, None if self._replacement_servers else resolve_query(query, self._zone, self._domain)
         except (DNSError, ValueError, IndexError, RecursionError, struct.error):
             self._failed += 1
             return None
@@ -205,8 +211,19 @@ class DnsServer(Actor):
     async def add_cname_addresses(self, reply: DNSRecord) -> DNSRecord:
         """Adds to ``reply`` the addresses of its final CNAME's target, as for an ExternalName Service."""
         if unresolved_cname(reply):
-            await follow_cnames(reply, self._zone, self._domain, partial(self._upstream.forward_query, any_size=True))
+            await follow_cnames(reply, self._zone, self._domain, self._query_cname_target)
         return reply
+
+    async def _query_cname_target(self, data: bytes) -> bytes | None:
+        return await self._choose_upstream(DNSRecord.parse(data)).forward_query(data, any_size=True)
+
+    def _choose_upstream(self, query: DNSRecord) -> UpstreamResolver:
+        """The name servers for a query. Of several forwarded zones that have the name, the longest applies."""
+        if self._replacement_servers:
+            return self._replacement
+        name = f".{query.q.qname}".lower()
+        zones = [zone for zone in self._upstreams_by_zone if name.endswith(f".{zone}.")]
+        return self._upstreams_by_zone[max(zones, key=len)] if zones else self._upstream
 
     async def forward_query(self, query: DNSRecord, data: bytes, *, any_size: bool) -> bytes:
         """Forward a query and return the upstream reply, or SERVFAIL.
@@ -214,7 +231,7 @@ class DnsServer(Actor):
         ``any_size``: the client accepts a reply of any size.
         """
         self._forwarded += 1
-        reply = await self._upstream.forward_query(data, any_size=any_size)
+        reply = await self._choose_upstream(query).forward_query(data, any_size=any_size)
         if reply is not None:
             return reply
         failure = query.reply(ra=1)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping, Sequence
 
 import msgspec
 
@@ -44,7 +44,9 @@ class ZoneEndpoint(msgspec.Struct, frozen=True):
 class Zone:
     """All Services and EndpointSlices by key; an update replaces the previous entry."""
 
-    def __init__(self) -> None:
+    def __init__(self, hosts: Mapping[str, Sequence[str]] | None = None) -> None:
+        self.hosts = hosts or {}
+        """Custom names, each with its addresses or with the one name that it stands for."""
         self._services: dict[tuple[str, str], ZoneService] = {}
         self._slices: dict[str, tuple[tuple[str, str], tuple[ZoneEndpoint, ...]]] = {}
         self._slice_keys_by_service: dict[tuple[str, str], dict[str, None]] = {}
@@ -70,6 +72,16 @@ class Zone:
     def services_with_address(self, address: str) -> list[ZoneService]:
         """The Services with this ClusterIP."""
         return [self._services[key] for key in self._services_by_address.get(address, ())]
+
+    def list_name_servers(self, address: str) -> list[str]:
+        """The ready IPv4 endpoints, as ``address:port``, behind UDP port 53 of the ClusterIP ``address``."""
+        return [
+            f"{endpoint.address}:{target.number}"
+            for service in self.services_with_address(address)
+            for endpoint in self.list_endpoints(service)
+            for target in endpoint.ports
+            if ZonePort(target.name, "UDP", 53) in service.ports and ":" not in endpoint.address
+        ]
 
     def put_service(self, service: ZoneService) -> None:
         self.drop_service(service.namespace, service.name)

@@ -285,6 +285,7 @@ class ServiceProxy(Actor):
             frontend: service_port
             for frontend, service_port in desired.items()
             if frontend.protocol in FORWARDED_PROTOCOLS
+            and (frontend.address, frontend.port) != self._location.dns_listener
         }
         await self._apply_plan(plan_dataplane(forwarded, self._dataplane.list_open_ports()))
         await self._set_listening(True)

@@ -21,6 +21,8 @@ class ProxyLocation:
     """Name and address of each node of this machine, where the proxy serves several. A node may have two."""
     pod_ranges: tuple[str, ...] = ()
     """The networks of this machine's pods. Empty if they are unknown; pods then count as clients outside."""
+    dns_listener: tuple[str, int] | None = None
+    """The address and port of cluster DNS, which itself forwards to the endpoints of a Service there."""
 
     def is_address_of_one_node(self, address: str) -> bool:
         """Whether the machine has several nodes, and ``address`` is not that of all of them."""
