@@ -1,7 +1,8 @@
 """``podium test``: runs a command with a cluster of its own, which ends with the command.
 
 A simulated cluster is in memory. The command starts at once, and its first request waits until the cluster is up. On a
-busy machine the command waits. A cluster with real containers is a daemon in a temporary data directory.
+busy machine the command waits. A cluster with real containers, or with settings that only a daemon has, is a daemon in
+a temporary data directory.
 """
 
 from __future__ import annotations
@@ -14,8 +15,9 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.errors import CommandError
@@ -34,6 +36,12 @@ NOT_EXECUTABLE = 126
 MAX_NODES = 5000
 LOG_LINES = 20
 RUNTIMES = ("simulated", "docker", "cri", "process")
+IN_MEMORY_SETTINGS = ("nodes", "runtime", "behaviours", "scheduler", "service_cidr", "load_balancer_addresses")
+"""The fields of ``ClusterConfig`` that ``Cluster`` has too."""
+IGNORED_SETTINGS = (
+    *("dataDir", "name", "listen", "store", "etcd", "member", "members", "joins", "encryptionKeys", "backup"),
+)
+"""The settings by which a temporary cluster would take the place or the data of a lasting cluster."""
 BUSY_LOAD_PER_CORE = 4.0
 """At this load average per core or above, the command starts only after its cluster. Go clients give up a TLS handshake
 after ten seconds, and on a busy machine a cluster can take longer to start."""
@@ -41,10 +49,11 @@ after ten seconds, and on a busy machine a cluster can take longer to start."""
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.usage = "podium test [options] -- COMMAND [ARGUMENT ...]"
+    parser.add_argument("--runtime", choices=RUNTIMES, help="what runs containers (default simulated)")
+    parser.add_argument("--nodes", type=int, metavar="N", help="number of nodes (default 1)")
     parser.add_argument(
-        "--runtime", choices=RUNTIMES, default="simulated", help="what runs containers (default simulated)"
+        "--config", type=Path, metavar="FILE", help="a YAML file of settings, as for `podium up`; options win over it"
     )
-    parser.add_argument("--nodes", type=int, default=1, metavar="N", help="number of nodes (default 1)")
     parser.add_argument(
         "--virtual",
         action="store_true",
@@ -70,18 +79,33 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace) -> int:
     if not options.after:
         raise CommandError("podium test: expected a command, as in: podium test -- go test ./...", code=2)
+    options.settings = read_settings(options.config) if options.config else {}
+    options.runtime = options.runtime or options.settings.get("runtime", "simulated")
+    options.nodes = options.settings.get("nodes", 1) if options.nodes is None else options.nodes
     if not 0 <= options.nodes <= MAX_NODES:
         raise CommandError(f"podium test: expected 0 to {MAX_NODES} nodes, found {options.nodes}", code=2)
     if options.runtime != "simulated" and (options.virtual or options.system_pods or options.behaviours):
         raise CommandError("podium test: --virtual, --system-pods and --behaviours need the simulated runtime", code=2)
     if options.runtime != "simulated" and options.envtest_controllers != "none":
         raise CommandError("podium test: --envtest-controllers needs the simulated runtime", code=2)
+    needs_daemon = options.runtime != "simulated" or not options.settings.keys() <= set(IN_MEMORY_SETTINGS)
+    in_memory_options = (
+        options.virtual,
+        options.system_pods,
+        options.behaviours,
+        options.envtest_controllers != "none",
+    )
+    if needs_daemon and any(in_memory_options):
+        text = "--virtual, --system-pods, --behaviours and --envtest-controllers do not work with a daemon"
+        raise CommandError(f"podium test: {options.config} has settings that need a daemon, and {text}", code=2)
     options.rules = read_rules(options.behaviours) if options.behaviours else []
+    if options.settings.get("behaviours"):
+        options.rules += read_rules(options.config)
     options.flags = read_feature_flags(options)
     # Until the command runs, a signal exits through Python, so that the temporary directory is removed.
     for number in FORWARDED_SIGNALS:
         signal.signal(number, lambda received, frame: sys.exit(128 + received))
-    if options.runtime != "simulated":
+    if needs_daemon:
         return _run_with_daemon(options)
     with tempfile.TemporaryDirectory(prefix="podium-test-", ignore_cleanup_errors=True) as name:
         code = _run_with_cluster(Path(name), options)
@@ -89,6 +113,21 @@ def run(options: argparse.Namespace) -> int:
     sys.stderr.flush()
     # The cluster is in the memory of this process: there is nothing to stop.
     os._exit(code)
+
+
+def read_settings(path: Path) -> dict[str, Any]:
+    """The arguments of ``ClusterConfig`` that a configuration file sets, without ``IGNORED_SETTINGS``."""
+    from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig, load, read_yaml_mapping
+    from orchestrator.cluster.errors import ConfigError
+
+    try:
+        config, names = load(path, ClusterConfig(data_dir=Path())), read_yaml_mapping("config", path)
+    except ConfigError as error:
+        raise CommandError(f"podium test: {error}", code=2) from error
+    if ignored := [name for name in names if name in IGNORED_SETTINGS]:
+        print(f"podium test: the cluster is temporary, so it ignores {', '.join(ignored)}", file=sys.stderr)
+    fields = (FIELDS_BY_YAML_NAME.get(name, name) for name in names if name not in ignored)
+    return {field: getattr(config, field) for field in fields}
 
 
 def read_feature_flags(options: argparse.Namespace) -> dict[str, str]:
@@ -158,7 +197,8 @@ def _run_with_daemon(options: argparse.Namespace) -> int:
     from orchestrator.testing.disposable import create_disposable_data_dir
 
     if sys.platform != "linux":
-        raise CommandError(f"podium test: the {options.runtime} runtime needs Linux", code=2)
+        cause = f"the file {options.config}" if options.runtime == "simulated" else f"the {options.runtime} runtime"
+        raise CommandError(f"podium test: {cause} needs Linux", code=2)
     with create_disposable_data_dir() as data_dir:
         _start_daemon(data_dir, options)
         environment = build_environment(data_dir / "kubeconfig", {"PODIUM_DATA_DIR": str(data_dir)}, os.environ)
@@ -168,6 +208,10 @@ def _run_with_daemon(options: argparse.Namespace) -> int:
             podium = [sys.executable, "-P", "-m", "orchestrator.cli.main"]
             for words in (["get", "pods", "-A"], ["events", "-A", "--types=Warning"]):
                 subprocess.call([*podium, *words], env=environment, stdout=sys.stderr)
+            if options.runtime == "simulated":
+                from orchestrator.testing.failure import SIMULATION_ADVICE
+
+                print(SIMULATION_ADVICE, file=sys.stderr)
     return code
 
 
@@ -175,9 +219,8 @@ def _start_daemon(data_dir: Path, options: argparse.Namespace) -> None:
     from orchestrator.cli.background import start_detached_daemon
     from orchestrator.cluster.config import ClusterConfig
 
-    config = ClusterConfig(
-        data_dir, ("127.0.0.1", 0), nodes=options.nodes, runtime=options.runtime, apiserver=options.flags
-    )
+    config = ClusterConfig(data_dir, ("127.0.0.1", 0), **options.settings)
+    config = replace(config, nodes=options.nodes, runtime=options.runtime, apiserver=config.apiserver | options.flags)
     try:
         record = start_detached_daemon(config)
     except CommandError as error:
@@ -196,11 +239,16 @@ def _start_companion_cluster(
 
     clock = "virtual" if options.virtual else "real"
     settings = {"nodes": options.nodes, "clock": clock, "system_pods": options.system_pods, "behaviours": options.rules}
-    settings |= {
-        "version": options.flags.get("emulated-version", ""),
-        "feature_gates": options.flags.get("feature-gates", ""),
-        "runtime_config": options.flags.get("runtime-config", ""),
-    }
+    settings = (
+        options.settings
+        | settings
+        | {
+            "runtime": "simulated",
+            "version": options.flags.get("emulated-version", ""),
+            "feature_gates": options.flags.get("feature-gates", ""),
+            "runtime_config": options.flags.get("runtime-config", ""),
+        }
+    )
     return BackgroundCluster(listener, settings, on_failure=failed)
 
 

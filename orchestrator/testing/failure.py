@@ -26,12 +26,15 @@ LOG_LINES = 10
 MAX_CHANGES = 4
 MAX_LINES = 8
 """The maximum number of lines shown for one change of an object. The status of a Deployment has a dozen fields."""
+SIMULATION_ADVICE = """No program runs in a simulated container: it has only the output and responses of its behaviour.
+For real containers, use the kubeconfig of `podium test --runtime docker -- COMMAND`."""
 
 
 async def build_overview(cluster: Cluster) -> list[tuple[str, str]]:
     """The state of the cluster, as titled sections."""
     sections = [
         ("cluster", await _format_summary(cluster)),
+        *list_simulation_sections(cluster),
         ("pods that are not ready", await _format_unready_pods(cluster)),
         ("logs of failed containers", "\n".join([line async for line in _iter_failed_container_logs(cluster)])),
         ("faults", "\n".join(cluster.faults.history)),
@@ -48,6 +51,16 @@ async def build_report_sections(cluster: Cluster, failure: BaseException) -> lis
         sections.append((f"changes of {failure.what}", await _format_changes(cluster, failure)))
         sections.append(("causes", _format_causes(failure)))
     return [(title, text) for title, text in sections if text]
+
+
+def list_simulation_sections(cluster: Cluster) -> list[tuple[str, str]]:
+    """The section about execs, log reads and port-forwards that went to simulated containers, if there were any."""
+    sessions = get_runtime(cluster).node_factory.world.sessions
+    return [("requests to simulated containers", "\n".join((*sessions, SIMULATION_ADVICE)))] if sessions else []
+
+
+def forget_sessions(cluster: Cluster) -> None:
+    get_runtime(cluster).node_factory.world.sessions.clear()
 
 
 async def _format_summary(cluster: Cluster) -> str:

@@ -271,12 +271,24 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
     outcome: Any = yield
     report = outcome.get_result()
     setup = item.stash.get(SETUP_KEY, None)
+    if setup is not None and setup.shared and call.when == "call":
+        _record_shared_sessions(item, setup)
     if setup is None or call.when != "call" or not report.failed:
         return
     blocking: Any = getattr(item, "funcargs", {}).get("cluster")
     if hasattr(blocking, "call") and call.excinfo is not None and isinstance(call.excinfo.value, Exception):
         blocking.call(_record_failure_report(setup, blocking.cluster, call.excinfo.value))
     report.sections.extend((f"podium: {title}", text) for title, text in setup.sections)
+
+
+def _record_shared_sessions(item: Any, setup: ClusterSetup) -> None:
+    """Take the sessions of this test from its shared cluster, so that the next test does not report them."""
+    from orchestrator.testing.failure import forget_sessions, list_simulation_sections
+
+    blocking = item.funcargs.get("shared_cluster")
+    if (shared := blocking.cluster if blocking else item.funcargs.get("cluster")) is not None:
+        setup.sections = list_simulation_sections(shared)
+        forget_sessions(shared)
 
 
 @pytest.fixture

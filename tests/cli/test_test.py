@@ -100,6 +100,7 @@ def test_the_command_finds_this_cluster_and_these_stand_ins(tmp_path: Path) -> N
         (["--", "no-such-command"], 127, "cannot run no-such-command: No such file or directory"),
         ([], 2, "expected a command"),
         (["--nodes", "-1", "--", "true"], 2, "expected 0 to 5000 nodes, found -1"),
+        (["--config", "missing.yaml", "--", "echo", "ran"], 2, "cannot read missing.yaml: No such file"),
         (["--behaviours", "missing.yaml", "--", "echo", "ran"], 2, "cannot read missing.yaml: No such file"),
     ],
 )
@@ -177,6 +178,36 @@ def test_a_mistake_in_the_rules_is_named(text: str, message: str, tmp_path: Path
     (tmp_path / "rules.yaml").write_text(text)
     with pytest.raises(CommandError, match=f"rules.yaml.*{message}"):
         read_rules(tmp_path / "rules.yaml")
+
+
+def run_with_settings(folder: Path, settings: str, script: str, *options: str) -> tuple[int, str, str]:
+    (folder / "podium.yaml").write_text(settings)
+    words = ("--config", str(folder / "podium.yaml"), *options, "--", "sh", "-c", f"{PODIUM}; {script}")
+    return wait_for_exit(start_podium_test(folder, *words))
+
+
+def test_settings_apply_in_memory_and_the_report_names_simulated_containers(tmp_path: Path) -> None:
+    settings = "{nodes: 3, dataDir: lasting, behaviours: [{image: web, logLines: [hello]}]}"
+    script = "podium run p --image web && podium wait pod/p --for condition=Ready && podium logs p && podium get nodes"
+    code, out, err = run_with_settings(tmp_path, settings, f"{script} && podium exec p -- date; false", "--nodes", "2")
+    assert (code, "hello" in out, out.count("node-")) == (1, True, 2), err
+    assert "it ignores dataDir" in err
+    assert "simulated containers:\n  log read of default/p, container p\n  exec in default/p, container p\n" in err
+    assert "--runtime docker" in err
+    assert not (tmp_path / "lasting").exists()
+
+
+def test_options_for_a_cluster_in_memory_are_refused_with_the_settings_of_a_daemon(tmp_path: Path) -> None:
+    code, _, err = run_with_settings(tmp_path, "nodePrefix: box", "true", "--virtual")
+    assert (code, "has settings that need a daemon" in err) == (2, True)
+
+
+@pytest.mark.e2e
+def test_the_setting_images_applies_to_the_process_runtime(tmp_path: Path) -> None:
+    settings = "{runtime: process, images: {'greeter:1': [echo, hello]}}"
+    script = "podium run p --image greeter:1 --restart Never; until podium logs p | grep hello; do sleep 0.1; done"
+    code, out, err = run_with_settings(tmp_path, settings, script)
+    assert (code, out.splitlines()[-1]) == (0, "hello"), err
 
 
 def test_a_command_advances_time_and_injects_faults(tmp_path: Path) -> None:

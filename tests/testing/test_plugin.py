@@ -124,6 +124,29 @@ async def test_it(cluster):
     ), out
 
 
+@pytest.mark.parametrize("shared", [False, True])
+def test_a_failure_names_its_requests_to_simulated_containers(shared: bool, tmp_path: Path) -> None:
+    source = f"""
+import pytest
+from kubernetes import client, config
+
+pytestmark = pytest.mark.cluster(shared={shared})
+
+def test_reads_a_log(cluster, kubeconfig):
+    spec = {{"containers": [{{"name": "c", "image": "x:1"}}]}}
+    cluster.apply({{"apiVersion": "v1", "kind": "Pod", "metadata": {{"name": "p"}}, "spec": spec}})
+    cluster.wait("pod/p", "Ready")
+    core = client.CoreV1Api(config.new_client_from_config(str(kubeconfig)))
+    assert core.read_namespaced_pod_log("p", cluster.get("pod/p").metadata.namespace) == "main"
+
+def test_reads_nothing(cluster, kubeconfig):
+    assert False
+"""
+    out = run_pytest_in(tmp_path, source, "-p", "no:asyncio", code=1)
+    assert re.search(r"simulated containers -+\nlog read of [\w-]+/p, container c\n.*\n.*--runtime docker", out), out
+    assert out.count("podium: requests to simulated containers") == 1
+
+
 def extract_unmet_message(out: str) -> str:
     """The message of the ``Unmet``, without pytest's prefix."""
     lines = out.splitlines()

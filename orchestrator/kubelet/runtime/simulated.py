@@ -385,6 +385,11 @@ class SimulatedRuntime:
     async def open_exec(self, container_id: str, command: list[str], *, tty: bool, stdin: bool) -> Session:
         return FinishedSession(*self._run_command(container_id, command))
 
+    def record_session(self, description: str) -> None:
+        if description in self._world.sessions:
+            self._world.sessions.remove(description)
+        self._world.sessions.append(description)
+
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
         raise RuntimeFailure("NotSupported", "a simulated container has no streams to attach to")
 

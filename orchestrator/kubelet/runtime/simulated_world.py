@@ -6,6 +6,7 @@ import asyncio
 import contextvars
 import heapq
 import random
+from collections import deque
 from collections.abc import Callable, Coroutine
 from ipaddress import IPv4Address, IPv4Network
 from sys import intern
@@ -25,6 +26,8 @@ NODE_ADDRESSES = 256
 """The size of a node's range, as kube-controller-manager assigns it."""
 MAX_MEMBERS = 8
 """Each of several control planes of a cluster assigns its own eighth of the addresses, so that they stay unique."""
+MAX_RECORDED_SESSIONS = 10
+"""How many of the latest sessions the report of a failed test names."""
 DEFAULT_MACHINE = MachineInfo(
     cpu_millis=32_000, memory_bytes=256 * 1024**3, storage_bytes=1024**4, runtime_version="simulated://1.0"
 )
@@ -60,6 +63,8 @@ class SimulatedWorld:
         self._sequence = 0
         self._armed_for: float | None = None
         self._timer: Handle | None = None
+        self.sessions: deque[str] = deque(maxlen=MAX_RECORDED_SESSIONS)
+        """Descriptions of the latest distinct execs, log reads and port-forwards, oldest first."""
         self._plays = BackgroundTasks()
         """The running coroutines that simulate containers."""
         self.labels: dict[str, dict[str, str]] = {}

@@ -33,6 +33,13 @@ class PortForwardingRuntime(Protocol):
     def open_port(self, pod_uid: str, port: int) -> SessionStream: ...
 
 
+@runtime_checkable
+class SessionRecordingRuntime(Protocol):
+    """A runtime without real programs, whose sessions the report of a failed test names."""
+
+    def record_session(self, description: str) -> None: ...
+
+
 OpenRequest = OpenLog | OpenExec | OpenAttach | OpenPort
 
 
@@ -50,12 +57,21 @@ async def open_session(
         raise Refused("not-found", f"pod {message.pod_uid} is not on this node")
     if len(context.children) >= MAX_SESSIONS:
         raise Refused("failed", f"expected at most {MAX_SESSIONS} open sessions on this node, found as many")
+    if isinstance(runtime, SessionRecordingRuntime):
+        runtime.record_session(_describe_session(message, pod_state))
     try:
         stream = await _open_stream(message, pod_state, runtime, host, archive)
     except (RuntimeFailure, OSError) as failure:
         raise Refused("failed", str(failure)) from failure
     session = await context.spawn(SessionActor, stream, message.subscriber, restart=temporary)
     return SessionOpened(session)
+
+
+def _describe_session(message: OpenRequest, pod_state: PodState) -> str:
+    if isinstance(message, OpenPort):
+        return f"port-forward to {pod_state.title}, port {message.port}"
+    action = {OpenLog: "log read of", OpenExec: "exec in", OpenAttach: "attach to"}[type(message)]
+    return f"{action} {pod_state.title}, container {message.container}"
 
 
 async def _open_stream(
