@@ -283,3 +283,13 @@ def test_load_balancers_of_processes_replace_reserved_ports(newest_kubectl: Path
             assert "web-" in space.wait("the answer", lambda: fetch(f"http://{ingress['ip']}:{port}/"))
         finally:
             daemon.remove()
+
+
+def test_pods_find_the_machine_and_the_logs_of_their_node(shop: NamespaceClient) -> None:
+    node = shop.json("get", "pod", "client")["status"]["hostIP"]
+    assert run_in_client(shop, "import socket; print(socket.gethostbyname('host.docker.internal.'))") == node
+    mounts = [{"name": "logs", "mountPath": "/var/log"}]
+    container = shell("docker", "echo hello; sleep 1000", volumeMounts=mounts)
+    shop.apply(pod("reader", container, volumes=[{"name": "logs", "hostPath": {"path": "/var/log"}}]))
+    shop.wait("the log", lambda: "stdout F hello" in shop.exec("reader", "cat /var/log/containers/reader_shop_*"))
+    shop("delete", "pod", "reader", "--now")

@@ -148,7 +148,7 @@ class LogPublisher:
         fetch_tail = partial(self._runtime.fetch_log_lines, container.id)
         missing = await fetch_missing_lines(fetch_tail, copied, has_ended=container.state is RunState.EXITED)
         if missing.has_gap:
-            LOST_LINES.report_failure(f"the engine deleted lines of {log} before they were copied", subject=str(log))
+            LOST_LINES.report_failure("the engine deleted them before they were copied", subject=str(log))
         await asyncio.to_thread(self.directory.append_lines, log, missing.lines)
 
     async def _remove_unused(self, used: set[PurePath]) -> None:
