@@ -2,7 +2,8 @@
 
 In reading order:
 
-- ``config``, ``kubelet_settings``, ``etcd_settings``, ``backup_policy`` (the settings), ``errors``
+- ``config``, ``kubelet_settings``, ``etcd_settings``, ``ingress_settings``, ``backup_policy`` (the settings),
+  ``errors``
 - ``runtime`` (the composition root: the whole supervision tree), ``components`` (creates the components of one process)
   with ``identities``, ``mailboxes``, ``disk_policy`` and ``specs`` (restart policy)
 - ``nodes/`` (kubelets and container runtimes), ``network/`` (addresses, proxy and DNS), ``addons`` (components that

@@ -12,6 +12,7 @@ from orchestrator.apimachinery.addresses import parse_address_pool, parse_networ
 from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.etcd_settings import format_etcd_settings, parse_etcd_settings
+from orchestrator.cluster.ingress_settings import IngressSettings, parse_ingress_settings
 from orchestrator.store.archive.retention import MIN_BYTES, MIN_SECONDS, ArchiveRetention
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 
@@ -134,6 +135,11 @@ class ClusterConfig:
     """The IP address at which other machines reach this member. The daemon finds it at every start."""
     ingress_allowed_networks: tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...] = ()
     """The loopback and link-local networks that the backends of Ingresses and Gateways may be in."""
+    ingress: IngressSettings = field(default_factory=IngressSettings, kw_only=True)
+    """Further classes that the built-in Ingress router serves, and its ports.
+
+    An example is ``{classes: [nginx, traefik], httpPort: 8080, httpsPort: 8443}``.
+    """
     name: str = field(default="", kw_only=True)
     """The name of the cluster, which ``podium up NAME`` sets. A named cluster gets addresses of its own."""
     manifests: tuple[Path, ...] = field(default=(), kw_only=True)
@@ -343,6 +349,8 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         from orchestrator.cluster.kubelet_settings import validate_section
 
         return validate_section(expect_type(name, value, dict), folder)
+    if name == "ingress":
+        return parse_ingress_settings(expect_type(name, value, dict))
     if name == "ingressAllowedNetworks":
         return parse_network_list(name, value)
     if name == "tlsSAN":
@@ -453,6 +461,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "localRegistry": config.local_registry,
         "dns": config.dns,
         "tlsSAN": list(config.tls_names),
+        "ingress": config.ingress.to_document(),
         "ingressAllowedNetworks": [str(network) for network in config.ingress_allowed_networks],
         "apiserver": config.apiserver,
         "kubelet": config.kubelet,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.api.ingress import BORROWED_CLASSES, get_class_name, is_built_in_class, list_warnings, read_options
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
@@ -30,6 +31,8 @@ from orchestrator.diagnostics.text import (
 )
 from orchestrator.diagnostics.workloads.pods import explain_unready_pods
 from orchestrator.diagnostics.workloads.replicas import explain_workload
+
+OTHER_CONTROLLER_ADVICE = "Change the Ingress, or install the controller for which it was written."
 
 
 def explain_service(service: Object) -> Search[RootCause | None]:
@@ -208,6 +211,9 @@ def explain_endpoints(obj: Object) -> Search[RootCause | None]:
 
 def explain_ingress(ingress: Object) -> Search[RootCause | None]:
     name, spec, namespace = object_title(INGRESSES, ingress), ingress["spec"], ingress["metadata"]["namespace"]
+    options = read_options(ingress)
+    if options.access_control and (yield from _is_built_in(options.class_name)):
+        return RootCause(f"{name} {options.describe_access_control()}", OTHER_CONTROLLER_ADVICE)
     paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
     backends = [path["backend"] for path in paths] + ([spec["defaultBackend"]] if spec.get("defaultBackend") else [])
     for backend in backends:
@@ -244,20 +250,34 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
                 f"kubectl create secret tls{format_namespace_flag(ingress)} {secret} --cert=FILE --key=FILE",
             )
     if not ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
-        return (yield from _explain_unserved_ingress(name, spec.get("ingressClassName")))
+        return (yield from _explain_unserved_ingress(name, options.class_name))
     return None
 
 
-def _explain_unserved_ingress(name: str, class_name: str | None) -> Search[RootCause]:
+def explain_ignored_annotations(ingress: Object) -> Search[RootCause | None]:
+    if not (yield from _is_built_in(get_class_name(ingress))) or not (warnings := list_warnings(ingress)):
+        return None
+    return RootCause(
+        f"{object_title(INGRESSES, ingress)} is served, but {'; '.join(warnings)}", OTHER_CONTROLLER_ADVICE
+    )
+
+
+def _is_built_in(class_name: str) -> Search[bool]:
+    return bool(class_name) and is_built_in_class(class_name, (yield from get_object(INGRESSCLASSES, class_name)))
+
+
+def _explain_unserved_ingress(name: str, class_name: str) -> Search[RootCause]:
     classes = yield from list_views(INGRESSCLASSES)
     if classes is None:
         return RootCause(f"{name} has no address", "Check that a controller serves its class.", is_known=False)
     known = [ingress_class.name for ingress_class in classes]
     if class_name and class_name not in known:
+        setting = f" The setting `ingress: {{classes: [{class_name}]}}` lets Podium serve it."
         return RootCause(
             f"{name} has no address: ingressclass/{class_name} (spec.ingressClassName) does not exist; "
             f"there is {format_names(known)}",
-            "Correct spec.ingressClassName, or install the controller of that class.",
+            "Correct spec.ingressClassName, or install the controller of that class."
+            + setting * (class_name in BORROWED_CLASSES),
         )
     return RootCause(
         f"{name} has no address: no controller serves it (ingressClassName {class_name or 'is not set'}; "

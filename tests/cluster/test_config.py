@@ -141,6 +141,7 @@ def test_another_process_gets_every_setting() -> None:
         "joins": True, "nodePrefix": "n", "history": {"age": "1h"}, "ingressAllowedNetworks": ["127.0.0.1/32"],
         "name": "dev", "manifests": "deploy", "localRegistry": "localhost:5001",
         "backup": {"schedule": "@daily"}, "etcd": {"compact": False},
+        "ingress": {"classes": ["nginx"], "httpsPort": 9443},
     }  # fmt: skip
     config = ClusterConfig(**settings(all_settings))
     assert ClusterConfig(**settings(document(config))) == config
@@ -153,3 +154,12 @@ def test_an_invalid_setting_is_reported_with_its_file_and_line(tmp_path: Path) -
     (tmp_path / "podium.yaml").write_text("nodes: 1\nimages:\n  web: a\n  db: 5\n")
     with pytest.raises(ConfigError, match=r"podium\.yaml: line 4: images\.db: expected a program"):
         load(tmp_path / "podium.yaml", ClusterConfig())
+
+
+@pytest.mark.parametrize(
+    "section",
+    [{"classes": "nginx"}, {"classes": ["kong"]}, {"port": 80}, {"httpPort": True}, {"httpPort": 1, "httpsPort": 1}],
+)
+def test_a_wrong_ingress_section_is_refused(section):
+    with pytest.raises(ConfigError, match=r"ingress\."):
+        settings({"ingress": section})

@@ -12,7 +12,7 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.claim_resize import check_claim_resize
 from orchestrator.apiserver.admission.declared_features import check_declared_features
-from orchestrator.apiserver.admission.ingress_class import set_ingress_class
+from orchestrator.apiserver.admission.ingress_class import set_ingress_class, warn_of_ignored_annotations
 from orchestrator.apiserver.admission.limit_ranger import apply_limit_range_defaults, check_limits
 from orchestrator.apiserver.admission.namespace_lifecycle import check_namespace
 from orchestrator.apiserver.admission.node_taints import add_not_ready_taint
@@ -140,7 +140,9 @@ def build_builtin_plugins(
         Plugin("ServiceAccount", partial(check_secret_references, mirror), _adds_ephemeral_containers, repeatable=True),
     ]
     plugins = (*internal, *external, *_build_topology_plugins(storage))
-    return tuple(plugin for plugin in plugins if plugin.name in config.admission)
+    warn = partial(warn_of_ignored_annotations, mirror)
+    always = Plugin("IngressWarnings", warn, make_write_filter("Ingress"), repeatable=True, thread_safe=True)
+    return (*(plugin for plugin in plugins if plugin.name in config.admission), always)
 
 
 def _build_topology_plugins(storage: StoreClient) -> tuple[Plugin, Plugin]:

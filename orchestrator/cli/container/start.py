@@ -82,6 +82,11 @@ def start_in_container(options: argparse.Namespace, config: ClusterConfig) -> in
 def _check_options(options: argparse.Namespace, config: ClusterConfig) -> None:
     if options.members != 1 or options.join:
         raise CommandError("podium up: a daemon in a container cannot be one of several members", code=2)
+    if any(config.ingress.ports):
+        raise CommandError(
+            "podium up: a cluster in a container chooses its Ingress ports; remove ingress.httpPort and httpsPort",
+            code=2,
+        )
     if config.runtime not in ("auto", "docker"):
         raise CommandError(
             "podium up: this cluster runs in a container, which has only the docker runtime; "

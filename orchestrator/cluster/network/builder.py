@@ -401,6 +401,7 @@ class ClusterNetwork:
                 default_pair,
                 config.ingress_allowed_networks,
                 keeps_ports=not config.member,
+                ports=config.ingress.ports,
             )
 
         return create_router

@@ -10,21 +10,20 @@ from pathlib import Path
 from actors import AskTimeout, Down
 from orchestrator.api.files.manifests import Manifest
 from orchestrator.apimachinery.status_error import StatusError
+from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier, wait_until_usable
-from orchestrator.daemon.manifests.dns_service import DnsServiceCreator
+from orchestrator.daemon.manifests.classes import sync_ingress_classes
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
 from orchestrator.health import BackgroundWork
 
 FIRST_APPLY_SECONDS = 20.0
 """How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""
-DNS_SERVICE_SECONDS = 2.0
-"""How long the start waits for the Service kube-dns, which a webhook can delay."""
 MAX_PROBLEMS = 5
 """The most problems that are shown as degradations. The Events have all of them."""
 REMEDY = "correct the file, which is applied when it changes"
@@ -35,10 +34,17 @@ LOCAL_REGISTRY = BackgroundWork(
     min_failures=1,
     min_seconds=0,
 )
+CLASSES = BackgroundWork(
+    "built-in-classes",
+    "a built-in class is not created",
+    "remove the cause, then restart the cluster",
+    min_failures=1,
+    min_seconds=0,
+)
 
 
 async def apply_startup_objects(cluster: ClusterRuntime) -> None:
-    """Wait until pods can be created, publish the local registry, apply the manifests, and create kube-dns."""
+    """Wait until pods can be created, publish the local registry, start applying the manifests, and add classes."""
     config, client = cluster.config, cluster.client_for(ADMIN_IDENTITY)
     assert config.data_dir is not None
     await wait_until_usable(client, [("Namespace", "default"), ("Namespace", "kube-system")])
@@ -53,15 +59,18 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
     applier = await cluster.system.spawn(build_component_spec(factory, "manifests"))
     with suppress(AskTimeout, Down):  # The cluster is usable without its manifests, and the actor keeps trying.
         await applier.ask(ApplyManifests(), timeout=FIRST_APPLY_SECONDS)
-    await _create_dns_service(cluster)  # After the manifests, which may have a Service of this name or address.
+    await _create_classes(cluster, client)  # after the manifests, which may have classes of the same names
 
 
-async def _create_dns_service(cluster: ClusterRuntime) -> None:
-    attempted, client = asyncio.Event(), cluster.client_for(ADMIN_IDENTITY)
-    factory = partial(DnsServiceCreator, client, cluster.network.dns_address, cluster.config.cluster_domain, attempted)
-    await cluster.system.spawn(build_component_spec(factory, "dns-service"))
-    with suppress(TimeoutError):
-        await asyncio.wait_for(attempted.wait(), DNS_SERVICE_SECONDS)
+async def _create_classes(cluster: ClusterRuntime, client: Client) -> None:
+    config = cluster.config
+    try:
+        if config.ingress.classes or not config.joins:
+            for name in await sync_ingress_classes(client, config.ingress.classes):
+                cause = "the setting ingress.classes names it, but it belongs to another controller"
+                CLASSES.report_failure(cause, subject=f"ingressclass/{name}", system=cluster.system)
+    except (StatusError, TransportError) as error:
+        CLASSES.report_failure(error, system=cluster.system)
 
 
 async def _read_in_thread(path: Path) -> list[Manifest]:

@@ -10,7 +10,6 @@ of a LoadBalancer Service, whose endpoint is a port at which the router listens 
 | ``attachment`` | pure: which routes attach to which listeners, and why not |
 | ``matching`` | pure: the rule for a request |
 | ``filters`` | pure: redirects, rewritten paths and changed headers |
-| ``cors`` | pure: the CORS filter |
 | ``status`` | pure: the conditions of GatewayClasses, Gateways and routes |
 | ``streams`` | forwards the connections of TCPRoutes and TLSRoutes |
 | ``servers`` | the servers of one Gateway, its Service and EndpointSlice |

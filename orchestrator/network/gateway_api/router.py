@@ -31,12 +31,6 @@ from orchestrator.network.gateway_api.attachment import (
     parent_gateway_key,
 )
 from orchestrator.network.gateway_api.cluster_info import GROUP, ClusterInfo, ReferenceGrants
-from orchestrator.network.gateway_api.cors import (
-    cors_response_headers,
-    find_cors_filter,
-    is_preflight,
-    preflight_response_headers,
-)
 from orchestrator.network.gateway_api.filters import build_redirect, change_headers, rewrite_url
 from orchestrator.network.gateway_api.listeners import GatewayListener, validate_listeners
 from orchestrator.network.gateway_api.matching import MirrorRule as Copied
@@ -63,6 +57,12 @@ from orchestrator.network.gateway_api.status import (
 )
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import context_from_secret
+from orchestrator.network.ingress.cors import (
+    cors_response_headers,
+    find_cors_filter,
+    is_preflight,
+    preflight_response_headers,
+)
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.mirroring import MirrorTarget

@@ -9,7 +9,8 @@ controller of another class, such as ingress-nginx, can run beside it.
 | ``certificates`` | the certificate for each host |
 | ``backends`` | the endpoints of a Service, for Gateway API too |
 | ``guard`` | keeps the routers from the machine's loopback and link-local addresses |
-| ``annotations`` | pure: the annotations of other controllers that the router ignores |
+| ``cors`` | pure: the CORS filter, for Gateway API too |
+| ``actions`` | pure: redirects, rewrites and CORS, from the annotations that ``api.ingress`` accepts |
 | ``forwarder`` | sends a request to an endpoint and streams the response back |
 | ``mirroring`` | sends copies of requests to mirror backends |
 | ``listener`` | the HTTP and HTTPS servers |

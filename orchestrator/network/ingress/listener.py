@@ -10,8 +10,8 @@ from orchestrator.http.proxying import RequestHandler
 from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.proxy.listening import build_listen_arguments
 
-HTTP_PORTS, HTTPS_PORTS = (80, 8080, 0), (443, 8443, 0)
-"""The ports to try, in order. 0 lets the kernel choose a free port."""
+HTTP_PORTS, HTTPS_PORTS = (80, 8080), (443, 8443)
+"""The ports to try, in order. After them, the kernel chooses a free port."""
 STOP_SECONDS = 5.0
 """How long open requests may still run when the router stops."""
 
@@ -31,19 +31,21 @@ class IngressListener:
         self.http = 0
         self.https = 0
 
-    async def open(self, preferred_ports: Sequence[int] = ()) -> None:
+    async def open(self, chosen: tuple[int, int] = (0, 0), previous: Sequence[int] = ()) -> None:
         """Start listening for HTTP and HTTPS. Raises ``OSError`` if an address does not belong to this machine.
 
-        ``preferred_ports`` are the HTTP port and the HTTPS port to try first.
+        ``chosen`` and then ``previous`` are the HTTP port and the HTTPS port to try first; 0 stands for no choice.
         """
-        self.http = await self._listen_on_first_free((*preferred_ports[:1], *HTTP_PORTS), None)
-        self.https = await self._listen_on_first_free((*preferred_ports[1:], *HTTPS_PORTS), self._tls)
+        http_ports = [port for port in (chosen[0], *previous[:1], *HTTP_PORTS) if port and port != chosen[1]]
+        https_ports = [port for port in (chosen[1], *previous[1:], *HTTPS_PORTS) if port]
+        self.http = await self._listen_on_first_free(http_ports, None)
+        self.https = await self._listen_on_first_free(https_ports, self._tls)
 
     async def _listen_on_first_free(self, ports: Sequence[int], tls: ssl.SSLContext | None) -> int:
-        for port in ports[:-1]:
+        for port in ports:
             if await self._try_port(port, tls):
                 return port
-        port = (await listen_at(self._server, self._addresses[0], ports[-1], tls)).port
+        port = (await listen_at(self._server, self._addresses[0], 0, tls)).port
         for address in self._addresses[1:]:
             await listen_at(self._server, address, port, tls)
         return port

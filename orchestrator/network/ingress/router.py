@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import ssl
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
@@ -9,8 +10,17 @@ from itertools import count
 from typing import Any
 
 from aiohttp import web
+from multidict import CIMultiDict
 
 from actors import Actor, Exit
+from orchestrator.api.ingress import (
+    CONTROLLER,
+    INGRESS_CLASS,
+    get_class_name,
+    is_built_in_class,
+    list_warnings,
+    read_options,
+)
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
@@ -23,20 +33,19 @@ from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_i
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
-from orchestrator.network.ingress.annotations import list_ignored_annotations, select_access_control
+from orchestrator.network.ingress.actions import build_cors_headers, find_redirect, rewrite_target
 from orchestrator.network.ingress.backends import BackendResolver
 from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context
-from orchestrator.network.ingress.forwarder import Forwarder, round_robin
+from orchestrator.network.ingress.cors import is_preflight
+from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.listener import IngressListener
-from orchestrator.network.ingress.table import IngressTable, build_table, parse_host_header
+from orchestrator.network.ingress.table import IngressTable, PathMatch, build_table, normalize_path, parse_host_header
 from orchestrator.network.ingress.write_queue import Write, WriteQueue
 
-CONTROLLER = "podium.dev/ingress"
-INGRESS_CLASS = "podium"
 DEFAULT_CLASS_ANNOTATION = "ingressclass.kubernetes.io/is-default-class"
-LEGACY_CLASS_ANNOTATION = "kubernetes.io/ingress.class"
-"""The annotation that named the class before ``spec.ingressClassName`` existed."""
+MAX_INLINE_STEPS = 200_000
+"""If the regular expressions may need more steps for a request, they run in a thread instead of the event loop."""
 UPDATE_ALL = ("all",)
 """The single work queue key for every change, because the table is built as a whole."""
 
@@ -46,8 +55,15 @@ INGRESS_STATUS = BackgroundWork(
 )
 ACCESS_CONTROL = BackgroundWork(
     "ingress-access-control",
-    "an Ingress serves everybody, because the built-in router ignores its annotations for access control",
+    "the built-in router lacks the access control that an Ingress asks for",
     "install the controller for which the Ingress was written and set its ingressClassName, or remove the annotations",
+    min_failures=1,
+    min_seconds=0,
+)
+CONFIGURED_PORTS = BackgroundWork(
+    "ingress-ports",
+    "Ingresses are not served at the ports of the setting ingress",
+    "free the port or choose one that this user may open, then restart the cluster",
     min_failures=1,
     min_seconds=0,
 )
@@ -59,6 +75,7 @@ class IngressRouter(Actor):
     It listens on ``addresses``; the status names the first of each IP family. ``default_pair`` returns the current
     certificate and key for hosts without a Secret. With ``keeps_ports`` the router first tries the ports in the
     status of the Ingresses, so that the clusters of one machine keep their ports in whatever order they start.
+    ``ports`` are the HTTP port and the HTTPS port that the user has chosen, or 0.
     """
 
     def __init__(
@@ -71,7 +88,9 @@ class IngressRouter(Actor):
         allowed_networks: Sequence[Network] = (),
         *,
         keeps_ports: bool = False,
+        ports: tuple[int, int] = (0, 0),
     ) -> None:
+        self._ports = ports
         self._keeps_ports = keeps_ports
         self._client = client
         self._allowed_networks = allowed_networks
@@ -86,8 +105,10 @@ class IngressRouter(Actor):
         self._contexts: dict[tuple[str, int], ssl.SSLContext] = {}
         """The TLS context of each certificate, by the Secret's key and revision."""
         self._reported: set[tuple[str, str]] = set()
-        """The Ingress and the text of each warning that has already been recorded."""
+        """The uid of the Ingress and the text of each warning that has already been recorded."""
         self._round_robin = count()
+        self._matching_lock = asyncio.Lock()
+        """Keeps costly requests from occupying more than one thread of the shared pool."""
         self._writes = WriteQueue(INGRESS_STATUS)
 
     async def start(self) -> None:
@@ -133,8 +154,12 @@ class IngressRouter(Actor):
     async def _sync_ingresses(self, writes: list[Write]) -> None:
         """Update the routing table, certificates, listener and statuses to match the current objects."""
         ingresses = [view for view in self._ingresses.list() if not view.deleting and self._has_our_class(view)]
-        self._table = build_table([view.object for view in ingresses])
-        self._report_ignored_annotations(ingresses)
+        objects = [view.object for view in ingresses]
+        # Compiling many regular expressions would stall the event loop.
+        self._table, warnings = (
+            await self.context.blocking(_read_ingresses, objects) if objects else _read_ingresses(())
+        )
+        self._report_ignored_annotations(ingresses, warnings)
         if not ingresses:
             return  # An open listener stays open, because clients already know its ports.
         if self._listener is None:
@@ -146,20 +171,19 @@ class IngressRouter(Actor):
         writes.extend(partial(self._write_status, view) for view in ingresses)
 
     def _has_our_class(self, view: View) -> bool:
-        name = view.spec.get("ingressClassName") or view.annotations.get(LEGACY_CLASS_ANNOTATION)
-        if not name:
-            return False
+        name = get_class_name(view.object)
         ingress_class = self._classes.get_key(name)
-        return (
-            ingress_class.spec.get("controller") == CONTROLLER if ingress_class is not None else name == INGRESS_CLASS
-        )
+        return is_built_in_class(name, None if ingress_class is None else ingress_class.object)
 
-    async def _start_listener(self, preferred_ports: Sequence[int]) -> None:
+    async def _start_listener(self, published_ports: Sequence[int]) -> None:
         self._forwarder = Forwarder()
         pair = await self.context.blocking(self._default_pair)
         self._certificates = CertificateSelector(make_server_context(*pair), self._default_pair)
         self._listener = IngressListener(self._handle_request, self._addresses, self._certificates.default_context)
-        await self._listener.open(preferred_ports)
+        await self._listener.open(self._ports, published_ports)
+        for wanted, port in zip(self._ports, (self._listener.http, self._listener.https), strict=True):
+            if wanted not in (0, port):
+                CONFIGURED_PORTS.report_failure(f"cannot be opened, so {port} is used", subject=f"port {wanted}")
         self.context.log.info("serving Ingresses", http=self._listener.http, https=self._listener.https)
 
     def _load_host_certificates(self, ingresses: Sequence[View]) -> Iterator[tuple[str, ssl.SSLContext]]:
@@ -184,21 +208,23 @@ class IngressRouter(Actor):
                 hosts = tls.get("hosts") or [rule.get("host", "") for rule in view.spec.get("rules") or ()]
                 yield from ((host.lower(), context) for host in hosts if host)
 
-    def _report_ignored_annotations(self, ingresses: Sequence[View]) -> None:
-        unprotected = []
-        for view in ingresses:
-            if ignored := list_ignored_annotations(view.annotations):
-                self._warn_once(view, "IgnoredAnnotations", f"the built-in router ignores {', '.join(ignored)}")
-            if keys := select_access_control(ignored):
-                unprotected.append(f"{view.key} has {keys[0]}")
-        if unprotected:
-            ACCESS_CONTROL.report_failure("; ".join(unprotected))
+    def _report_ignored_annotations(self, ingresses: Sequence[View], warnings: Sequence[list[str]]) -> None:
+        problems, uids = [], {view.uid for view in ingresses}
+        self._reported = {entry for entry in self._reported if entry[0] in uids}
+        for view, texts in zip(ingresses, warnings, strict=True):
+            for text in texts:
+                self._warn_once(view, "IgnoredAnnotations", text)
+            if (options := read_options(view.object)).access_control:
+                effect = "answers 403" if options.is_denied else "serves everybody"
+                problems.append(f"{view.key} has {options.access_control[0]} and {effect}")
+        if problems:
+            ACCESS_CONTROL.report_failure("; ".join(problems))
         else:
             ACCESS_CONTROL.report_success()
 
     def _warn_once(self, view: View, reason: str, text: str) -> None:
-        if (view.key, text) not in self._reported:
-            self._reported.add((view.key, text))
+        if (view.uid, text) not in self._reported:
+            self._reported.add((view.uid, text))
             self._recorder.event(build_involved_object(INGRESSES, view), WARNING, reason, text, action="Serving")
 
     async def _write_status(self, view: View) -> None:
@@ -224,15 +250,68 @@ class IngressRouter(Actor):
     # Requests
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
-        backend = self._table.find(parse_host_header(request.host), request.path)
-        if backend is None:
+        table, host, path = self._table, parse_host_header(request.host), normalize_path(request.path)
+        if host in table.redirected_hosts:
+            port = "".join(request.host.partition(":")[1:])
+            return _redirect(308, f"{request.scheme}://{table.redirected_hosts[host]}{port}{request.raw_path}")
+        if len(path) * table.pattern_size > MAX_INLINE_STEPS:
+            async with self._matching_lock:
+                match = await self.context.blocking(table.find, host, path)
+        else:
+            match = table.find(host, path)
+        if match is None:
             return error_response(request, 404, "No Ingress serves this host and path.")
+        if (response := self._answer_without_backend(request, match, host, path)) is not None:
+            return response
+        backend = match.rule.backend
         endpoints = await self._backends.resolve_endpoints(backend)
         if not endpoints:
             return error_response(request, 503, self._backends.describe_missing_endpoints(backend))
         assert self._forwarder is not None
         http2 = self._backends.speaks_http2(backend, request)
-        return await self._forwarder.forward(request, round_robin(endpoints, next(self._round_robin)), http2=http2)
+        candidates = round_robin(endpoints, next(self._round_robin))
+        return await self._forwarder.forward(request, candidates, _build_changes(request, match), http2=http2)
+
+    def _answer_without_backend(
+        self, request: web.BaseRequest, match: PathMatch, host: str, path: str
+    ) -> web.StreamResponse | None:
+        rule = match.rule
+        if rule.options.is_denied:
+            return error_response(request, 403, "This Ingress asks for access control that Podium lacks.")
+        if not rule.options.values and not rule.tls_hosts:
+            return None
+        if not request.secure and rule.requires_https(host):
+            assert self._listener is not None
+            port = "" if self._listener.https == 443 else f":{self._listener.https}"
+            return _redirect(308, f"https://{format_url_host(host)}{port}{request.raw_path}")
+        if rule.cors is not None and is_preflight(request.method, request.headers):
+            return web.Response(status=204, headers=build_cors_headers(rule.cors, request.headers, is_preflight=True))
+        redirect = find_redirect(rule.options, path, match.groups, request.raw_path)
+        return None if redirect is None else _redirect(*redirect)
+
+
+def _read_ingresses(ingresses: Sequence[Object]) -> tuple[IngressTable, list[list[str]]]:
+    return build_table(ingresses), [list_warnings(ingress) for ingress in ingresses]
+
+
+def _redirect(code: int, location: str) -> web.Response:
+    return web.Response(status=code, headers={"Location": location})
+
+
+def _build_changes(request: web.BaseRequest, match: PathMatch) -> ForwardingChanges | None:
+    rule, target = match.rule, request.raw_path
+    template = rule.options.values.get("rewrite-target", rule.path)
+    if template != rule.path:
+        target = rewrite_target(template, match.groups, target)
+    elif rule.cors is None:
+        return None
+
+    def add_cors_headers(headers: CIMultiDict[str]) -> None:
+        if rule.cors is not None:
+            vary = ", ".join([*headers.getall("Vary", ()), "Origin"])
+            headers.update(build_cors_headers(rule.cors, request.headers, is_preflight=False) | {"Vary": vary})
+
+    return ForwardingChanges(target, lambda headers: None, add_cors_headers)
 
 
 def _find_published_ports(ingresses: Sequence[View]) -> Sequence[int]:

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from dataclasses import dataclass, field
+import posixpath
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple
 
+from orchestrator.api.ingress import IngressOptions, compile_path, list_unusable_paths, read_options
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.network.ingress.actions import build_cors_filter
 
 EXACT = "Exact"
-PROTOCOL_ANNOTATION = "nginx.ingress.kubernetes.io/backend-protocol"
-"""The annotation with which Ingresses for ingress-nginx name the protocol of their backends."""
+HOST_WIDE_WORDS = ("auth-tls", "server-snippet", "tls.options", "pathmatcher")
+"""Parts of the names of ignored annotations with which access control can reach beyond the paths of its Ingress."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,13 +32,33 @@ class PathRule:
     path: str
     exact: bool
     backend: ServiceBackend
+    options: IngressOptions
+    cors: Object | None
+    tls_hosts: frozenset[str]
+    pattern: Any = None
+    """The compiled path, if it is a regular expression."""
 
-    def matches(self, path: str) -> bool:
-        """A prefix matches whole elements: ``/a`` matches ``/a/b`` and not ``/ab``."""
-        if self.exact:
-            return path == self.path
+    def match(self, path: str) -> tuple[str, ...] | None:
+        """The groups of the match, if there is one. A prefix matches whole elements: ``/a`` matches ``/a/b`` and not
+        ``/ab``."""
+        if self.pattern is not None:
+            match = self.pattern.match(path)
+            return None if match is None else match.groups("")
         prefix = self.path.rstrip("/")
-        return path == prefix or path.startswith(f"{prefix}/")
+        matches = path == self.path if self.exact else path == prefix or path.startswith(f"{prefix}/")
+        return () if matches else None
+
+    def requires_https(self, host: str) -> bool:
+        options = self.options
+        return options.is_on("force-ssl-redirect") or (
+            options.is_on("ssl-redirect", default=options.class_name == "nginx")
+            and not self.tls_hosts.isdisjoint(_list_host_keys(host))
+        )
+
+
+class PathMatch(NamedTuple):
+    rule: PathRule
+    groups: tuple[str, ...] = ()
 
 
 @dataclass(slots=True)
@@ -45,40 +69,68 @@ class IngressTable:
     """
 
     hosts: dict[str, list[PathRule]] = field(default_factory=dict)
-    default: ServiceBackend | None = None
+    default: PathRule | None = None
+    redirected_hosts: dict[str, str] = field(default_factory=dict)
+    """The hosts that redirect to the same name with or without ``www.``."""
+    pattern_size: int = 0
+    """The instructions of all regular expressions. Matching takes at most this many steps for each character."""
 
-    def find(self, host: str, path: str) -> ServiceBackend | None:
-        """Find the backend for a request.
+    def find(self, host: str, path: str) -> PathMatch | None:
+        """Find the rule for a request.
 
         The most specific host wins, then the longest path, then exact before prefix.
         """
-        for key in (host, f"*.{host.partition('.')[2]}", ""):
-            paths = self.hosts.get(key)
-            if paths is not None:
-                return next((rule.backend for rule in paths if rule.matches(path)), self.default)
-        return self.default
+        for rule in next((self.hosts[key] for key in _list_host_keys(host) if key in self.hosts), ()):
+            if (groups := rule.match(path)) is not None:
+                return PathMatch(rule, groups)
+        return None if self.default is None else PathMatch(self.default)
+
+
+def _list_host_keys(host: str) -> tuple[str, str, str]:
+    return host, f"*.{host.partition('.')[2]}", ""
 
 
 def build_table(ingresses: Iterable[Object]) -> IngressTable:
     """The table of these Ingresses. Of two rules for the same host and path, that of the older Ingress counts."""
-    table = IngressTable()
+    table, denied_hosts = IngressTable(), {}
     for ingress in sorted(ingresses, key=_age_sort_key):
-        spec, metadata = ingress.get("spec") or {}, ingress["metadata"]
-        http2 = (metadata.get("annotations") or {}).get(PROTOCOL_ANNOTATION, "").upper() == "GRPC"
-        default = _parse_backend(spec.get("defaultBackend"), metadata["namespace"], http2)
-        table.default = table.default or default
-        for rule in spec.get("rules") or ():
-            paths = table.hosts.setdefault(rule.get("host", "").lower(), [])
-            http = rule.get("http")
-            if http is None and default is not None:
-                paths.append(PathRule("/", False, default))
-            for path_spec in (http or {}).get("paths") or ():
-                backend = _parse_backend(path_spec.get("backend"), metadata["namespace"], http2)
-                if backend is not None:
-                    paths.append(PathRule(path_spec.get("path") or "/", path_spec.get("pathType") == EXACT, backend))
-    for paths in table.hosts.values():
+        options = read_options(ingress)
+        denies_hosts = options.is_denied and (
+            any(word in key for key in options.ignored for word in HOST_WIDE_WORDS)
+            or list_unusable_paths(ingress, options)
+        )
+        for host in (rule.get("host", "").lower() for rule in ingress["spec"].get("rules") or ()):
+            table.hosts.setdefault(host, [])
+            if host and options.is_on("from-to-www-redirect"):
+                table.redirected_hosts[host[4:] if host.startswith("www.") else f"www.{host}"] = host
+        for key, rule in _parse_rules(ingress, options):
+            if key is None:
+                table.default = table.default or rule
+            elif denies_hosts:
+                denied_hosts[key] = [replace(rule, path="/", exact=False, pattern=None)]
+            elif not isinstance(rule.pattern, str):
+                table.hosts[key].append(rule)
+                table.pattern_size += 0 if rule.pattern is None else rule.pattern.programsize
+    table.hosts |= denied_hosts
+    for host, paths in table.hosts.items():
         paths.sort(key=lambda path_rule: (-len(path_rule.path.rstrip("/")), not path_rule.exact))
+        table.redirected_hosts.pop(host, None)
     return table
+
+
+def _parse_rules(ingress: Object, options: IngressOptions) -> Iterator[tuple[str | None, PathRule]]:
+    """The rules of an Ingress with their hosts. The host of the default backend is None."""
+    spec, namespace = ingress["spec"], ingress["metadata"]["namespace"]
+    http2, cors = options.values.get("backend-protocol", "").upper() == "GRPC", build_cors_filter(options)
+    tls_hosts = frozenset(host.lower() for tls in spec.get("tls") or () for host in tls.get("hosts") or ("",))
+    default_paths = [{"backend": spec.get("defaultBackend")}]
+    rules = [(rule.get("host", "").lower(), rule.get("http") or {}) for rule in spec.get("rules") or ()]
+    for host, http in ((None, dict[str, Any]()), *rules):
+        for entry in http.get("paths") or default_paths:
+            if (backend := _parse_backend(entry.get("backend"), namespace, http2)) is not None:
+                path, is_exact = entry.get("path") or "/", entry.get("pathType") == EXACT
+                pattern = compile_path(path) if http and options.is_regex(entry) else None
+                yield host, PathRule(path, is_exact, backend, options, cors, tls_hosts, pattern)
 
 
 def _age_sort_key(ingress: Object) -> tuple[str, str, str]:
@@ -92,6 +144,14 @@ def _parse_backend(source: Object | None, namespace: str, http2: bool) -> Servic
         return None
     port = service.get("port") or {}
     return ServiceBackend(namespace, service["name"], port.get("number") or port.get("name", ""), http2)
+
+
+def normalize_path(path: str) -> str:
+    """Resolve ``//``, ``.`` and ``..`` as a backend may, so that another spelling of a path gets the same rule."""
+    if "//" in path or "/." in path:
+        ending = "/" if path.endswith(("/", "/.", "/..")) else ""
+        path = posixpath.normpath(f"/{path.lstrip('/')}").rstrip("/") + ending or "/"
+    return path if path.isascii() else path.encode(errors="replace").decode()
 
 
 def parse_host_header(header: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from multidict import CIMultiDict
 
-from orchestrator.network.gateway_api.cors import cors_response_headers, is_preflight, preflight_response_headers
+from orchestrator.network.ingress.cors import cors_response_headers, is_preflight, preflight_response_headers
 
 CORS = {"allowOrigins": ["https://a.test", "https://*.b.test"], "allowMethods": ["GET", "PUT"], "maxAge": 60}
 

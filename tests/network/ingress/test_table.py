@@ -52,7 +52,7 @@ def test_the_longest_path_wins_and_an_exact_one_before_a_prefix() -> None:
         [ingress(rules=[rule("a.test", ("/", "Prefix", "all"), ("/v1", "Prefix", "v1"), ("/v1", "Exact", "x"))])]
     )
     backends = [table.find("a.test", path) for path in ("/", "/v1", "/v1/pods")]
-    assert [backend.service for backend in backends if backend] == ["all", "x", "v1"]
+    assert [backend.rule.backend.service for backend in backends if backend] == ["all", "x", "v1"]
 
 
 def test_a_host_is_more_specific_than_a_wildcard() -> None:
@@ -63,7 +63,7 @@ def test_a_host_is_more_specific_than_a_wildcard() -> None:
     ]
     table = build_table([ingress(rules=hosts)])
     requested_hosts = ("b.a.test", "c.a.test", "d.c.a.test", "a.test")
-    assert [backend.service for host in requested_hosts if (backend := table.find(host, "/"))] == [
+    assert [backend.rule.backend.service for host in requested_hosts if (backend := table.find(host, "/"))] == [
         "b",
         "some",
         "any",
@@ -75,7 +75,8 @@ def test_the_default_backend_serves_what_no_rule_does() -> None:
     table = build_table(
         [ingress(defaultBackend=service_backend("rest", "http"), rules=[rule("a.test", ("/api", "Prefix", "api"))])]
     )
-    assert table.find("a.test", "/other") == table.find("b.test", "/") == ServiceBackend("shop", "rest", "http")
+    assert table.find("a.test", "/other") == table.find("b.test", "/")
+    assert table.find("b.test", "/").rule.backend == ServiceBackend("shop", "rest", "http")
     assert build_table([ingress(rules=[rule("a.test", ("/api", "Prefix", "api"))])]).find("b.test", "/api") is None
 
 
@@ -84,7 +85,7 @@ def test_of_two_equal_rules_the_older_ingress_wins() -> None:
     old = ingress("b", "2026-01-01T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "old"))])
     backend = build_table([new, old]).find("a.test", "/")
     assert backend is not None
-    assert backend.service == "old"
+    assert backend.rule.backend.service == "old"
 
 
 @pytest.mark.parametrize(
@@ -97,7 +98,7 @@ def test_the_host_has_no_port(header: str, host: str) -> None:
 def test_the_annotation_of_ingress_nginx_names_backends_of_grpc() -> None:
     annotated = ingress(rules=[rule("a.test", ("/", "Prefix", "api"))])
     annotated["metadata"]["annotations"] = {"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"}
-    assert build_table([annotated]).find("a.test", "/x") == ServiceBackend("shop", "api", 80, http2=True)
+    assert build_table([annotated]).find("a.test", "/x").rule.backend == ServiceBackend("shop", "api", 80, http2=True)
 
 
 def test_a_backend_is_reached_by_the_first_ip_family_that_has_endpoints() -> None:

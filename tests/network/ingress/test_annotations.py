@@ -1,0 +1,203 @@
+"""Ingresses with the annotations of other controllers, from the API server through the router to a real backend."""
+
+from __future__ import annotations
+
+import socket
+import threading
+from contextlib import asynccontextmanager
+from datetime import UTC, datetime
+from ipaddress import ip_network
+from types import SimpleNamespace
+
+import aiohttp
+import pytest
+from aiohttp import web
+from yarl import URL
+
+from actors import child
+from orchestrator.api.ingress import NGINX
+from orchestrator.client.kinds import INGRESSES, SERVICES
+from orchestrator.cluster.host.ports import find_free_ports
+from orchestrator.daemon.manifests.classes import sync_ingress_classes
+from orchestrator.health import list_lasting_failures
+from orchestrator.network.ingress import listener
+from orchestrator.network.ingress.router import IngressRouter
+from orchestrator.network.ingress.table import IngressTable
+from orchestrator.pki.certificates import make_ca
+from tests.apiserver.harness import ApiServerHarness
+from tests.http.test_http2 import make_certificate_and_key
+from tests.network.ingress.test_forwarder import run_server
+from tests.polling import wait_until
+
+pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
+API = "/api(/|$)(.*)"
+PASSWORD = {"auth-type": "basic"}
+
+
+def build_ingress(name, annotations, path="/", class_name="podium", **spec):
+    annotations = {key if "/" in key else NGINX + key: value for key, value in annotations.items()}
+    backend = {"service": {"name": "web", "port": {"number": 80}}}
+    paths = [{"path": path, "pathType": "ImplementationSpecific", "backend": backend}]
+    spec |= {"ingressClassName": class_name, "rules": [{"host": "a.test", "http": {"paths": paths}}]}
+    return {"metadata": {"name": name, "namespace": "default", "annotations": annotations}, "spec": spec}
+
+
+async def echo_target(request):
+    return web.Response(text=request.raw_path, headers={"Vary": "Accept"})
+
+
+@asynccontextmanager
+async def serve(*ingresses, ports=None):
+    ports, events = ports or tuple(find_free_ports(2)), []
+    now = datetime.now(UTC)
+    pair = make_certificate_and_key(make_ca(now), now, "a.test")
+    async with ApiServerHarness.start() as api, run_server(echo_target) as port, aiohttp.ClientSession() as session:
+        client, informers = api.client, api.create_informers()
+        service = {"type": "ExternalName", "externalName": "127.0.0.1", "ports": [{"port": port, "name": "http"}]}
+        await client.create(SERVICES, {"metadata": {"name": "web"}, "spec": service}, "default")
+        await sync_ingress_classes(client, ["nginx", "traefik"])
+        for ingress in ingresses:
+            ingress["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["port"]["number"] = port
+            await client.create(INGRESSES, ingress)
+        recorder = SimpleNamespace(event=lambda *arguments, action: events.append(arguments[1:]))
+        arguments = client, informers, recorder, ["127.0.0.1"], lambda: pair, [ip_network("127.0.0.1/32")]
+        await api.system.spawn(child(lambda: IngressRouter(*arguments, ports=ports)), name="router")
+        await wait_until(lambda: "Served" in [event[1] for event in events])
+        status = (await client.list(INGRESSES)).objects()[0]["status"]
+        http, https = (entry["port"] for entry in status["loadBalancer"]["ingress"][0]["ports"])
+
+        async def ask(target, method="GET", secure=False, **headers):
+            url = URL(
+                f"https://127.0.0.1:{https}{target}" if secure else f"http://127.0.0.1:{http}{target}", encoded=True
+            )
+            headers = {"Host": "a.test"} | {name.replace("_", "-"): value for name, value in headers.items()}
+            async with session.request(method, url, headers=headers, allow_redirects=False, ssl=False) as response:
+                return response.status, response.headers.get("Location") or await response.text(), response.headers
+
+        def list_problems():
+            return [failure.cause for failure in list_lasting_failures(api.system)]
+
+        yield SimpleNamespace(ask=ask, ports=(http, https), events=events, client=client, list_problems=list_problems)
+
+
+@pytest.fixture(autouse=True)
+def avoid_usual_ports(monkeypatch):
+    monkeypatch.setattr(listener, "HTTP_PORTS", ())
+
+
+@pytest.mark.parametrize(
+    ("annotations", "path", "answers"),
+    [
+        (
+            {"rewrite-target": "/$2"},
+            API,
+            {
+                "/api": (200, "/"),
+                "/API/a?b=%20": (200, "/a?b=%20"),
+                "/api/a%20b%3F%25%C3%A9%0D": (200, "/a%20b%3F%25%C3%A9%0D"),
+                "/apis": (404,),
+                "/x/api": (404,),
+                "/api/../secret": (404,),
+            },
+        ),
+        ({"rewrite-target": "/"}, "/", {"/a": (200, "/a")}),
+        ({"rewrite-target": "$1"}, "/a(.*)", {"/a@b": (200, "/@b")}),
+        ({"rewrite-target": "/find?q=$1$7"}, "/(.*)", {"/a&b?c=d": (200, "/find?q=a%26b&c=d")}),
+        ({"use-regex": "true"}, "/v[0-9]+$", {"/v12": (200, "/v12"), "/v1/a": (404,)}),
+        ({"app-root": "/app"}, "/", {"/": (302, "/app"), "/app": (200, "/app")}),
+        ({"permanent-redirect": "https://b.test$request_uri"}, "/", {"/a?b": (301, "https://b.test/a?b")}),
+        ({"permanent-redirect": "http://b.test", "permanent-redirect-code": "308"}, "/", {"/": (308, "http://b.test")}),
+        ({"temporal-redirect": "http://b.test/$1", "use-regex": "true"}, "/a/(.*)", {"/a/b": (302, "http://b.test/b")}),
+        ({"permanent-redirect": "http://b.test/\r\nA: b"}, "/", {"/": (200, "/")}),
+    ],
+)
+async def test_rewrites_and_redirects_follow_ingress_nginx(annotations, path, answers):
+    async with serve(build_ingress("web", annotations, path)) as router:
+        assert {target: (await router.ask(target))[: len(answer)] for target, answer in answers.items()} == answers
+
+
+@pytest.mark.parametrize(
+    ("class_name", "annotations", "hosts", "redirects"),
+    [
+        ("nginx", {}, ["*.test"], True),
+        ("nginx", {}, ["b.test"], False),
+        ("nginx", {"ssl-redirect": "false"}, ["a.test"], False),
+        ("podium", {}, ["a.test"], False),
+        ("podium", {"ssl-redirect": "true"}, ["a.test"], True),
+        ("podium", {"force-ssl-redirect": "true"}, ["b.test"], True),
+        ("traefik", {"force-ssl-redirect": "true"}, ["a.test"], False),
+    ],
+)
+async def test_http_redirects_to_the_https_port(class_name, annotations, hosts, redirects):
+    async with serve(build_ingress("web", annotations, class_name=class_name, tls=[{"hosts": hosts}])) as router:
+        expected = (308, f"https://a.test:{router.ports[1]}/a?b") if redirects else (200, "/a?b")
+        assert (await router.ask("/a?b"))[:2] == expected
+        assert (await router.ask("/a?b", secure=True))[0] == 200
+
+
+async def test_the_host_with_www_redirects_to_the_host_of_the_rule():
+    async with serve(build_ingress("web", {"from-to-www-redirect": "true"})) as router:
+        assert (await router.ask("/a", Host="www.a.test:81"))[:2] == (308, "http://a.test:81/a")
+
+
+@pytest.mark.parametrize(
+    ("origins", "allowed"),
+    [(None, "*"), ("http://c.test, https://*.test", "https://b.test"), ("http://c.test", None), ("b.test", None)],
+)
+async def test_cors_allows_only_the_listed_origins(origins, allowed):
+    annotations = {"enable-cors": "true", "cors-max-age": "0"} | ({"cors-allow-origin": origins} if origins else {})
+    async with serve(build_ingress("web", annotations)) as router:
+        _, _, headers = await router.ask("/", Origin="https://b.test")
+        assert (headers.get("Access-Control-Allow-Origin"), headers["Vary"]) == (allowed, "Accept, Origin")
+        code, _, headers = await router.ask(
+            "/", "OPTIONS", Origin="https://b.test", Access_Control_Request_Method="PUT"
+        )
+        assert (code, headers.get("Access-Control-Allow-Origin")) == (204, allowed)
+        assert headers.get("Access-Control-Max-Age") == (allowed and "0")
+
+
+@pytest.mark.parametrize(
+    ("class_name", "annotations", "path", "codes"),
+    [
+        ("podium", PASSWORD, "/admin", (200, 200)),
+        ("nginx", PASSWORD, "/admin", (403, 200)),
+        ("nginx", {"whitelist-source-range": "10.0.0.0/8"}, "/admin", (403, 200)),
+        ("nginx", {"auth-tls-secret": "default/ca"}, "/admin", (403, 403)),
+        ("nginx", PASSWORD | {"use-regex": "true"}, "/(?!open)", (403, 403)),
+        ("traefik", {"traefik.ingress.kubernetes.io/router.middlewares": "login@file"}, "/admin", (403, 200)),
+    ],
+)
+async def test_missing_access_control_is_a_problem_and_denies_under_other_classes(class_name, annotations, path, codes):
+    async with serve(build_ingress("admin", annotations, path, class_name), build_ingress("web", {})) as router:
+        for target in ("/admin", "//admin", "/a/../admin/", "/%61dmin"):
+            assert (await router.ask(target))[0] == codes[0]
+        assert (await router.ask("/open"))[0] == codes[1]
+        [problem] = router.list_problems()
+        assert problem.endswith("answers 403" if codes[0] == 403 else "serves everybody")
+        assert ("Warning", "IgnoredAnnotations") in [event[:2] for event in router.events]
+        await router.client.patch(INGRESSES, "admin", "default", {"metadata": {"annotations": None}})
+        await wait_until(lambda: not router.list_problems())
+        assert (await router.ask("/admin"))[0] == 200
+
+
+async def test_annotations_that_restrict_nobody_do_not_deny():
+    annotations = {"whitelist-source-range": "0.0.0.0/0,::/0", "enable-global-auth": "false"}
+    async with serve(build_ingress("web", annotations, class_name="nginx")) as router:
+        assert ((await router.ask("/"))[0], router.list_problems()) == (200, [])
+        assert router.events[0][2] == f"the built-in router ignores {NGINX}enable-global-auth"
+
+
+async def test_an_explosive_pattern_ends_and_costly_matching_leaves_the_event_loop(monkeypatch):
+    threads, find = [], IngressTable.find
+    monkeypatch.setattr(IngressTable, "find", lambda *args: threads.append(threading.current_thread()) or find(*args))
+    async with serve(build_ingress("web", {"use-regex": "true"}, "/(a+)+(b{100})?$")) as router:
+        assert [(await router.ask(f"/{'a' * length}!"))[0] for length in (100, 8000)] == [404, 404]
+    assert [thread is threading.current_thread() for thread in threads] == [True, False]
+
+
+async def test_the_configured_ports_are_used_and_a_taken_one_is_a_problem():
+    with socket.create_server(("127.0.0.1", 0)) as taken:
+        ports = taken.getsockname()[1], *find_free_ports(1)
+        async with serve(build_ingress("web", {}), ports=ports) as router:
+            assert (router.ports[1], (await router.ask("/"))[0]) == (ports[1], 200)
+            assert router.list_problems() == [f"port {ports[0]}: cannot be opened, so {router.ports[0]} is used"]
