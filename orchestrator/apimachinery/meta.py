@@ -47,6 +47,8 @@ __all__ = [
     "validate_object_meta_update",
 ]
 
+BUILT_IN_LABEL = "podium.dev/built-in"
+"""Marks the classes that a daemon has added, as opposed to those of the user."""
 MAX_ANNOTATION_BYTES = 256 * 1024
 """Maximum size of all annotations of an object, keys and values together."""
 MAX_GENERATED_BASE = 58

@@ -106,6 +106,8 @@ class ComponentFactory:
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}
         """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""
+        self.is_daemon = False
+        """See ``ClusterRuntime.is_daemon``."""
         self.started = asyncio.Event()
         """Cleared while the controllers run before the kubelets and the metrics collector, which they must wait for."""
         self.started.set()
@@ -260,6 +262,7 @@ class ComponentFactory:
             "started_at": self._system.clock.time(),
             "ask_node": self.ask_node_about_volume,
             "list_missing_nodes": partial(list_missing_nodes, self._config.data_dir),
+            "serves_local_path": self.is_daemon,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
             "send_aggregated": partial(self._send_to_aggregated_api, entry.identity),

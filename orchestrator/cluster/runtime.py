@@ -32,8 +32,10 @@ from actors import (
 from actors.remoting.placement import Placed
 from actors.remoting.process import NodeProcess
 from actors.system import Tap
+from orchestrator.api.volumes import DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery import interned
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.meta import BUILT_IN_LABEL, find_newest_default
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
@@ -105,6 +107,8 @@ class ClusterRuntime:
     retention = DEFAULT_RETENTION
     plugins: Sequence[Plugin] = ()
     """Admission plugins of the API server, besides the built-in ones."""
+    is_daemon = False
+    """Whether the cluster is a daemon's, which has the add-ons of kind and k3d. Set it before the start."""
 
     def __init__(
         self,
@@ -169,6 +173,7 @@ class ClusterRuntime:
             pki=self.pki,
             make_http_server=self.make_http_server,
         )
+        self.components.is_daemon = self.is_daemon
         self.network, self.node_factory = self.components.network, self.components.nodes
         try:
             await self._start_components()
@@ -270,7 +275,9 @@ class ClusterRuntime:
         """Create a default StorageClass if the cluster has none, so that volume claims are provisioned."""
         if self.components.server_config.features.hides("storage.k8s.io", "v1", "storageclasses"):
             return
-        if not (await self.client.list(STORAGECLASSES)).items:
+        classes = (await self.client.list(STORAGECLASSES)).objects()
+        own_classes = [entry for entry in classes if BUILT_IN_LABEL not in (entry["metadata"].get("labels") or ())]
+        if not own_classes and not find_newest_default(classes, DEFAULT_CLASS_ANNOTATIONS):
             from orchestrator.controllers.volumes.provisioner import build_default_storage_class
 
             try:
@@ -532,6 +539,7 @@ class ClusterRuntime:
         listen = self.config.listen
         worker_info = {
             "kernel": self.config.kernel,
+            "is_daemon": self.is_daemon,
             "reachable": self.network.services_reachable,
             "node_network": str(self.network.node_network or ""),
             "node_ipv6_network": str(self.network.node_ipv6_network or ""),

@@ -166,7 +166,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "volume-provisioner",
         "volumes.provisioner:VolumeProvisioner",
         "persistent-volume-binder",
-        ("base_path", "ask_node", "started_at", "list_missing_nodes"),
+        ("base_path", "ask_node", "started_at", "list_missing_nodes", "serves_local_path"),
     ),
     ControllerEntry("ephemeral-volume", "volumes.ephemeral:EphemeralVolumeController", "ephemeral-volume-controller"),
     ControllerEntry("volume-attachment", "volumes.attachment:AttachDetachController", "attachdetach-controller"),

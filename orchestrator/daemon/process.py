@@ -203,6 +203,7 @@ async def serve_cluster(
     check = await check_succession(config)
     pki, kubeconfigs = _load_keys(config, directory), KubeconfigPublisher(directory)
     cluster = _choose_cluster_class(config)(config, pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
+    cluster.is_daemon = True
     with explain_start_errors(cluster.system, directory, StartError):
         if not await start_cluster(cluster, control, check):
             return

@@ -57,6 +57,7 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
     await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
     group_degradations = partial(components.group_degradations, is_starting=True)  # The daemon checks the rest.
     await system.spawn(build_component_spec(WorkerReporter, WORKER_REPORTER, group_degradations))
+    components.is_daemon = daemon_info["is_daemon"]
     components.kubelet_ports = daemon_info["ports"]
     components.network.adopt_settings(
         daemon_info["reachable"],

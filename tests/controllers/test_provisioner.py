@@ -3,12 +3,22 @@
 import pytest
 
 from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, list_volume_nodes
-from orchestrator.client.kinds import EVENTS, NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
+from orchestrator.client.kinds import (
+    DEPLOYMENTS,
+    EVENTS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    STORAGECLASSES,
+)
 from orchestrator.controllers.volumes.binder import VolumeBinder
+from orchestrator.controllers.volumes.local_path import LOCAL_PATH_PROVISIONER
 from orchestrator.controllers.volumes.provisioner import NODE_RETRY_SECONDS, build_default_storage_class
 from tests.controllers.harness import ControllerHarness
 from tests.controllers.machines import BASE, Machine, add_nodes, start_provisioner
 from tests.controllers.test_volumes import claim, get_claim_binding, pod_with_claim, volume
+from tests.e2e.workloads import deployment
 
 LEGACY_DIRECTORY = "default-data-pvc-1"
 
@@ -227,3 +237,49 @@ async def test_after_a_restore_a_claim_waits_for_a_machine_that_joined_after_the
     await add_nodes(harness, late)
     await wait_for_retry(harness)
     assert (await get_holders(harness), first.directories) == (["late"], {})
+
+
+async def create_local_path_claim(harness, **fields):
+    storage_class = {"metadata": {"name": "fast"}, "provisioner": LOCAL_PATH_PROVISIONER, **fields}
+    await harness.client.create(STORAGECLASSES, storage_class)
+    await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="fast"))
+    await harness.settle()
+
+
+async def install_real_provisioner(harness, *args):
+    container = {"name": "main", "image": "rancher/local-path-provisioner:v0.0.32", "args": list(args)}
+    await harness.client.create(DEPLOYMENTS, deployment("real", container, 1), "default")
+
+
+async def test_a_local_path_volume_grows_and_is_removed_even_after_the_real_provisioner_came(harness):
+    machine = Machine("n1")
+    await start_provisioner(harness, machine, serves_local_path=True)
+    await create_local_path_claim(harness, allowVolumeExpansion=True, parameters={"nodePath": "/mnt"})
+    assert await list_warnings(harness) == {"the built-in provisioner ignores the parameters nodePath of the class"}
+    await install_real_provisioner(harness)
+    change = {"spec": {"resources": {"requests": {"storage": "9Gi"}}}}
+    await harness.client.patch(PERSISTENTVOLUMECLAIMS, "data", "default", change)
+    assert await get_holders(harness) == ["n1"]
+    assert (await harness.objects(PERSISTENTVOLUMES))[0]["spec"]["capacity"] == {"storage": "9Gi"}
+    await delete_claim(harness)
+    assert (await harness.objects(PERSISTENTVOLUMES), machine.directories) == ([], {})
+
+
+@pytest.mark.parametrize(
+    ("args", "volumes"),
+    [((), 0), ((f"--provisioner-name={LOCAL_PATH_PROVISIONER}",), 0), (("--provisioner-name", "a.test/b"), 1)],
+)
+async def test_local_path_claims_are_left_to_the_real_provisioner_while_it_is_installed(harness, args, volumes):
+    await start_provisioner(harness, Machine("n1"), serves_local_path=True)
+    await install_real_provisioner(harness, *args)
+    await create_local_path_claim(harness)
+    assert len(await harness.objects(PERSISTENTVOLUMES)) == volumes
+    await harness.client.delete(DEPLOYMENTS, "real", "default")
+    await wait_for_retry(harness)
+    assert await get_holders(harness) == ["n1"]
+
+
+async def test_only_a_daemon_provisions_local_path_claims(harness):
+    await start_provisioner(harness, Machine("n1"))
+    await create_local_path_claim(harness)
+    assert await harness.objects(PERSISTENTVOLUMES) == []

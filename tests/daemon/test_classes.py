@@ -1,8 +1,8 @@
 """The classes that a daemon adds at its start."""
 
 from orchestrator.api.ingress import CONTROLLER
-from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES
-from orchestrator.daemon.manifests.classes import sync_ingress_classes
+from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, STORAGECLASSES
+from orchestrator.daemon.manifests.classes import create_local_path_class, sync_ingress_classes
 from tests.apiserver.harness import start_api_server
 from tests.network.ingress.test_annotations import build_ingress
 
@@ -27,3 +27,16 @@ async def test_the_users_ingress_classes_are_neither_changed_nor_deleted():
         assert await sync_ingress_classes(api.client, ["nginx", "traefik"]) == ["nginx"]
         assert await sync_ingress_classes(api.client, []) == []
         assert (await api.client.list(INGRESSCLASSES)).objects() == own
+
+
+async def test_the_users_local_path_class_is_kept():
+    async with start_api_server() as api:
+        own = await api.client.create(STORAGECLASSES, {"metadata": {"name": "local-path"}, "provisioner": "a.test/b"})
+        await create_local_path_class(api.client)
+        assert (await api.client.list(STORAGECLASSES)).objects() == [own]
+
+
+async def test_an_embedded_cluster_gets_no_further_classes(cluster):
+    assert [entry["metadata"]["name"] for entry in (await cluster.client.list(STORAGECLASSES)).objects()] == [
+        "standard"
+    ]

@@ -32,7 +32,15 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.cache import Index
-from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
+from orchestrator.client.kinds import (
+    DEPLOYMENTS,
+    NODES,
+    PERSISTENTVOLUMECLAIMS,
+    PERSISTENTVOLUMES,
+    PODS,
+    STORAGECLASSES,
+    Kind,
+)
 from orchestrator.client.nodes.volumes import DirectoryAction, ManageVolumeDirectory, VolumeDirectory
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete, patch
@@ -42,6 +50,7 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import PENDING, get_pod_info
+from orchestrator.controllers.volumes.local_path import LOCAL_PATH_PROVISIONER, has_real_provisioner
 from orchestrator.controllers.volumes.matching import (
     BY_CLAIM,
     build_claim_ref,
@@ -81,7 +90,7 @@ def needs_provisioning(claim: View) -> bool:
     return (
         not claim.deleting
         and not claim.spec.get("volumeName")
-        and claim.annotations.get(PROVISIONER) == LOCAL_PROVISIONER
+        and claim.annotations.get(PROVISIONER) in (LOCAL_PROVISIONER, LOCAL_PATH_PROVISIONER)
     )
 
 
@@ -144,6 +153,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     ``base_path`` is the directory of the volumes on the provisioner's own machine. ``started_at`` is when the daemon
     started, in Unix seconds. ``list_missing_nodes`` returns the former nodes that may have used a claim of a given age.
+    With ``serves_local_path``, it also provisions the claims of ``rancher.io/local-path`` until that is installed.
     """
 
     def __init__(
@@ -153,11 +163,13 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         ask_node: AskNode,
         started_at: float = 0.0,
         list_missing_nodes: Callable[[float], Iterable[str]] = lambda created: (),
+        serves_local_path: bool = False,
         **options: Any,
     ) -> None:
         super().__init__(*args, **options)
         self._base_path = base_path.rstrip("/")
         self._ask_node = ask_node
+        self._serves_local_path = serves_local_path
         self._started_at = started_at
         self._list_missing_nodes = list_missing_nodes
 
@@ -170,7 +182,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {STORAGECLASSES: {}, NODES: {}}
+        return {STORAGECLASSES: {}, NODES: {}} | ({DEPLOYMENTS: {}} if self._serves_local_path else {})
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         """The volumes of a pod that has just been bound to a node."""
@@ -192,6 +204,14 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         storage_class = self.cache(STORAGECLASSES).get_key(get_storage_class_name(claim))
         if storage_class is None or f"pvc-{claim.uid}" in self.cache(PERSISTENTVOLUMES):
             return DONE
+        if claim.annotations[PROVISIONER] == LOCAL_PATH_PROVISIONER:
+            if not self._serves_local_path:
+                return DONE
+            if has_real_provisioner(self.cache(DEPLOYMENTS).list()):
+                return requeue_after(NODE_RETRY_SECONDS)  # It may be uninstalled before it acts.
+            if parameters := storage_class.rest.get("parameters"):
+                text = f"the built-in provisioner ignores the parameters {', '.join(sorted(parameters))} of the class"
+                self.event(PERSISTENTVOLUMECLAIMS, claim, "IgnoredParameters", text, warning=True)
         if error := _describe_unsupported_claim(claim):
             self.event(PERSISTENTVOLUMECLAIMS, claim, "ProvisioningFailed", error, warning=True)
             return DONE
@@ -220,13 +240,12 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return DONE
 
     async def _expand_volume(self, claim: View) -> Outcome:
-        if claim.annotations.get(PROVISIONER) != LOCAL_PROVISIONER:
-            text = "waiting for an external controller to expand this PVC"
-            self.event(PERSISTENTVOLUMECLAIMS, claim, "ExternalExpanding", text)
-            return DONE
         """Record the larger size in the volume; the binder copies it to the claim. The directory has no size."""
         volume = self.cache(PERSISTENTVOLUMES).get_key(claim.spec.get("volumeName", ""))
         if volume is None or volume.annotations.get(PROVISIONED_BY) != LOCAL_PROVISIONER:
+            if claim.annotations.get(PROVISIONER) != LOCAL_PROVISIONER:
+                text = "waiting for an external controller to expand this PVC"
+                self.event(PERSISTENTVOLUMECLAIMS, claim, "ExternalExpanding", text)
             return DONE
         size = get_requested_size(claim)
         if compare_quantities(size, volume.spec["capacity"]["storage"]) <= 0:

@@ -6,11 +6,16 @@ from collections.abc import Sequence
 
 from orchestrator.api.ingress import BORROWED_CLASSES, CONTROLLER, get_class_name
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import BUILT_IN_LABEL
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, Kind
+from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, STORAGECLASSES, Kind
+from orchestrator.controllers.volumes.local_path import LOCAL_PATH_CLASS, LOCAL_PATH_FIELDS
 
-BUILT_IN_LABEL = "podium.dev/built-in"
+
+async def create_local_path_class(client: Client) -> None:
+    if await _find_class(client, STORAGECLASSES, LOCAL_PATH_CLASS) is None:
+        await _create_class(client, STORAGECLASSES, LOCAL_PATH_CLASS, LOCAL_PATH_FIELDS)
 
 
 async def sync_ingress_classes(client: Client, names: Sequence[str]) -> list[str]:

@@ -17,7 +17,7 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier, wait_until_usable
-from orchestrator.daemon.manifests.classes import sync_ingress_classes
+from orchestrator.daemon.manifests.classes import create_local_path_class, sync_ingress_classes
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
 from orchestrator.health import BackgroundWork
@@ -65,6 +65,7 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
 async def _create_classes(cluster: ClusterRuntime, client: Client) -> None:
     config = cluster.config
     try:
+        await create_local_path_class(client)
         if config.ingress.classes or not config.joins:
             for name in await sync_ingress_classes(client, config.ingress.classes):
                 cause = "the setting ingress.classes names it, but it belongs to another controller"
