@@ -45,6 +45,7 @@ nav:
           - guides/tilt.md
           - guides/skaffold.md
           - guides/expose-services.md
+          - guides/ingress.md
           - guides/storage.md
           - guides/rootless.md
           - guides/docker-desktop.md

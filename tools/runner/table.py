@@ -76,6 +76,7 @@ STEPS = [
         Part("separate-engine", "full", "e2e/test_separate_engine.py"),
         Part("throwaway", "full", "e2e/test_throwaway_cluster.py"),
         Part("bench", "full", "e2e/test_bench.py"),
+        Part("add-ons", "full", "e2e/test_traefik.py e2e/test_built_in_classes.py"),
         Part("years", "full", "e2e/test_years.py"),
         Part("etcd", "full", "store/test_etcd_operation.py e2e/test_etcd_rollback.py"),
         Part("faults", "full", "e2e/test_kill.py e2e/test_docker_faults.py e2e/test_full_disk.py"),
