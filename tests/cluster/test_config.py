@@ -1,10 +1,13 @@
 import re
-from dataclasses import fields
+from argparse import Namespace
+from dataclasses import fields, replace
 from pathlib import Path
 
 import pytest
 import yaml
 
+from orchestrator.cli.container.start import start_in_container
+from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, document, load, parse_listen, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule, read_rule
@@ -163,3 +166,9 @@ def test_an_invalid_setting_is_reported_with_its_file_and_line(tmp_path: Path) -
 def test_a_wrong_ingress_section_is_refused(section):
     with pytest.raises(ConfigError, match=r"ingress\."):
         settings({"ingress": section})
+
+
+def test_a_cluster_in_a_container_refuses_ingress_ports():
+    config = ClusterConfig(**settings({"ingress": {"httpPort": 8080}}))
+    with pytest.raises(CommandError, match="chooses its Ingress ports"):
+        start_in_container(Namespace(members=1, join=None), replace(config, data_dir=Path("unused")))

@@ -18,7 +18,9 @@ def test_a_pod_writes_to_a_local_path_claim_and_a_deleted_default_class_returns(
     try:
         space = NamespaceClient(daemon, "shop")
         space("apply", "-f", "-", stdin=CLAIM)
-        writer = shell("process", "touch $PODIUM_ROOT/data/a; sleep 600", volumeMounts=[{"name": "data", "mountPath": "/data"}])
+        writer = shell(
+            "process", "touch $PODIUM_ROOT/data/a; sleep 600", volumeMounts=[{"name": "data", "mountPath": "/data"}]
+        )
         space.apply(pod("writer", writer, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}]))
         space.wait("the file", lambda: list(tmp_path.glob("claims/shop-data-*/a")))
         daemon.kubectl("delete", "storageclass", "standard")

@@ -37,6 +37,8 @@ class PathRule:
     tls_hosts: frozenset[str]
     pattern: Any = None
     """The compiled path, if it is a regular expression."""
+    matches_any_suffix: bool = False
+    """Set for a denied ImplementationSpecific path, because ``/admin`` protects ``/admin.php`` in other controllers."""
 
     def match(self, path: str) -> tuple[str, ...] | None:
         """The groups of the match, if there is one. A prefix matches whole elements: ``/a`` matches ``/a/b`` and not
@@ -45,6 +47,8 @@ class PathRule:
             match = self.pattern.match(path)
             return None if match is None else match.groups("")
         prefix = self.path.rstrip("/")
+        if self.matches_any_suffix:
+            return () if path.lower().startswith(prefix.lower()) else None
         matches = path == self.path if self.exact else path == prefix or path.startswith(f"{prefix}/")
         return () if matches else None
 
@@ -130,7 +134,8 @@ def _parse_rules(ingress: Object, options: IngressOptions) -> Iterator[tuple[str
             if (backend := _parse_backend(entry.get("backend"), namespace, http2)) is not None:
                 path, is_exact = entry.get("path") or "/", entry.get("pathType") == EXACT
                 pattern = compile_path(path) if http and options.is_regex(entry) else None
-                yield host, PathRule(path, is_exact, backend, options, cors, tls_hosts, pattern)
+                is_open_ended = options.is_denied and entry.get("pathType") == "ImplementationSpecific"
+                yield host, PathRule(path, is_exact, backend, options, cors, tls_hosts, pattern, is_open_ended)
 
 
 def _age_sort_key(ingress: Object) -> tuple[str, str, str]:

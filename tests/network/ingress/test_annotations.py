@@ -169,7 +169,7 @@ async def test_cors_allows_only_the_listed_origins(origins, allowed):
 )
 async def test_missing_access_control_is_a_problem_and_denies_under_other_classes(class_name, annotations, path, codes):
     async with serve(build_ingress("admin", annotations, path, class_name), build_ingress("web", {})) as router:
-        for target in ("/admin", "//admin", "/a/../admin/", "/%61dmin"):
+        for target in ("/admin", "//admin", "/a/../admin/", "/%61dmin", "/admin.php"):
             assert (await router.ask(target))[0] == codes[0]
         assert (await router.ask("/open"))[0] == codes[1]
         [problem] = router.list_problems()
