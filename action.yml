@@ -54,7 +54,7 @@ runs:
         PODIUM_ARGUMENTS: ${{ inputs.explore }}
       run: eval 'podium explore --output "$RUNNER_TEMP/podium-explore"' "$PODIUM_ARGUMENTS"
     - if: ${{ !cancelled() && steps.explore.outcome != 'skipped' }}
-      uses: actions/upload-artifact@v4
+      uses: actions/upload-artifact@v6
       with:
         name: ${{ inputs.logs-artifact }}
         path: ${{ runner.temp }}/podium-explore

@@ -196,9 +196,11 @@ def _run_with_daemon(options: argparse.Namespace) -> int:
     """Run the command with a daemon. ``PODIUM_DATA_DIR`` makes ``podium`` commands within it use that daemon."""
     from orchestrator.testing.disposable import create_disposable_data_dir
 
-    if sys.platform != "linux":
+    if sys.platform != "linux" and options.runtime in ("cri", "process"):
+        raise CommandError(f"podium test: the {options.runtime} runtime needs Linux", code=2)
+    if not hasattr(os, "geteuid"):
         cause = f"the file {options.config}" if options.runtime == "simulated" else f"the {options.runtime} runtime"
-        raise CommandError(f"podium test: {cause} needs Linux", code=2)
+        raise CommandError(f"podium test: {cause} needs Linux or macOS; on Windows, run it in WSL 2", code=2)
     with create_disposable_data_dir() as data_dir:
         _start_daemon(data_dir, options)
         environment = build_environment(data_dir / "kubeconfig", {"PODIUM_DATA_DIR": str(data_dir)}, os.environ)
@@ -217,12 +219,18 @@ def _run_with_daemon(options: argparse.Namespace) -> int:
 
 def _start_daemon(data_dir: Path, options: argparse.Namespace) -> None:
     from orchestrator.cli.background import start_detached_daemon
+    from orchestrator.cli.container.detection import needs_container
     from orchestrator.cluster.config import ClusterConfig
 
     config = ClusterConfig(data_dir, ("127.0.0.1", 0), **options.settings)
     config = replace(config, nodes=options.nodes, runtime=options.runtime, apiserver=config.apiserver | options.flags)
     try:
-        record = start_detached_daemon(config)
+        if needs_container(data_dir, config.runtime):
+            from orchestrator.cli.container.start import start_temporary_container
+
+            record = start_temporary_container(config)
+        else:
+            record = start_detached_daemon(config)
     except CommandError as error:
         message, log = str(error).removeprefix("podium up: "), data_dir / "daemon.log"
         if str(log) in message:  # The log is about to be deleted.

@@ -1,12 +1,14 @@
 """A daemon creates the Service kube-dns, and leaves the user's Services alone."""
 
 import asyncio
+from functools import partial
 
 import pytest
 
 from orchestrator import Cluster
 from orchestrator.client.kinds import SERVICES
-from orchestrator.daemon.manifests.dns_service import RETRY_SECONDS, DnsServiceCreator
+from orchestrator.daemon.manifests.addon_creator import RETRY_SECONDS, AddonCreator
+from orchestrator.daemon.manifests.dns_service import DNS_SERVICE, create_dns_service
 
 ADDRESS = "10.96.0.10"
 
@@ -20,7 +22,8 @@ async def cluster():
 async def start_creator(cluster):
     """Returns the Services of kube-system after the first attempt."""
     attempted = asyncio.Event()
-    await cluster.system.spawn(DnsServiceCreator, cluster.client, ADDRESS, "cluster.local", attempted)
+    create = partial(create_dns_service, cluster.client, ADDRESS, "cluster.local")
+    await cluster.system.spawn(AddonCreator, create, DNS_SERVICE, attempted)
     await attempted.wait()
     return (await cluster.client.list(SERVICES, "kube-system")).objects()
 

@@ -191,3 +191,11 @@ def test_the_image_runs_with_the_settings_of_the_compose_example(user):
     finally:
         user.engine.remove_containers_and_volumes()
         user.engine.docker("network", "rm", "compose")
+
+
+def test_podium_test_runs_its_cluster_in_a_container_and_leaves_nothing(user):
+    podium = " ".join(user.command)
+    script = f"{podium} apply -f {WEB} && {podium} rollout status deploy/web --timeout 5m && docker ps"
+    assert "podium-" in user.podium("test --runtime docker -- sh -c", script)
+    assert user.engine.docker("ps", "--all", "--quiet") == user.engine.docker("volume", "ls", "--quiet") == ""
+    assert not (user.home / ".kube").exists()

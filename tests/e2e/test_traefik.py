@@ -11,6 +11,7 @@ import pytest
 import yaml
 
 from orchestrator.cluster.host.ports import find_free_ports
+from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 
@@ -23,7 +24,7 @@ IMAGE = "traefik:e2e"
 def manifest():
     """The example, with an image that is imported from the installed program."""
     if (program := shutil.which("traefik")) is None:
-        pytest.skip("needs Traefik, such as the package traefik of conda-forge")
+        skip_unavailable("no traefik (conda-forge: traefik)")
     require_docker()
     archive = io.BytesIO()
     with tarfile.open(fileobj=archive, mode="w", dereference=True) as tar:

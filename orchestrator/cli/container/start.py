@@ -79,6 +79,18 @@ def start_in_container(options: argparse.Namespace, config: ClusterConfig) -> in
     return 0
 
 
+def start_temporary_container(config: ClusterConfig) -> DaemonRecord:
+    """Start a new cluster for ``podium test``, which leaves the usual ports and the user's kubeconfig alone."""
+    assert config.data_dir is not None
+    options = argparse.Namespace(members=1, join=None, listen=None, config=None)
+    _check_options(options, config)
+    engine, image = Engine.from_environment(), DaemonImage()
+    request = _build_port_request(options, config, engine.find_host())._replace(is_named=True)
+    archive = settings.pack_settings(config, request.host)
+    image.provide(engine, _print_notice)
+    return _wait_for_daemon(_replace_container(config.data_dir, engine, None, image.name, request, archive))
+
+
 def _check_options(options: argparse.Namespace, config: ClusterConfig) -> None:
     if options.members != 1 or options.join:
         raise CommandError("podium up: a daemon in a container cannot be one of several members", code=2)

@@ -16,14 +16,18 @@ from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
+from orchestrator.daemon.manifests.addon_creator import AddonCreator
 from orchestrator.daemon.manifests.applier import ApplyManifests, ManifestApplier, wait_until_usable
 from orchestrator.daemon.manifests.classes import create_local_path_class, sync_ingress_classes
+from orchestrator.daemon.manifests.dns_service import DNS_SERVICE, create_dns_service
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
 from orchestrator.health import BackgroundWork
 
 FIRST_APPLY_SECONDS = 20.0
 """How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""
+ADDON_SECONDS = 2.0
+"""How long the start waits for the Service kube-dns and the built-in classes, which a webhook can delay."""
 MAX_PROBLEMS = 5
 """The most problems that are shown as degradations. The Events have all of them."""
 REMEDY = "correct the file, which is applied when it changes"
@@ -35,16 +39,19 @@ LOCAL_REGISTRY = BackgroundWork(
     min_seconds=0,
 )
 CLASSES = BackgroundWork(
-    "built-in-classes",
-    "a built-in class is not created",
-    "remove the cause, then restart the cluster",
+    "built-in-classes", "a built-in class is missing", "remove the cause, or create the class yourself"
+)
+TAKEN_CLASSES = BackgroundWork(
+    "ingress-classes",
+    "the built-in router does not serve a class",
+    "delete the class or change the setting, then restart the cluster",
     min_failures=1,
     min_seconds=0,
 )
 
 
 async def apply_startup_objects(cluster: ClusterRuntime) -> None:
-    """Wait until pods can be created, publish the local registry, start applying the manifests, and add classes."""
+    """Wait until pods can be created, publish the local registry, apply the manifests, and create the add-ons."""
     config, client = cluster.config, cluster.client_for(ADMIN_IDENTITY)
     assert config.data_dir is not None
     await wait_until_usable(client, [("Namespace", "default"), ("Namespace", "kube-system")])
@@ -59,19 +66,28 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
     applier = await cluster.system.spawn(build_component_spec(factory, "manifests"))
     with suppress(AskTimeout, Down):  # The cluster is usable without its manifests, and the actor keeps trying.
         await applier.ask(ApplyManifests(), timeout=FIRST_APPLY_SECONDS)
-    await _create_classes(cluster, client)  # after the manifests, which may have classes of the same names
+    await _create_addons(cluster, client)  # After the manifests, which may have objects of the same names.
+
+
+async def _create_addons(cluster: ClusterRuntime, client: Client) -> None:
+    create_service = partial(create_dns_service, client, cluster.network.dns_address, cluster.config.cluster_domain)
+    attempts = []
+    for create, work in ((create_service, DNS_SERVICE), (partial(_create_classes, cluster, client), CLASSES)):
+        attempts.append(asyncio.Event())
+        await cluster.system.spawn(build_component_spec(partial(AddonCreator, create, work, attempts[-1]), work.name))
+    with suppress(TimeoutError):
+        async with asyncio.timeout(ADDON_SECONDS):
+            for attempted in attempts:
+                await attempted.wait()
 
 
 async def _create_classes(cluster: ClusterRuntime, client: Client) -> None:
     config = cluster.config
-    try:
-        await create_local_path_class(client)
-        if config.ingress.classes or not config.joins:
-            for name in await sync_ingress_classes(client, config.ingress.classes):
-                cause = "the setting ingress.classes names it, but it belongs to another controller"
-                CLASSES.report_failure(cause, subject=f"ingressclass/{name}", system=cluster.system)
-    except (StatusError, TransportError) as error:
-        CLASSES.report_failure(error, system=cluster.system)
+    await create_local_path_class(client)
+    if config.ingress.classes or not config.joins:
+        for name in await sync_ingress_classes(client, config.ingress.classes):
+            cause = "the setting ingress.classes names it, but it belongs to another controller"
+            TAKEN_CLASSES.report_failure(cause, subject=f"ingressclass/{name}", system=cluster.system)
 
 
 async def _read_in_thread(path: Path) -> list[Manifest]:
