@@ -129,7 +129,7 @@ class HttpTransport:
             except (aiohttp.ClientError, TimeoutError, OSError) as failure:
                 self._switch_server(access)
                 if not remaining or not (safe or isinstance(failure, NOT_SENT_ERRORS)):
-                    raise TransportError(operation, f"{type(failure).__name__}: {failure}") from failure
+                    raise TransportError(operation, _describe_failure(failure)) from failure
         raise AssertionError("the last server's failure was raised")
 
     async def _refresh_credentials(self, operation: str) -> None:
@@ -378,3 +378,11 @@ def _parse_response(code: int, content: bytes, request: Request) -> Response:
         return Response(code, _read_revision(obj), body=encode_part(obj))
     revision = _read_revision(obj)
     return Response(code, revision, encode(obj, revision))
+
+
+def _describe_failure(failure: Exception) -> str:
+    """aiohttp's text for a failed connection shows its own TLS argument, as ``ssl:default``."""
+    if isinstance(failure, aiohttp.ClientConnectorError) and not isinstance(failure, aiohttp.ClientSSLError):
+        cause = failure.os_error
+        return f"cannot connect to {failure.host}:{failure.port}: {cause.strerror or str(cause) or 'connection lost'}"
+    return f"{type(failure).__name__}: {failure}"

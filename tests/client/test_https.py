@@ -175,7 +175,7 @@ async def test_a_write_without_a_reply_is_not_repeated() -> None:
 @pytest.mark.real_loop
 async def test_an_unreachable_server_is_a_transport_error() -> None:
     client = Client(HttpTransport(ClusterAccess("http://127.0.0.1:1")))
-    with pytest.raises(TransportError, match="expected a response"):
+    with pytest.raises(TransportError, match=r"expected a response.*cannot connect to 127.0.0.1:1: (?!.*ssl)"):
         await client.get(CONFIGMAPS, "a", "default")
     await client.transport.close()
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import json
-import sys
+import os
 import time
 from collections import defaultdict
 from dataclasses import replace
 from pathlib import Path
 from types import FrameType
-from typing import Any
+from typing import Any, TextIO
 
 from actors._core import current
 from orchestrator.bench.cpu_profile import SAMPLE_SECONDS
@@ -60,22 +60,25 @@ def build_config(settings: dict[str, Any]) -> ClusterConfig:
     return replace(config, place=placement(settings["place"])) if settings["place"] else config
 
 
-async def serve_benchmark(settings: dict[str, Any]) -> None:
+async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:
     config, sampler = build_config(settings), ActorCpuSampler()
     async with serve_cluster(config, Path(settings["directory"])):
         normal_events = read_node_settings(config.kubelet).normal_events
         print(json.dumps({"nodes": config.nodes, "normal_events": normal_events, "place": config.place}), flush=True)
         with sample_cpu(sampler.record_sample, SAMPLE_SECONDS):
-            while await asyncio.to_thread(sys.stdin.readline):
+            while await asyncio.to_thread(requests.readline):
                 print(json.dumps(sampler.read_seconds() if CAN_SAMPLE_CPU else {}), flush=True)
 
 
 def main() -> None:
     configure_logging()
     tune_process()
+    requests = os.fdopen(os.dup(0), encoding="utf-8")
+    # On Windows, loading a library such as numpy hangs while a thread waits for standard input.
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     try:
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
-            runner.run(serve_benchmark(json.loads(sys.stdin.readline())))
+            runner.run(serve_benchmark(json.loads(requests.readline()), requests))
     except (ConfigError, StartError) as error:
         print(json.dumps({"error": str(error)}), flush=True)
 

@@ -124,7 +124,8 @@ def format_cost_columns(report: dict[str, Any], phase: str) -> list[str]:
     row = [row for row in report["rounds"] if row["phase"] == phase][-1]
     cpu_costs = sorted(row.get("cpu_microseconds_per_pod_by_hop", {}).items(), key=lambda item: -item[1])
     memory_costs = list((row.get("memory") or {}).get("held_mb_by_actor", {}).items())
-    lines = [f"  {'CPU by hop, µs a pod':<42}  {'memory by actor, MB' if memory_costs else ''}".rstrip()]
+    cpu_title = "CPU by hop, µs a pod" if cpu_costs else ""
+    lines = [f"  {cpu_title:<42}  {'memory by actor, MB' if memory_costs else ''}".rstrip()]
     for component, actor in zip_longest(cpu_costs, memory_costs):
         left_column = f"{component[0]:<32}{component[1]:>10,.1f}" if component else " " * 42
         lines.append(f"  {left_column}  {f'{actor[0]:<24}{actor[1]:>10,.2f}' if actor else ''}".rstrip())
