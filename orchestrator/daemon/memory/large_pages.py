@@ -42,7 +42,7 @@ class LargePages:
         self._bytes_at_last_merge = MIN_BYTES
         self._bytes_at_last_check = 0
         self._libc: Any = None
-        if (PROC_SELF / "maps").exists():
+        if sys.platform == "linux" and (PROC_SELF / "maps").exists():
             self._libc = ctypes.CDLL(None, use_errno=True)
             self._libc.madvise.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int)
             self._libc.mincore.argtypes = (ctypes.c_void_p, ctypes.c_size_t, ctypes.c_char_p)
