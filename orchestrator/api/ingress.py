@@ -6,6 +6,7 @@ The API server's warnings, the router and ``podium why`` all use these rules.
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
@@ -163,3 +164,26 @@ def list_warnings(ingress: Object) -> list[str]:
     warnings = [f"this Ingress {options.describe_access_control()}"] if options.access_control else []
     warnings += [f"the built-in router ignores {subject}" for subject in subjects]
     return warnings + list_unusable_paths(ingress, options)
+
+
+def rank_ingress(ingress: Object) -> tuple[bool, str, str, str]:
+    """Of two rules for one host and path, that of the lower rank counts: the older, unless it is a canary's."""
+    metadata = ingress["metadata"]
+    is_canary = (metadata.get("annotations") or {}).get(f"{NGINX}canary", "").lower() == "true"
+    return is_canary, str(metadata.get("creationTimestamp")), metadata["namespace"], metadata["name"]
+
+
+def list_shadowed_routes(ingresses: Iterable[Object]) -> Iterator[tuple[str, Object, Object]]:
+    """Each host and path that two Ingresses claim, with the Ingress that loses and the Ingress that wins."""
+    winners: dict[tuple[str, str, bool], Object] = {}
+    for ingress in sorted(ingresses, key=rank_ingress):
+        for rule in ingress["spec"].get("rules") or ():
+            for entry in (rule.get("http") or {}).get("paths") or ():
+                host, path, is_exact = (
+                    rule.get("host", "").lower(),
+                    entry.get("path") or "/",
+                    entry.get("pathType") == "Exact",
+                )
+                winner = winners.setdefault((host, path if is_exact else path.rstrip("/"), is_exact), ingress)
+                if winner is not ingress:
+                    yield f"{host or '*'}{path}", ingress, winner

@@ -31,6 +31,8 @@ FOREIGN_COMMANDS = {
     "create cluster": "`podium up [NAME]` creates a cluster",
     "cluster": "`podium up [NAME]` creates a cluster, `podium list` lists them, and `podium reset [NAME]` deletes one",
     "load": "`podium image load IMAGE` loads an image",
+    "export logs": "`podium logs --export FILE` saves the logs",
+    "get kubeconfig": "`podium kubeconfig` prints the kubeconfig",
     "dashboard": "`podium ui` opens the web page",
 }
 """Commands of kind, k3d and minikube, with what to use instead."""

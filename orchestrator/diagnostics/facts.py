@@ -86,6 +86,27 @@ def _describe_exposure(obj: Object, template: Object) -> Search[str]:
     return "" if services is None else f"it is behind {format_names(titles, 'no Service')}"
 
 
+def _describe_outdated_variables(pods: Sequence[Object]) -> Search[str]:
+    """The ConfigMaps whose data has changed since a container that takes variables from them started."""
+    starts: dict[str, str] = {}
+    for pod in pods:
+        states = {entry["name"]: entry.get("state") or {} for entry in pod["status"].get("containerStatuses") or ()}
+        for container in pod["spec"]["containers"]:
+            started_at = states.get(container["name"], {}).get("running", {}).get("startedAt")
+            for source in iter_environment_sources(container) if started_at else ():
+                if source.kind == kinds.CONFIGMAPS:
+                    starts[source.name] = min(starts.get(source.name, started_at), started_at)
+    changed = []
+    for name, started_at in starts.items():
+        config_map = yield from get_object(kinds.CONFIGMAPS, name, pods[0]["metadata"]["namespace"])
+        entries = config_map["metadata"].get("managedFields") or () if config_map else ()
+        if any("f:data" in entry.get("fieldsV1", ()) and entry.get("time", "") > started_at for entry in entries):
+            changed.append(f"configmap/{name}")
+    return f"{format_names(changed)} has changed since the start, and variables change only at a restart" * bool(
+        changed
+    )
+
+
 def _describe_pod(pod: Object) -> Facts:
     if pod["status"].get("phase") == "Succeeded":
         return [f"it has completed on {pod['spec'].get('nodeName')}"]
@@ -95,6 +116,7 @@ def _describe_pod(pod: Object) -> Facts:
         "nothing replaces it if it is lost" if owner.startswith("pod/") else f"it belongs to {owner}",
         *_describe_placement([pod]),
         (yield from _describe_exposure(pod, pod)),
+        (yield from _describe_outdated_variables([pod])),
     ]
 
 
@@ -111,6 +133,7 @@ def _describe_workload(kind: Kind, obj: Object) -> Facts:
         f"{ready} of {spec.get('replicas', status.get('desiredNumberScheduled', 0))} pods are ready",
         *_describe_placement([pod for pod in pods if is_condition_true(pod, "Ready")]),
         (yield from _describe_exposure(obj, spec["template"])),
+        (yield from _describe_outdated_variables(pods)),
         *scalers,
         "it is paused, so a new template is not rolled out" * bool(spec.get("paused")),
     ]

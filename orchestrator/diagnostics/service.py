@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from orchestrator.api.ingress import BORROWED_CLASSES, get_class_name, is_built_in_class, list_warnings, read_options
+from orchestrator.api.ingress import (
+    BORROWED_CLASSES,
+    get_class_name,
+    is_built_in_class,
+    list_shadowed_routes,
+    list_warnings,
+    read_options,
+)
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
@@ -232,7 +239,8 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
         ports = {value for port in service["spec"].get("ports") or () for value in (port["port"], port.get("name"))}
         port = service_ref.get("port") or {}
         requested_port = port.get("number", port.get("name"))
-        if requested_port not in ports:
+        is_alias = service["spec"].get("type") == "ExternalName" and "number" in port
+        if requested_port not in ports and not is_alias:
             return RootCause(
                 f"{name} leads to port {requested_port} (backend.service.port) of service/{service_ref['name']}, "
                 "which has "
@@ -260,6 +268,24 @@ def explain_ignored_annotations(ingress: Object) -> Search[RootCause | None]:
     return RootCause(
         f"{object_title(INGRESSES, ingress)} is served, but {'; '.join(warnings)}", OTHER_CONTROLLER_ADVICE
     )
+
+
+def explain_shadowed_route(ingress: Object) -> Search[RootCause | None]:
+    if not (yield from _is_built_in(get_class_name(ingress))):
+        return None
+    others = [view.object for view in (yield from list_views(INGRESSES)) or ()]
+    classes = set()
+    for class_name in dict.fromkeys(map(get_class_name, others)):
+        if (yield from _is_built_in(class_name)):
+            classes.add(class_name)
+    for route, loser, winner in list_shadowed_routes(other for other in others if get_class_name(other) in classes):
+        if loser["metadata"]["uid"] == ingress["metadata"]["uid"]:
+            return RootCause(
+                f"{object_title(INGRESSES, ingress)} gets no requests for {route}, because "
+                f"{object_title(INGRESSES, winner)} in {winner['metadata']['namespace']} has the same host and path",
+                "Change the host or the path of one of them.",
+            )
+    return None
 
 
 def _is_built_in(class_name: str) -> Search[bool]:

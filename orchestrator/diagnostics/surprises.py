@@ -15,7 +15,7 @@ from orchestrator.controllers.nodes.fit import check_node_fit
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, get_taints, tolerates
 from orchestrator.controllers.workloads.daemonset_pod import DaemonSetInfo, get_target_node, read_daemonset_info
 from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects, list_views, to_view
-from orchestrator.diagnostics.service import explain_ignored_annotations, list_container_ports
+from orchestrator.diagnostics.service import explain_ignored_annotations, explain_shadowed_route, list_container_ports
 from orchestrator.diagnostics.text import format_labels, format_taint, is_condition_true, name_workload, object_title
 from orchestrator.diagnostics.workloads.pods import filter_owned, list_selected
 
@@ -101,7 +101,7 @@ def explain_served_ingress(ingress: Object) -> Search[RootCause | None]:
         service = yield from get_object(SERVICES, name, ingress["metadata"]["namespace"])
         if service is not None and (cause := (yield from explain_mixed_backends(service))):
             return RootCause(cause.sentence, cause.next, (object_title(INGRESSES, ingress), f"service/{name}"))
-    return (yield from explain_ignored_annotations(ingress))
+    return (yield from explain_shadowed_route(ingress)) or (yield from explain_ignored_annotations(ingress))
 
 
 def list_ingress_routes(ingress: Object) -> list[tuple[str, str]]:

@@ -5,6 +5,7 @@ import pytest
 from orchestrator.api.ingress import CONTROLLER, MAX_PATTERN_LENGTH, NGINX, list_warnings
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES
 from orchestrator.client.protocol import Request, Target, Verb
+from orchestrator.network.ingress.table import build_table
 from tests.apiserver.harness import encode, start_api_server
 from tests.diagnostics.situations import service, workload
 from tests.network.ingress.test_annotations import PASSWORD, build_ingress
@@ -68,3 +69,17 @@ async def test_why_names_what_the_built_in_router_ignores(cluster, class_name, a
     await cluster.advance(10)
     answer = await cluster.why("ingress/web")
     assert answer.startswith(text) if text else answer == ""
+
+
+async def test_an_older_canary_leaves_the_route_to_the_stable_ingress_and_why_says_so(cluster):
+    for manifest in (workload(), service()):
+        await cluster.apply(manifest)
+    ingresses = []
+    for name, annotations in (("canary", {"canary": "true"}), ("stable", {})):
+        ingresses.append(await cluster.client.create(INGRESSES, build_ingress(name, annotations)))
+        status = {"loadBalancer": {"ingress": [{"ip": "::1"}]}}
+        await cluster.client.update_status(INGRESSES, ingresses[-1] | {"status": status})
+        await cluster.advance(10)
+    assert build_table(ingresses).find("a.test", "/").rule.options.ignored == {}
+    assert await cluster.why("ingress/stable") == ""
+    assert "gets no requests for a.test/, because ingress/stable in default" in await cluster.why("ingress/canary")

@@ -117,3 +117,13 @@ async def test_a_fact_that_the_user_may_not_read_is_left_out(cluster):
     facts = (await build_why_response(cluster._runtime.api, BOB, subject, with_facts=True))["facts"]
     assert facts.startswith("pod/web shows no problem: it is ready at")
     assert "behind" not in facts
+
+
+async def test_a_workload_names_the_config_map_that_has_changed_since_its_start(cluster):
+    settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}
+    manifest = workload(container="envFrom: [{configMapRef: {name: settings}}]")
+    await apply_all(cluster, settings | {"data": {"MODE": "old"}}, manifest)
+    kind, name = await cluster._resolve_kind_and_name("deployment/web", "")
+    assert "configmap" not in await summarize_facts(cluster._runtime.api, kind, name, "default", 0.0)
+    await apply_all(cluster, settings | {"data": {"MODE": "new"}})
+    assert "configmap/settings has changed" in await summarize_facts(cluster._runtime.api, kind, name, "default", 0.0)

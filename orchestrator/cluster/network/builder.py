@@ -65,6 +65,7 @@ if TYPE_CHECKING:
     from orchestrator.cluster.network.network_container import ContainerServiceAddresses
     from orchestrator.network.dns.server import DnsServer
     from orchestrator.network.gateway_api.router import GatewayRouter
+    from orchestrator.network.ingress.backends import ClusterNames
     from orchestrator.network.ingress.router import IngressRouter
     from orchestrator.network.proxy.actor import ServiceProxy
     from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
@@ -402,6 +403,7 @@ class ClusterNetwork:
                 config.ingress_allowed_networks,
                 keeps_ports=not config.member,
                 ports=config.ingress.ports,
+                names=self._build_cluster_names(),
             )
 
         return create_router
@@ -423,9 +425,16 @@ class ClusterNetwork:
             return None
         # If nodes have their own addresses, the last outside address is a node's, which pods can reach.
         address, ipv6 = self.list_external_addresses()[-1], next(reversed(self.list_external_ipv6()), "")
-        return lambda: GatewayRouter(
-            client, informers, gateway_kinds, address, default_pair, ipv6, self._config.ingress_allowed_networks
-        )
+        allowed, names = self._config.ingress_allowed_networks, self._build_cluster_names()
+        return lambda: GatewayRouter(client, informers, gateway_kinds, address, default_pair, ipv6, allowed, names)
+
+    def _build_cluster_names(self) -> ClusterNames:
+        from orchestrator.network.ingress.backends import ClusterNames
+
+        return ClusterNames(self._config.cluster_domain, self._list_custom_hosts())
+
+    def _list_custom_hosts(self) -> dict[str, list[str]]:
+        return {MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})}
 
     def list_external_addresses(self) -> tuple[str, ...]:
         """The addresses at which NodePorts and Ingresses listen: loopback, the API server's, and each node's."""
@@ -456,7 +465,7 @@ class ClusterNetwork:
             port=port,
             upstream=upstream,
             sockets=self._sockets,
-            hosts={MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})},
+            hosts=self._list_custom_hosts(),
             servers_by_zone=self._config.dns.get("forward", {}),
         )
 

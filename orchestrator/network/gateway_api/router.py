@@ -55,7 +55,7 @@ from orchestrator.network.gateway_api.status import (
     build_route_status,
     check_gateway,
 )
-from orchestrator.network.ingress.backends import BackendResolver
+from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
 from orchestrator.network.ingress.certificates import context_from_secret
 from orchestrator.network.ingress.cors import (
     cors_response_headers,
@@ -100,7 +100,9 @@ class GatewayRouter(Actor):
         default_pair: Callable[[], tuple[bytes, bytes]],
         ipv6: str = "",
         allowed_networks: Sequence[Network] = (),
+        names: ClusterNames | None = None,
     ) -> None:
+        self._names = names
         self._client = client
         self._allowed_networks = allowed_networks
         self._informers = informers
@@ -120,7 +122,7 @@ class GatewayRouter(Actor):
     async def start(self) -> None:
         subscribe, ref = self._informers.subscribe, self.context.ref
         self._forwarder = Forwarder()
-        self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks)
+        self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
         await self.context.blocking(self._default_pair)  # The first call is slow.
         await subscribe(SERVICES, ref, _keys_on_service_change, "services")
         self._secrets = await subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")

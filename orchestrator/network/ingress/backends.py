@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from typing import NamedTuple
 
 from aiohttp import web
 
@@ -19,20 +20,32 @@ from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint, li
 BY_SERVICE = "ingress-service"
 HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
 """Values of a port's ``appProtocol`` that mean HTTP/2 without TLS."""
+MAX_ALIASES = 8
+
+
+class ClusterNames(NamedTuple):
+    """The names that only cluster DNS knows: those of Services in ``domain``, and the custom ``hosts``."""
+
+    domain: str = "cluster.local"
+    hosts: Mapping[str, Sequence[str]] = {}
 
 
 class BackendResolver:
-    def __init__(self, services: Cache, slices: Cache, guard: BackendGuard) -> None:
+    def __init__(self, services: Cache, slices: Cache, guard: BackendGuard, names: ClusterNames | None = None) -> None:
+        self._names = names or ClusterNames()
         self._guard = guard
         self.services = services
         self._slices = slices
 
     @classmethod
-    async def from_informers(cls, informers: Informers, allowed: Sequence[Network]) -> BackendResolver:
+    async def from_informers(
+        cls, informers: Informers, allowed: Sequence[Network], names: ClusterNames | None = None
+    ) -> BackendResolver:
         return cls(
             await informers.cache(SERVICES),
             await informers.cache(ENDPOINTSLICES, {BY_SERVICE: _index_by_service}),
             BackendGuard(informers, allowed),
+            names,
         )
 
     def speaks_http2(self, backend: ServiceBackend, request: web.BaseRequest) -> bool:
@@ -57,18 +70,34 @@ class BackendResolver:
             return f"{text} whose address is known and is neither a loopback nor a link-local address."
         return f"{text}."
 
-    def _list_endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
+    def _list_endpoints(self, backend: ServiceBackend, aliases: int = 0) -> tuple[Endpoint, ...]:
         key = f"{backend.namespace}/{backend.service}"
         service = self.services.get_key(key)
         if service is None:
             return ()
-        for port in service.spec.get("ports") or ():
-            if backend.port in (port["port"], port.get("name")):
-                if service.spec.get("type") == "ExternalName":
-                    return (Endpoint(service.spec["externalName"], port["port"]),)
-                slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
-                return endpoints_of_first_family(service.spec.get("ipFamilies") or (), slices, port.get("name", ""))
-        return ()
+        ports = [port for port in service.spec.get("ports") or () if backend.port in (port["port"], port.get("name"))]
+        if service.spec.get("type") == "ExternalName":  # It need not list its ports.
+            number = ports[0]["port"] if ports else backend.port
+            return self._follow_name(service.spec["externalName"], number, aliases) if isinstance(number, int) else ()
+        if not ports:
+            return ()
+        slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
+        return endpoints_of_first_family(service.spec.get("ipFamilies") or (), slices, ports[0].get("name", ""))
+
+    def _follow_name(self, name: str, port: int, aliases: int) -> tuple[Endpoint, ...]:
+        """Resolve the names of the cluster. Other names are left to the machine's resolver."""
+        if aliases == MAX_ALIASES:
+            return ()
+        key = name.lower().removesuffix(".")
+        if key in self._names.hosts:
+            return tuple(
+                found for target in self._names.hosts[key] for found in self._follow_name(target, port, aliases + 1)
+            )
+        service, _, rest = key.partition(".")
+        namespace, _, zone = rest.partition(".")
+        if zone in ("svc", f"svc.{self._names.domain}"):
+            return self._list_endpoints(ServiceBackend(namespace, service, port), aliases + 1)
+        return (Endpoint(name, port),)
 
 
 def endpoints_of_first_family(

@@ -18,6 +18,7 @@ from orchestrator.api.ingress import (
     INGRESS_CLASS,
     get_class_name,
     is_built_in_class,
+    list_shadowed_routes,
     list_warnings,
     read_options,
 )
@@ -34,7 +35,7 @@ from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
 from orchestrator.network.ingress.actions import build_cors_headers, find_redirect, rewrite_target
-from orchestrator.network.ingress.backends import BackendResolver
+from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
 from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context
 from orchestrator.network.ingress.cors import is_preflight
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
@@ -89,7 +90,9 @@ class IngressRouter(Actor):
         *,
         keeps_ports: bool = False,
         ports: tuple[int, int] = (0, 0),
+        names: ClusterNames | None = None,
     ) -> None:
+        self._names = names
         self._ports = ports
         self._keeps_ports = keeps_ports
         self._client = client
@@ -113,7 +116,7 @@ class IngressRouter(Actor):
 
     async def start(self) -> None:
         ref = self.context.ref
-        self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks)
+        self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
         self._classes = await self._informers.subscribe(INGRESSCLASSES, ref, _keys_on_spec_change, "classes")
         self._secrets = await self._informers.subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
         self._ingresses = await self._informers.subscribe(INGRESSES, ref, _keys_on_spec_change, "ingresses")
@@ -160,6 +163,11 @@ class IngressRouter(Actor):
             await self.context.blocking(_read_ingresses, objects) if objects else _read_ingresses(())
         )
         self._report_ignored_annotations(ingresses, warnings)
+        views = {view.uid: view for view in ingresses}
+        for route, loser, _ in list_shadowed_routes(objects):  # The other Ingress may be hidden from this one's users.
+            self._warn_once(
+                views[loser["metadata"]["uid"]], "Shadowed", f"another Ingress gets the requests for {route}"
+            )
         if not ingresses:
             return  # An open listener stays open, because clients already know its ports.
         if self._listener is None:

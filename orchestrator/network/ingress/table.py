@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from orchestrator.api.ingress import IngressOptions, compile_path, list_unusable_paths, read_options
+from orchestrator.api.ingress import IngressOptions, compile_path, list_unusable_paths, rank_ingress, read_options
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.ingress.actions import build_cors_filter
 
@@ -95,9 +95,9 @@ def _list_host_keys(host: str) -> tuple[str, str, str]:
 
 
 def build_table(ingresses: Iterable[Object]) -> IngressTable:
-    """The table of these Ingresses. Of two rules for the same host and path, that of the older Ingress counts."""
+    """The table of these Ingresses. Of two rules for the same host and path, ``rank_ingress`` chooses one."""
     table, denied_hosts = IngressTable(), {}
-    for ingress in sorted(ingresses, key=_age_sort_key):
+    for ingress in sorted(ingresses, key=rank_ingress):
         options = read_options(ingress)
         denies_hosts = options.is_denied and (
             any(word in key for key in options.ignored for word in HOST_WIDE_WORDS)
@@ -136,11 +136,6 @@ def _parse_rules(ingress: Object, options: IngressOptions) -> Iterator[tuple[str
                 pattern = compile_path(path) if http and options.is_regex(entry) else None
                 is_open_ended = options.is_denied and entry.get("pathType") == "ImplementationSpecific"
                 yield host, PathRule(path, is_exact, backend, options, cors, tls_hosts, pattern, is_open_ended)
-
-
-def _age_sort_key(ingress: Object) -> tuple[str, str, str]:
-    metadata = ingress["metadata"]
-    return str(metadata.get("creationTimestamp")), metadata["namespace"], metadata["name"]
 
 
 def _parse_backend(source: Object | None, namespace: str, http2: bool) -> ServiceBackend | None:

@@ -201,3 +201,8 @@ async def test_the_configured_ports_are_used_and_a_taken_one_is_a_problem():
         async with serve(build_ingress("web", {}), ports=ports) as router:
             assert (router.ports[1], (await router.ask("/"))[0]) == (ports[1], 200)
             assert router.list_problems() == [f"port {ports[0]}: cannot be opened, so {router.ports[0]} is used"]
+
+
+async def test_an_ingress_whose_route_another_has_gets_an_event():
+    async with serve(build_ingress("first", {}), build_ingress("second", {})) as router:
+        assert router.events.count(("Warning", "Shadowed", "another Ingress gets the requests for a.test/")) == 1

@@ -10,8 +10,8 @@ import pytest
 
 from actors import Ref, child
 from orchestrator.client.informers import Informers
-from orchestrator.client.kinds import ENDPOINTSLICES, PODS, SERVICEACCOUNTS, SERVICES
-from orchestrator.network.ingress.backends import BackendResolver
+from orchestrator.client.kinds import ENDPOINTSLICES, NAMESPACES, PODS, SERVICEACCOUNTS, SERVICES
+from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
 from orchestrator.network.ingress.guard import BackendGuard, is_guarded
 from orchestrator.network.ingress.table import ServiceBackend
 from orchestrator.network.proxy.service_ports import Endpoint
@@ -77,3 +77,29 @@ async def test_a_name_is_judged_and_replaced_by_its_address(name: str) -> None:
         assert await BackendGuard(informers, ()).select_endpoints("default", endpoints) == ()
         permitted = await BackendGuard(informers, LOCALHOST).select_endpoints("default", endpoints)
         assert permitted == (Endpoint("127.0.0.1", 80),)
+
+
+@pytest.mark.parametrize(
+    ("name", "addresses"),
+    [
+        ("db.shop.svc.cluster.local.", ["192.0.2.1"]),
+        ("alias.test", ["192.0.2.1"]),
+        ("local.test", []),
+        ("web.default.svc", []),
+    ],
+)
+async def test_an_external_name_may_be_a_name_of_cluster_dns(name, addresses):
+    async with start_control_plane() as plane:
+
+        async def spawn(factory, name):
+            return await plane.system.spawn(child(factory), name=name)
+
+        await plane.client.create(NAMESPACES, {"metadata": {"name": "shop"}})
+        for namespace, service, target in (("default", "web", name), ("shop", "db", "machine.test")):
+            spec = {"type": "ExternalName", "externalName": target}
+            await plane.client.create(SERVICES, {"metadata": {"name": service}, "spec": spec}, namespace)
+        hosts = {"machine.test": ["192.0.2.1"], "alias.test": ["machine.test"], "local.test": ["127.0.0.1"]}
+        resolver = await BackendResolver.from_informers(Informers(plane.client, spawn), (), ClusterNames(hosts=hosts))
+        await plane.settle()
+        endpoints = await resolver.resolve_endpoints(ServiceBackend("default", "web", 80))
+        assert endpoints == tuple(Endpoint(address, 80) for address in addresses)
