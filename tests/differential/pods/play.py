@@ -91,6 +91,12 @@ async def observe_pod(node: Node, scenario: Scenario, steps: list[Step]) -> tupl
     return pod, {"status": status, **summarize_events(scenario, steps, events), **node.observe_programs(scenario)}
 
 
+def waits_for_sandbox(pod: Object | None) -> bool:
+    """On a busy machine, a new pod can stay unchanged for longer than ``SETTLE_SECONDS``."""
+    conditions = pod["status"].get("conditions", ()) if pod and pod["status"]["phase"] == "Pending" else ()
+    return any((entry["type"], entry["status"]) == ("PodReadyToStartContainers", "False") for entry in conditions)
+
+
 async def play_step(node: Node, scenario: Scenario, number: int, is_expected: Callable[[Object], bool]) -> Object:
     """Perform a step, and return the observation once it has settled or is the expected one."""
     step, clock = scenario.steps[number], asyncio.get_running_loop().time
@@ -101,7 +107,7 @@ async def play_step(node: Node, scenario: Scenario, number: int, is_expected: Ca
     while clock() < began + STEP_SECONDS:
         await asyncio.sleep(POLL_SECONDS)
         pod, observation = await observe_pod(node, scenario, scenario.steps[: number + 1])
-        if observation | {"throttled": []} != latest | {"throttled": []}:
+        if observation | {"throttled": []} != latest | {"throttled": []} or (number == 0 and waits_for_sandbox(pod)):
             changed_at = clock()
         latest = observation
         if clock() - changed_at >= settle_seconds or (clock() - changed_at >= AGREE_SECONDS and is_expected(latest)):
