@@ -128,6 +128,7 @@ SCRIPT = f"""
 0 undelete secret/vault
 0 controller crashing:Crashing => planned crash
 1 test -- podium apply -f secret-1.json -f broken
+2 explore --step secret-1.json --jobs 1 --output ../explore -- false
 0 bench run jobs.yaml --kubeconfig ../data/kubeconfig --json ../bench.json --html ../bench.html
 0 simulate --trace trace.csv --nodes count=1,cpu=2,memory=2Gi --report ../trace.html
 0 logs example

@@ -76,6 +76,8 @@ class TopApp(App[None]):
         self.call_from_thread(self._show_snapshot, snapshot)
 
     def _show_snapshot(self, snapshot: ClusterSnapshot) -> None:
+        if not self.is_running:  # The snapshot has arrived while the widgets are removed.
+            return
         self._snapshot = snapshot
         self.query_one("#title", Static).update(escape_line(snapshot.title))
         if ACTORS in snapshot.pages:
@@ -107,7 +109,8 @@ class TopApp(App[None]):
         )
 
     def _set_note(self, text: str) -> None:
-        self.query_one("#note", Static).update(escape_line(text))
+        if self.is_running:
+            self.query_one("#note", Static).update(escape_line(text))
 
     def action_filter(self) -> None:
         box = self.query_one("#filter", Input)

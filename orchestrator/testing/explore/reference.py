@@ -143,7 +143,7 @@ def _compare_fields(reference: Reference, title: str, expected: Fields, found: F
             or (place in reference.varying and None not in (wanted, value))
         ):
             continue
-        if title.startswith("secret/") and path.startswith("data."):
+        if title.startswith("secret/") and path.startswith(("data.", "metadata.annotations.")):
             value, wanted = value and "a value", wanted and "another value" if value else wanted and "a value"
         rank = RANK_BOOKKEEPING if path.startswith(("status", "metadata")) else RANK_FIELD
         text = f"{title}: {path} is {show_value(value, wanted)}, expected {show_value(wanted, value)}"
