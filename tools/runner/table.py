@@ -1,4 +1,4 @@
-"""All steps. ``.ci/run`` runs the suite ``ci``, about 25 minutes on two cores; ``make test-full`` runs ``full``.
+"""All steps. ``.ci/run`` runs the suite ``ci``, about 40 minutes on two cores; ``make test-full`` runs ``full``.
 
 To move a step to the other suite, change its second column. Steps start in the order of the table.
 """
