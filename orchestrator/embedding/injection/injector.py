@@ -177,6 +177,7 @@ class Faults:
             lines.append(f"{clock.monotonic() - start_time:7.3f} s  {faults.describe(fault)}")
             await self.do(fault)
 
+        earlier_warnings = cluster.take_fault_warnings()
         with self._passing():
             for step in plan.steps(cluster.node_names()):
                 await clock.sleep(max(start_time + step.at - clock.monotonic(), 0.0))
@@ -185,6 +186,8 @@ class Faults:
             for node in sorted(self.off):
                 await inject(faults.PowerOn(node))
             await inject(faults.Heal())
+        cluster.fault_warnings.clear()  # A random fault need not match a request.
+        cluster.fault_warnings.extend(earlier_warnings)
         return lines
 
     suffer = DeprecatedAlias("run_plan")

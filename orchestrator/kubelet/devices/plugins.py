@@ -113,8 +113,14 @@ class DevicePlugins:
     async def _start_grpc_server(self, listener: socket.socket) -> None:
         from grpclib.server import Server
 
-        self._server = Server([self])
-        await self._server.start(sock=listener.dup())
+        server, duplicate = Server([self]), listener.dup()
+        try:
+            await server.start(sock=duplicate)
+        except BaseException:  # If the kubelet stops now, grpclib cannot close the server.
+            asyncio.get_running_loop().remove_reader(duplicate.fileno())
+            duplicate.close()
+            raise
+        self._server = server
 
     def __mapping__(self) -> Mapping[str, Any]:
         """The methods that grpclib serves."""

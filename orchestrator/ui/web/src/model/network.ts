@@ -29,7 +29,8 @@ export function listAddresses(item: Obj): string[] {
 
 function lacksEndpoints(service: Obj, backends: Backends): boolean {
   const key = formatKey(service);
-  return service.spec.type !== "ExternalName" && key !== "default/kubernetes" && !backends.withReadyEndpoints.has(key);
+  const isBuiltIn = key === "default/kubernetes" || (key === "kube-system/kube-dns" && !service.spec.selector);
+  return service.spec.type !== "ExternalName" && !isBuiltIn && !backends.withReadyEndpoints.has(key);
 }
 
 /** `backends` is null if they are unknown. The health is then null, unless the Service itself shows a problem. */
