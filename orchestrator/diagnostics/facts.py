@@ -102,9 +102,9 @@ def _describe_outdated_variables(pods: Sequence[Object]) -> Search[str]:
         entries = config_map["metadata"].get("managedFields") or () if config_map else ()
         if any("f:data" in entry.get("fieldsV1", ()) and entry.get("time", "") > started_at for entry in entries):
             changed.append(f"configmap/{name}")
-    return f"{format_names(changed)} has changed since the start, and variables change only at a restart" * bool(
-        changed
-    )
+    if not changed:
+        return ""
+    return f"{format_names(changed)} has changed since the start, and variables change only at a restart"
 
 
 def _describe_pod(pod: Object) -> Facts:

@@ -12,11 +12,12 @@ import shutil
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
+from pathlib import Path
 from zlib import crc32
 
 import msgspec
 
-from orchestrator.private_files import open_private_file
+from orchestrator.private_files import open_private_file, sync_directory
 from orchestrator.store.commands import decode_command
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log.batch import BatchDamaged, decode_batch
@@ -137,7 +138,7 @@ async def repair_log(path: str) -> RepairReport:
         os.replace(new_path, path)
         os.replace(new_path + ".mark", path + ".mark")
         _remove_log_files(new_path)
-        _sync_directory(path)
+        sync_directory(Path(path).parent)
     return RepairReport(len(intact.entries), last, intact.dropped, intact.reason, backup_path)
 
 
@@ -255,11 +256,3 @@ def _remove_log_files(path: str) -> None:
     for suffix in (*LOG_FILE_SUFFIXES, "-shm", ".lock") if path.endswith(".repaired") else (*LOG_FILE_SUFFIXES, "-shm"):
         if os.path.exists(path + suffix):
             os.unlink(path + suffix)
-
-
-def _sync_directory(path: str) -> None:
-    descriptor = os.open(os.path.dirname(os.path.abspath(path)), os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
