@@ -102,7 +102,7 @@ class ComponentFactory:
         self._make_http_server = make_http_server
         self.network = ClusterNetwork(config)
         self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
-        if self.network.contained is not None:
+        if self.network.contained is not None and self.nodes.runtime == "docker":
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}
         """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""

@@ -224,7 +224,7 @@ class ClusterRuntime:
         await self.node_factory.prepare()
         self.network.check_pod_access(self.node_factory.runtime)
         self._bind_kubelet_ports()
-        self.network.pod_interfaces = self.node_factory.runtime != "process" or not self.node_factory.pod_network.shared
+        self.network.pod_interfaces = self.node_factory.has_pod_interfaces
         self.network.pod_ranges = self.node_factory.pod_ranges
         await system.spawn(self._build_workers_supervisor(), name="workers")
         await self._start_http_server(placed=True)
@@ -442,12 +442,12 @@ class ClusterRuntime:
 
     def _build_routing_annotations(self) -> dict[str, str]:
         """The annotations that tell other machines which address ranges they reach through this machine."""
-        ipv6_networks = self.node_factory.pod_ipv6_network, self.network.node_ipv6_network
-        networks = (*self.node_factory.pod_networks, self.network.node_network, *ipv6_networks)
+        bridge, network = self.node_factory.pod_bridge, self.network
+        networks = (bridge and bridge.ipv4, network.node_network, bridge and bridge.ipv6, network.node_ipv6_network)
         # The nodes of a restored member still have the address of the original machine, which "" replaces.
         has_address = self.config.machine_address or membership.read_restored_node_names(self.config.data_dir)
         address = {MACHINE_ADDRESS_ANNOTATION: self.config.machine_address} if has_address else {}
-        return {NETWORKS_ANNOTATION: ",".join(str(network) for network in networks if network is not None), **address}
+        return {NETWORKS_ANNOTATION: ",".join(map(str, filter(None, networks))), **address}
 
     async def _start_router(self) -> None:
         """Start the actor that keeps the routes to other machines, unless it runs."""
@@ -511,7 +511,7 @@ class ClusterRuntime:
         self._kubelet_specs.remove(next(spec for spec in self._kubelet_specs if spec.name == name))
         await self.system.stop_actor(self.system.ref(f"nodes/{name}"))
         self.components.forget_factory(f"{KUBELET_PREFIX}{name}")
-        self.node_factory.forget_node(name)
+        self.node_factory.simulation.forget_node(name)
 
     # Components and their specifications
 

@@ -55,12 +55,12 @@ async def build_report_sections(cluster: Cluster, failure: BaseException) -> lis
 
 def list_simulation_sections(cluster: Cluster) -> list[tuple[str, str]]:
     """The section about execs, log reads and port-forwards that went to simulated containers, if there were any."""
-    sessions = get_runtime(cluster).node_factory.world.sessions
+    sessions = get_runtime(cluster).node_factory.simulation.world.sessions
     return [("requests to simulated containers", "\n".join((*sessions, SIMULATION_ADVICE)))] if sessions else []
 
 
 def forget_sessions(cluster: Cluster) -> None:
-    get_runtime(cluster).node_factory.world.sessions.clear()
+    get_runtime(cluster).node_factory.simulation.world.sessions.clear()
 
 
 async def _format_summary(cluster: Cluster) -> str:
@@ -97,7 +97,7 @@ async def _iter_failed_container_logs(cluster: Cluster) -> AsyncIterator[str]:
     """The last lines of simulated containers that ended with an error, newest first."""
     failed = [
         (container.finished_at, runtime, pod, container)
-        for runtime in get_runtime(cluster).node_factory.simulated.values()
+        for runtime in get_runtime(cluster).node_factory.simulation.runtimes.values()
         for pod in runtime.pods_nowait()
         for container in pod.containers
         if container.state is RunState.EXITED and container.exit_code

@@ -114,7 +114,7 @@ async def test_a_node_limits_the_delay_between_restarts() -> None:
             await cluster.client.create(PODS, pod, "default")
         await asyncio.sleep(60)
         pods = [await cluster.client.get(PODS, node, "default") for node in ("node-1", "node-2")]
-    cluster.node_factory.world.close()
+    cluster.node_factory.simulation.world.close()
     default_restarts, limited_restarts = (pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods)
     assert default_restarts == 3
     assert 9 <= limited_restarts <= 13

@@ -85,7 +85,7 @@ async def test_the_api_and_all_components_follow_the_earlier_state(
     async with ClusterRuntime(
         ClusterConfig(nodes=1, runtime="simulated", store=etcd.url.replace("http", "etcd"))
     ) as cluster:
-        client, runtime = cluster.client, cluster.node_factory.simulated["node-1"]
+        client, runtime = cluster.client, cluster.node_factory.simulation.runtimes["node-1"]
         cache = await cluster.informers.synced(CONFIGMAPS)
 
         async def are_running(*names: str) -> bool:

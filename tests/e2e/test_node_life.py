@@ -11,7 +11,7 @@ from uuid import uuid4
 
 import pytest
 
-from orchestrator.cluster.nodes.factory import PULLED_IMAGES_FILE
+from orchestrator.cluster.nodes.runtimes.host import PULLED_IMAGES_FILE
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import IMAGE

@@ -143,7 +143,10 @@ async def test_a_container_writes_to_standard_error_and_leaves_a_message() -> No
         await cluster.apply(pod(restartPolicy="Never"))
         await cluster.wait("pod/p", "phase=Failed")
         ended = (await get_container_state(cluster))["terminated"]
-        runtime, name = cluster._runtime.node_factory.simulated["node-1"], ended["containerID"].partition("://")[2]
+        runtime, name = (
+            cluster._runtime.node_factory.simulation.runtimes["node-1"],
+            ended["containerID"].partition("://")[2],
+        )
         logs = {
             stream: [text async for text in runtime.logs(name, LogOptions(stream=stream))]
             for stream in ("Stdout", "Stderr")

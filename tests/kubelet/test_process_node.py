@@ -18,6 +18,7 @@ from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.kubelet import kubelet
+from orchestrator.kubelet.container_config.builder import ConfigBuilder
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.node.objects import NodeConfig
@@ -51,7 +52,9 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
         volumes = PodVolumes(
             tmp_path / "volumes", sources, local=LocalVolumeDirectories(tmp_path / "claims", ["node-1"])
         )
-        volume_manager = HostVolumeManager(config, await runtime.machine(), volumes, sources)
+        volume_manager = HostVolumeManager(
+            volumes, sources, ConfigBuilder(config, await runtime.machine(), volumes, sources)
+        )
         prober = NetworkProber(runtime, config.address)
         shared = (EventRecorder(None), RegistrationLimiter(), HeartbeatScheduler(LoopClock()))
         await system.spawn(Kubelet, client, config, runtime, prober, volume_manager, *shared, name="kubelet")

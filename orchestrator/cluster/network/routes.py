@@ -48,9 +48,7 @@ async def release_routes(components: ComponentFactory, config: ClusterConfig) ->
 
 
 def _create_kernel_routes(components: ComponentFactory, config: ClusterConfig) -> KernelRoutes | None:
-    networks, bridge = components.nodes.pod_networks, components.nodes.pod_bridge
-    if not networks or not bridge:
+    if (bridge := components.nodes.pod_bridge) is None:
         return None
-    ipv6_network = components.nodes.pod_ipv6_network
     authority = components.founding_authority
-    return KernelRoutes(str(config.data_dir), str(networks[0]), bridge, authority, str(ipv6_network or ""))
+    return KernelRoutes(str(config.data_dir), str(bridge.ipv4), bridge.name, authority, str(bridge.ipv6 or ""))

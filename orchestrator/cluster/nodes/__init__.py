@@ -3,8 +3,8 @@
 In reading order:
 
 - ``engines`` (chooses the runtime)
-- ``factory`` (a kubelet with its runtime) with ``node_settings``, ``pod_isolation``, ``image_disks`` and
-  ``kubelet_ports``
+- ``factory`` and ``runtimes`` (a kubelet with its runtime) with ``node_settings``, ``pod_isolation``,
+  ``image_disks`` and ``kubelet_ports``
 - ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``
 - ``joined_nodes``, ``remote_nodes``, ``join_record`` (nodes of other machines)
 - ``stopping`` (when the cluster stops), ``shutdown`` (when the machine shuts down), ``orphans`` (pods without a daemon)

@@ -23,7 +23,7 @@ def build_stage_controller_specs(
         return []
     from orchestrator.controllers.stages.controllers import NodeStageController, PodStageController
 
-    claims, address = nodes.claims, nodes.world.allocate_address
+    claims, address = nodes.simulation.claims, nodes.simulation.world.allocate_address
     return [
         build_component_spec(
             lambda: PodStageController(client, informers, recorder, claims=claims, address=address), "pod-stages"

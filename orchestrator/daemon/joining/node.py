@@ -131,7 +131,7 @@ class JoinedNode:
         self._ports.prepare({name: self._membership.address}, system)
         self.components.kubelet_ports = self._ports.ports_by_node
         network.check_pod_access(nodes.runtime)
-        network.pod_interfaces = nodes.runtime != "process" or not nodes.pod_network.shared
+        network.pod_interfaces = nodes.has_pod_interfaces
         network.pod_ranges = nodes.pod_ranges
         parts = [part for part in NETWORK_COMPONENTS if self.components.get_factory(part) is not None]
         await system.spawn(build_supervisor(one_for_one, *map(self._build_component_spec, parts)), name="network")

@@ -151,7 +151,7 @@ class FaultyCluster(ClusterRuntime):
         if self._disk is not None:
             self._disk.attach(system.clock, system.random_for("disk"), self.counts)
         if self._machine is not None:
-            self.node_factory.world.machine = self._machine
+            self.node_factory.simulation.world.machine = self._machine
         if self.rules:
             self._set_behaviours()
         self._fault_actor = await system.spawn(FaultActor, self._apply_fault, name=FAULT_ACTOR_PATH)
@@ -163,7 +163,7 @@ class FaultyCluster(ClusterRuntime):
         if self._listener is not None:
             self._listener.close()
         self.links.heal()
-        await self.node_factory.world.cancel_coroutines()
+        await self.node_factory.simulation.world.cancel_coroutines()
 
     def client_for(self, identity: Identity) -> Client:
         """A client whose requests pass a link that can fail."""
@@ -222,7 +222,7 @@ class FaultyCluster(ClusterRuntime):
 
     def compute_start_seconds(self, image: str, labels: dict[str, str]) -> float:
         """The longest time that a simulated container takes to become ready."""
-        behaviour = self.node_factory.world.behaviours.of(image, labels)
+        behaviour = self.node_factory.simulation.world.behaviours.of(image, labels)
         return behaviour.start_seconds + behaviour.jitter_seconds + behaviour.ready_after_seconds
 
     def _record_lost_request(self, lost: Lost) -> None:
@@ -250,8 +250,8 @@ class FaultyCluster(ClusterRuntime):
         self._set_behaviours()
 
     def _set_behaviours(self) -> None:
-        rules = (*self._pull_failure_rules.values(), *self.rules, *self.node_factory.rules)
-        self.node_factory.world.behaviours = Behaviours(rules)
+        rules = (*self._pull_failure_rules.values(), *self.rules, *self.node_factory.simulation.rules)
+        self.node_factory.simulation.world.behaviours = Behaviours(rules)
 
     async def inject(self, fault: Fault) -> bool:
         """Put ``fault`` into effect. False: there was nothing to kill or cut.
@@ -287,7 +287,7 @@ class FaultyCluster(ClusterRuntime):
                 return self.system.kill(path)
             case PowerOff(node=name):
                 self.off.add(name)
-                self.node_factory.simulated[name].power_off()
+                self.node_factory.simulation.runtimes[name].power_off()
                 self.system.kill(f"nodes/{name}")
             case PowerOn(node=name):
                 return self._power_on(name)
@@ -311,7 +311,7 @@ class FaultyCluster(ClusterRuntime):
             case FailPull(image=image, message=message):
                 self._fail_pull(image, message)
             case ClockSkew(node=name, seconds=seconds):
-                self.node_factory.set_clock_skew(name, seconds)
+                self.node_factory.simulation.set_clock_skew(name, seconds)
             case Heal():
                 self._heal_faults()
             case _:
@@ -357,7 +357,7 @@ class FaultyCluster(ClusterRuntime):
         self._set_disk_delay(0.0)
         self._fail_pull("", "")
         for name in self._list_node_names():
-            self.node_factory.set_clock_skew(name, 0.0)
+            self.node_factory.simulation.set_clock_skew(name, 0.0)
 
 
 def _affected_nodes(fault: Fault) -> Sequence[str]:

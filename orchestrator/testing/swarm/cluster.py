@@ -34,7 +34,7 @@ class MemberRuntime(OverridableRuntime):
     cluster: MemberCluster
 
     async def _start_components(self) -> None:
-        self.node_factory.latency_seconds = self.cluster.latency_seconds
+        self.node_factory.simulation.latency_seconds = self.cluster.latency_seconds
         await super()._start_components()
 
 
@@ -98,7 +98,7 @@ class SwarmCluster:
         return {
             name: runtime
             for member in self.members.values()
-            for name, runtime in get_runtime(member).node_factory.simulated.items()
+            for name, runtime in get_runtime(member).node_factory.simulation.runtimes.items()
         }
 
     def logs(self) -> list[SimulatedDisk]:
@@ -137,7 +137,7 @@ class SwarmCluster:
         self._partition_member(number)
         self._network.reset(format_system_name(number))
         member = self.members.pop(number)
-        for runtime in get_runtime(member).node_factory.simulated.values():
+        for runtime in get_runtime(member).node_factory.simulation.runtimes.values():
             runtime.power_off()
         self._past_counts += member.counts
         self._past_counts["member lost"] += 1

@@ -36,7 +36,7 @@ async def start_cluster(settings: dict[str, Any]) -> AsyncIterator[ClusterRuntim
     ) as cluster:
         await asyncio.sleep(2)
         yield cluster
-    cluster.node_factory.world.close()
+    cluster.node_factory.simulation.world.close()
 
 
 async def create_pod(cluster: ClusterRuntime, name: str, image: str, **spec: Any) -> None:
@@ -114,5 +114,5 @@ async def test_it_ends_in_time_without_the_api_server() -> None:
         await asyncio.sleep(1)
         await cluster.system.stop_actor(cluster.system.ref("server"))
         await asyncio.wait_for(begin_shutdown(cluster), 20)
-        [pod] = cluster.node_factory.simulated["node-1"].pods_nowait()
+        [pod] = cluster.node_factory.simulation.runtimes["node-1"].pods_nowait()
         assert pod.containers[0].finished_at

@@ -31,7 +31,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[ClusterRuntime]:
     async with ClusterRuntime(config, seed=1) as cluster:
         await asyncio.sleep(3)
         yield cluster
-    cluster.node_factory.world.close()
+    cluster.node_factory.simulation.world.close()
 
 
 async def get_mirror_pod(cluster: ClusterRuntime, after: float = 0.0) -> dict[str, Any]:
@@ -41,7 +41,7 @@ async def get_mirror_pod(cluster: ClusterRuntime, after: float = 0.0) -> dict[st
 
 def running_containers(cluster: ClusterRuntime) -> list[tuple[str, str]]:
     """The id and the image of each container that runs."""
-    pods = cluster.node_factory.simulated["node-1"].pods_nowait()
+    pods = cluster.node_factory.simulation.runtimes["node-1"].pods_nowait()
     return [
         (container.id, container.image)
         for pod in pods
@@ -98,7 +98,7 @@ async def test_a_renamed_pod_waits_for_its_host_port(cluster: ClusterRuntime, tm
 async def test_pod_and_mirror_go_with_the_file(cluster: ClusterRuntime, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").unlink()
     await asyncio.sleep(14)
-    assert cluster.node_factory.simulated["node-1"].pods_nowait() == []
+    assert cluster.node_factory.simulation.runtimes["node-1"].pods_nowait() == []
     assert (await cluster.client.list(PODS)).items == []
 
 
@@ -133,7 +133,7 @@ async def test_a_pod_that_has_ended_runs_again_only_after_a_reboot(cluster: Clus
     assert ended["status"]["phase"] == "Succeeded"
     assert cluster.system.kill("nodes/node-1")
     assert await get_mirror_pod(cluster, after=3) == ended
-    await cluster.node_factory.simulated["node-1"].remove_pod(ended["metadata"]["annotations"][MIRROR])
+    await cluster.node_factory.simulation.runtimes["node-1"].remove_pod(ended["metadata"]["annotations"][MIRROR])
     assert cluster.system.kill("nodes/node-1")
     assert (await get_mirror_pod(cluster, after=4))["status"]["phase"] == "Running"
 

@@ -1,0 +1,209 @@
+"""What the factories of real nodes share: the directories, volumes and images, and the firewall of the pods."""
+
+from __future__ import annotations
+
+import asyncio
+import ipaddress
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Iterator
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from actors import Clock
+from actors.log import Log
+from orchestrator.apimachinery.addresses import parse_networks
+from orchestrator.client.client import Client
+from orchestrator.client.nodes.usage import FilesystemStats
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.membership import list_node_names
+from orchestrator.cluster.nodes.node_settings import open_static_manifests
+from orchestrator.cluster.nodes.pod_isolation import MemorySharing
+from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
+from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods
+from orchestrator.cluster.owner_labels import compute_owner_hash
+from orchestrator.kubelet.container_config.builder import ConfigBuilder, IsolatePod
+from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
+from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.csi.volumes import CsiVolumes
+from orchestrator.kubelet.devices.plugins import DevicePlugins
+from orchestrator.kubelet.garbage.collector import ImageCollector, PullingImageStore, create_image_provider
+from orchestrator.kubelet.garbage.pulled import PulledImages
+from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.logs.publisher import LogFileRuntime, LogPublisher, LogStreamRuntime
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.pods.archive import ContainerArchive
+from orchestrator.kubelet.probes.network_prober import NetworkProber
+from orchestrator.kubelet.runtime.cri.address import is_installed
+from orchestrator.kubelet.runtime.process.firewall import allow_services, disallow_services
+from orchestrator.kubelet.runtime.process.proc_stats import read_machine_info
+from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
+from orchestrator.kubelet.volumes.image import ImageVolumes
+from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDirectories
+from orchestrator.kubelet.volumes.mounts import VolumeMounter
+from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.volumes import PodVolumes
+from orchestrator.private_files import create_private_directory
+
+if TYPE_CHECKING:
+    from orchestrator.network.restorer import RestoreStep
+
+PULLED_IMAGES_FILE = "pulled_images.json"
+"""The file that lists pulled images. It is beside the nodes' directories; no node can have this name."""
+
+log = Log(name="orchestrator.nodes")
+
+
+class NodeRuntime(NamedTuple):
+    """The runtime of a node, and the parts of its kubelet that depend on the kind of the runtime."""
+
+    runtime: Runtime
+    images: ImageCollector | None = None
+    engine_socket: Path | None = None
+    remove_tree: RemoveDirectory = remove_directory
+    strictness: StrictnessPolicy | None = None
+
+
+class PodBridge(NamedTuple):
+    """The interface of this machine to its pods, and their ranges, to which other machines can have a route."""
+
+    name: str
+    ipv4: ipaddress.IPv4Network
+    ipv6: ipaddress.IPv6Network | None
+
+
+class HostNodeFactory(ABC):
+    def __init__(self, config: ClusterConfig, clock: Clock) -> None:
+        self.config = config
+        self.runtimes: list[tuple[Runtime, ContainerArchive]] = []
+        self.note = ""
+        """What the runtime cannot do on this machine."""
+        self._clock = clock
+        self._degradations: list[Degradation] = []
+        self._firewall_degradation: Degradation | None = None
+        """A failure at the start, which is shown until the ``KernelRestorer`` takes over."""
+        self._pulled_images: PulledImages | None = None
+
+    @abstractmethod
+    def _create_runtime(self, config: NodeConfig, folder: Path) -> NodeRuntime:
+        """``folder`` is the directory of the node."""
+
+    @property
+    def bridge(self) -> PodBridge | None:
+        return None
+
+    @property
+    def has_pod_interfaces(self) -> bool:
+        """Whether each pod has a network interface of its own."""
+        return True
+
+    @property
+    def _pod_interface(self) -> str:
+        """The interface at which packets of pods for Services come in; "" if it is not known."""
+        return self.bridge.name if self.bridge else ""
+
+    @property
+    def _service_ranges(self) -> list[str]:
+        return [str(network) for network in parse_networks(self.config.service_cidr)]
+
+    async def prepare(self) -> None:
+        """Prepare what the nodes of this machine share."""
+        if not (self.config.kernel and self._pod_interface):
+            return
+        if error := await asyncio.to_thread(allow_services, self._pod_interface, self._service_ranges):
+            remedy = f"let the firewall accept packets from {self._pod_interface} to {self.config.service_cidr}"
+            self._firewall_degradation = Degradation(f"a firewall may keep pods from Services ({error})", remedy)
+
+    def list_restore_steps(self) -> Iterator[RestoreStep]:
+        """The steps that put back the bridge and the firewall rules of the pods."""
+        from orchestrator.cluster.network.pod_rules import build_service_input_step
+
+        if self._pod_interface:
+            self._firewall_degradation = None
+            yield build_service_input_step(self._pod_interface, self._service_ranges)
+
+    def list_degradations(self) -> list[Degradation]:
+        return [*self._degradations, *filter(None, [self._firewall_degradation])]
+
+    def _report_degradation(self, problem: str, remedy: str) -> None:
+        log.warning(problem, remedy=remedy)
+        self._degradations.append(Degradation(problem, remedy))
+
+    async def release(self, stopping: PodStopOptions, *, keep_containers: bool) -> None:
+        if keep_containers:
+            return
+        await asyncio.gather(*(remove_pods(runtime, stopping, archive) for runtime, archive in self.runtimes))
+        if self.runtimes and self.config.data_dir is not None:
+            await self._release_volume_mounts(self.config.data_dir)
+        if self.config.kernel and self._pod_interface:
+            await asyncio.to_thread(disallow_services, self._pod_interface, self._service_ranges)
+
+    async def _release_volume_mounts(self, data_dir: Path) -> None:
+        from orchestrator.cluster.cleanup import release_volume_mounts
+
+        await release_volume_mounts(data_dir, None)
+
+    def create_kubelet_factory(
+        self, config: NodeConfig, client: Client, services: KubeletServices, isolate: IsolatePod | None
+    ) -> KubeletFactory:
+        data_dir = self.config.data_dir
+        if data_dir is None:
+            raise ConfigError("runtime", "real containers need a data directory")
+        # Volumes have the modes that their pods ask for, so this directory is what keeps the machine's users out.
+        folder = data_dir / "nodes" / config.name
+        create_private_directory(folder)
+        node = self._create_runtime(config, folder)
+        archive = ContainerArchive(folder / "volumes")
+        self.runtimes.append((node.runtime, archive))
+        sources = VolumeSources(client, self._clock)
+        plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
+        root = KubeletRoot(folder)
+        csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json") if plugins else None
+        local = LocalVolumeDirectories(
+            data_dir.absolute() / CLAIMS_DIRECTORY,
+            list_node_names(self.config),
+            node.remove_tree,
+            remote_provisioner=bool(self.config.member or self.config.node_name or self.config.etcd_endpoints),
+        )
+        provider = create_image_provider(node.runtime, node.images)
+        assert isinstance(node.runtime, LogFileRuntime | LogStreamRuntime)
+        volumes = PodVolumes(
+            folder / "volumes",
+            sources,
+            node.remove_tree,
+            None if plugins is None else plugins.folder,
+            ImageVolumes(node.runtime, folder / "images", folder / "volumes", node.remove_tree, provider),
+            VolumeMounter(root, sources, csi),
+            getattr(node.runtime, "regroup", None),
+            local=local,
+            shares_memory=MemorySharing(node.runtime, node.engine_socket).is_shared,
+            logs=LogPublisher(node.runtime, folder.absolute() / "log", folder / "volumes", self._clock),
+        )
+        machine, profiles = read_machine_info(folder, ""), data_dir / "seccomp"
+        builder = ConfigBuilder(config, machine, volumes, sources, profiles, isolate, plugins, node.strictness)
+        prober, volume_manager = (
+            NetworkProber(node.runtime, config.address),
+            HostVolumeManager(volumes, sources, builder),
+        )
+        parts = (client, config, node.runtime, prober, volume_manager, *services)
+        return partial(Kubelet, *parts, manifests=open_static_manifests(config), images=node.images, archive=archive)
+
+    def _create_image_collector(
+        self,
+        config: NodeConfig,
+        folder: Path,
+        store: PullingImageStore,
+        disk: Callable[[], Awaitable[FilesystemStats | None]],
+    ) -> ImageCollector:
+        if self._pulled_images is None:
+            self._pulled_images = PulledImages(folder.parent / PULLED_IMAGES_FILE)
+        policy = config.settings.images
+        return ImageCollector(config.name, store, self._pulled_images, policy=policy, disk=disk, clock=self._clock)
+
+    def _format_node_label(self, node: str) -> str:
+        """The label of a node's containers in the engine."""
+        return f"{compute_owner_hash(self.config.data_dir)}-{node}"

@@ -1,0 +1,71 @@
+"""Creates the kubelets of simulated nodes."""
+
+from __future__ import annotations
+
+import ipaddress
+import random
+from functools import partial
+
+import msgspec
+
+from actors import Clock
+from orchestrator.client.client import Client
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.nodes.node_settings import open_static_manifests
+from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
+from orchestrator.controllers.stages.claims import StageClaims
+from orchestrator.kubelet.kwok_kubelet import KwokAwareKubelet
+from orchestrator.kubelet.node.objects import NodeConfig
+from orchestrator.kubelet.node.skewed_clock import SkewedClock
+from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
+from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
+from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
+from orchestrator.kubelet.runtime.slow import SlowRuntime
+from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
+
+
+class SimulatedNodeFactory:
+    def __init__(self, config: ClusterConfig, clock: Clock, random: random.Random) -> None:
+        self.rules = tuple(map(read_rule, config.behaviours))
+        """The configured rules for simulated containers."""
+        self.world = SimulatedWorld(clock, random, Behaviours(self.rules), member=config.member)
+        self.world.dual_stack = config.service_ipv6 is not None
+        self.claims = StageClaims()
+        """Tracks which simulated pods and nodes are controlled by KWOK Stages."""
+        self.runtimes: dict[str, SimulatedRuntime] = {}
+        """The runtime of each node, by the node's name."""
+        self.latency_seconds = 0.0
+        """The longest time that an operation of a runtime takes. Set it before nodes are created."""
+        self._clock = clock
+        self._node_clocks: dict[str, SkewedClock] = {}
+
+    def create_kubelet_factory(self, config: NodeConfig, client: Client, services: KubeletServices) -> KubeletFactory:
+        clock = self._node_clocks[config.name] = SkewedClock(self._clock)
+        runtime, prober = self._create_runtime(clock)
+        self.runtimes[config.name] = runtime
+        if runtime.range is not None:
+            first, last = (self.world.ipv6_of(str(runtime.range[index])) for index in (0, -1))
+            [ipv6_range] = ipaddress.summarize_address_range(ipaddress.IPv6Address(first), ipaddress.IPv6Address(last))
+            config = msgspec.structs.replace(config, pod_cidr=f"{runtime.range},{ipv6_range}")
+        volume_manager = SimulatedVolumeManager(client, config, self.world.machine, clock)
+        factory = partial(
+            KwokAwareKubelet, self.claims, client, config, runtime, prober, volume_manager, *services, clock
+        )
+        return partial(factory, manifests=open_static_manifests(config)) if config.settings.static_pod_path else factory
+
+    def _create_runtime(self, clock: Clock) -> tuple[SimulatedRuntime, Prober]:
+        if self.latency_seconds:
+            slow_runtime = SlowRuntime(self.world, clock, self.latency_seconds)
+            return slow_runtime, SlowProber(slow_runtime)
+        runtime = SimulatedRuntime(self.world, self.world.machine, clock)
+        return runtime, SimulatedProber(runtime)
+
+    def forget_node(self, name: str) -> None:
+        """Drop a node with its containers."""
+        self.runtimes.pop(name).power_off()
+        del self._node_clocks[name]
+
+    def set_clock_skew(self, name: str, seconds: float) -> None:
+        """Set the clock of a node ahead by ``seconds``, or behind when negative."""
+        if name in self._node_clocks:
+            self._node_clocks[name].skew_seconds = seconds

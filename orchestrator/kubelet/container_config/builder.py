@@ -1,0 +1,306 @@
+"""Builds the configuration of real sandboxes and containers: environment, mounts, devices, user and limits."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.kubelet.container_config.confinement import read_confinement
+from orchestrator.kubelet.container_config.downward import PodPlacement
+from orchestrator.kubelet.container_config.env_file import EnvFiles, read_volume_file
+from orchestrator.kubelet.container_config.environment import (
+    build_environment,
+    expand_arguments,
+    expand_references,
+    find_container,
+    referenced_files,
+    referenced_objects,
+)
+from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, write_hosts
+from orchestrator.kubelet.container_config.oom_score import oom_score
+from orchestrator.kubelet.container_config.resolver import ResolverConfig, parse_resolv_conf, pod_resolver_config
+from orchestrator.kubelet.container_config.sandbox import build_sandbox_config, read_shared_settings
+from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
+from orchestrator.kubelet.devices.ledger import DeviceAllocation
+from orchestrator.kubelet.devices.plugins import DevicePlugins
+from orchestrator.kubelet.node.objects import NodeConfig, pod_placement
+from orchestrator.kubelet.pods.pod import CONFIG_HASH, Container, Pod
+from orchestrator.kubelet.pods.resize import container_size
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.image_user import check_user
+from orchestrator.kubelet.runtime.runtime import (
+    ContainerConfig,
+    Device,
+    MachineInfo,
+    Mount,
+    Relabel,
+    Sandbox,
+    SandboxConfig,
+)
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points, resolve_sub_path
+from orchestrator.kubelet.volumes.volumes import FILE_VOLUME_TYPES, PodVolumes
+
+CONFIG_ERROR = "CreateContainerConfigError"
+SECCOMP_PROFILES = Path("/var/lib/kubelet/seccomp")
+PROPAGATION = {"HostToContainer": "rslave", "Bidirectional": "rshared"}
+LOOPBACK = "127.0.0.1"
+RESOLV_CONF = Path("/etc/resolv.conf")
+SYSTEMD_RESOLV_CONF = Path("/run/systemd/resolve/resolv.conf")
+SYSTEMD_STUB_ADDRESS = "127.0.0.53"
+SERVICES_SECONDS = 2.0
+"""How long a static pod waits for the list of Services."""
+
+IsolatePod = Callable[[Pod, tuple[str, ...]], Awaitable[None]]
+"""Applies the NetworkPolicies to a pod and its addresses."""
+
+
+class ConfigBuilder:
+    """There is one per node.
+
+    ``profiles`` is the directory of seccomp profiles. ``isolate`` is called before each container starts.
+    ``strictness`` is given for the process runtime.
+    """
+
+    def __init__(
+        self,
+        config: NodeConfig,
+        machine: MachineInfo,
+        volumes: PodVolumes,
+        sources: VolumeSources,
+        profiles: Path = SECCOMP_PROFILES,
+        isolate: IsolatePod | None = None,
+        devices: DevicePlugins | None = None,
+        strictness: StrictnessPolicy | None = None,
+    ) -> None:
+        self.devices = devices
+        self._isolate = isolate
+        self._profiles = profiles
+        self._config = config
+        self._machine = machine
+        self._volumes = volumes
+        self._sources = sources
+        self._strictness = strictness
+
+    async def needs_secrets_on_disk(self, pod: Pod) -> bool:
+        return self._strictness is not None and not self._strictness.secrets_in_memory and await self._is_strict(pod)
+
+    async def _is_strict(self, pod: Pod) -> bool:
+        return self._strictness is not None and await self._strictness.applies_to(pod, self._sources)
+
+    async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
+        handler = await self._sources.get_runtime_handler(obj["spec"].get("runtimeClassName") or "")
+        node_resolver = await asyncio.to_thread(_read_node_resolver)
+        domain = self._config.cluster_domain
+        resolver = pod_resolver_config(pod, self._config.cluster_dns, domain, node_resolver)
+        config = self._config
+        # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
+        # IPv4.
+        addresses = dict.fromkeys((config.address, *((LOOPBACK,) if config.first else ()), config.ipv6))
+        sandbox_config = build_sandbox_config(
+            pod,
+            obj["spec"],
+            resolver,
+            attempt=attempt,
+            cluster_domain=domain,
+            handler=handler,
+            addresses=tuple(filter(None, addresses)),
+        )
+        return msgspec.structs.replace(sandbox_config, strict=await self._is_strict(pod))
+
+    async def build_container_config(
+        self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None
+    ) -> ContainerConfig:
+        if self._isolate is not None and sandbox is not None and sandbox.ip:
+            await self._isolate(pod, sandbox.addresses)
+        spec = obj["spec"]
+        container = find_container(spec, name)
+        placement = self.get_placement(pod, sandbox)
+        env = await self._build_environment(pod, spec, container, placement)
+        security = {**(spec.get("securityContext") or {}), **(container.get("securityContext") or {})}
+        resources = container.get("resources") or {}
+        grants = await self._allocate_devices(pod, name, resources.get("limits") or {})
+        size = container_size(pod.spec.resources, _get_container(pod, name).resources)
+        capabilities = security.get("capabilities") or {}
+        mounts = (
+            *await self._build_mounts(pod, spec, container, env),
+            *await self._build_hosts_mount(pod, spec, container, sandbox),
+            *(mount for grant in grants for mount in grant.mounts),
+        )
+        message_path = container.get("terminationMessagePath") or "/dev/termination-log"
+        await asyncio.to_thread(create_nested_mount_points, mounts, message_path)
+        return ContainerConfig(
+            name,
+            attempt,
+            container["image"],
+            image_id,
+            command=expand_arguments(container.get("command") or (), env),
+            args=expand_arguments(container.get("args") or (), env),
+            env=tuple({**env, **{name: value for grant in grants for name, value in grant.env.items()}}.items()),
+            working_dir=container.get("workingDir") or "",
+            mounts=mounts,
+            devices=(
+                *(file for grant in grants for file in grant.files),
+                *await self._resolve_block_devices(pod, spec, container),
+            ),
+            cpu_millis=size.cpu_millis,
+            cpu_request_millis=size.cpu_request_millis,
+            memory_bytes=size.memory_bytes,
+            oom_score=self._oom_score(pod, name),
+            user=_validated_user(security, name),
+            non_root=bool(security.get("runAsNonRoot")),
+            group=security.get("runAsGroup"),
+            supplemental_groups=_supplemental_groups(security),
+            only_these_groups=security.get("supplementalGroupsPolicy") == "Strict",
+            read_only_root=bool(security.get("readOnlyRootFilesystem")),
+            privileged=bool(security.get("privileged")),
+            no_new_privileges=security.get("allowPrivilegeEscalation") is False,
+            add_capabilities=tuple(capabilities.get("add") or ()),
+            drop_capabilities=tuple(capabilities.get("drop") or ()),
+            confinement=await asyncio.to_thread(read_confinement, security, self._profiles),
+            sharing=read_shared_settings(
+                pod, spec, await self._sources.get_runtime_handler(spec.get("runtimeClassName") or "")
+            ),
+            target=container.get("targetContainerName") or "",
+            tty=bool(container.get("tty")),
+            stdin=bool(container.get("stdin")),
+            stdin_once=bool(container.get("stdinOnce")),
+            stop_signal=(container.get("lifecycle") or {}).get("stopSignal") or "",
+            termination_message_path=message_path,
+            termination_message_policy=container.get("terminationMessagePolicy") or "File",
+        )
+
+    async def _allocate_devices(self, pod: Pod, name: str, limits: Object) -> list[DeviceAllocation]:
+        """The devices of a container. Resources with a slash in their name may come from a plugin."""
+        extended = {item: int(Quantity.parse(str(amount)).value()) for item, amount in limits.items() if "/" in item}
+        return (
+            await self.devices.allocate_for_container(pod.uid, name, extended)
+            if extended and self.devices is not None
+            else []
+        )
+
+    async def _resolve_block_devices(self, pod: Pod, spec: Object, container: Object) -> list[Device]:
+        """The volumes that a container uses as devices."""
+        devices = []
+        for volume_device in container.get("volumeDevices") or ():
+            path = await self._volumes.find_path(pod, spec, volume_device["name"])
+            devices.append(
+                Device(str(await asyncio.to_thread(_resolve_block_device, path)), volume_device["devicePath"])
+            )
+        return devices
+
+    def _oom_score(self, pod: Pod, name: str) -> int:
+        return oom_score(pod, _get_container(pod, name), self._machine.memory_bytes)
+
+    async def _build_environment(
+        self, pod: Pod, spec: Object, container: Object, placement: PodPlacement
+    ) -> dict[str, str]:
+        namespace = pod.metadata.namespace
+        objects = await self._sources.get_referenced_objects(namespace, referenced_objects(container))
+        services: list[Object] = []
+        if CONFIG_HASH in (pod.metadata.annotations or ()):  # A static pod must start even without an API server.
+            with suppress(RuntimeFailure, TimeoutError):
+                services = await asyncio.wait_for(self._list_linked_services(namespace, spec), SERVICES_SECONDS)
+        else:
+            services = await self._list_linked_services(namespace, spec)
+        files: EnvFiles = {}
+        for volume, path in referenced_files(container):
+            folder = await self._volumes.find_path(pod, spec, volume)
+            files[volume, path] = await asyncio.to_thread(read_volume_file, folder, path)
+        return build_environment(pod, container, objects, services, placement, files)
+
+    async def _list_linked_services(self, namespace: str, spec: Object) -> list[Object]:
+        """The Services for which a container gets environment variables."""
+        api_services = [
+            service
+            for service in await self._sources.list_services("default")
+            if service["metadata"]["name"] == "kubernetes"
+        ]
+        return (
+            api_services + await self._sources.list_services(namespace)
+            if spec.get("enableServiceLinks", True)
+            else api_services
+        )
+
+    async def _build_mounts(self, pod: Pod, spec: Object, container: Object, env: dict[str, str]) -> tuple[Mount, ...]:
+        mounts = []
+        volumes = {volume["name"]: volume for volume in spec.get("volumes") or ()}
+        for mount in container.get("volumeMounts") or ():
+            source = await self._volumes.find_path(pod, spec, mount["name"])
+            relative_path = (
+                expand_references(mount["subPathExpr"], env) if mount.get("subPathExpr") else mount.get("subPath") or ""
+            )
+            if relative_path:
+                source = await asyncio.to_thread(resolve_sub_path, source, relative_path)
+            propagation = PROPAGATION.get(mount.get("mountPropagation") or "", "")
+            if propagation:
+                await self._volumes.make_shared_mount(source)
+            # The kubelet updates generated files with its own rights, so a pod must not be able to put links there.
+            is_generated = any(kind in volumes[mount["name"]] for kind in FILE_VOLUME_TYPES)
+            read_only = bool(mount.get("readOnly")) or is_generated or "image" in volumes[mount["name"]]
+            target = mount["mountPath"] if mount["mountPath"].startswith("/") else f"/{mount['mountPath']}"
+            relabel = await self._volumes.choose_relabel(pod, volumes[mount["name"]], source)
+            mounts.append(
+                Mount(str(source), target, read_only, propagation, bool(relative_path), is_generated, relabel)
+            )
+        return tuple(mounts)
+
+    async def _build_hosts_mount(
+        self, pod: Pod, spec: Object, container: Object, sandbox: Sandbox | None
+    ) -> tuple[Mount, ...]:
+        """The pod's ``/etc/hosts``, unless the container mounts its own."""
+        ip, ipv6 = ("", "") if sandbox is None else (sandbox.ip, sandbox.ipv6)
+        mounts_own_hosts = any(
+            mount["mountPath"].rstrip("/") == str(HOSTS_PATH) for mount in container.get("volumeMounts") or ()
+        )
+        if mounts_own_hosts or not (ip or pod.spec.host_network):
+            return ()
+        config = build_sandbox_config(
+            pod, spec, ResolverConfig(), attempt=0, cluster_domain=self._config.cluster_domain, handler=""
+        )
+        file = self._volumes.pod_folder(pod.uid) / "etc-hosts"
+        await asyncio.to_thread(write_hosts, file, config, ip, ipv6)
+        return (Mount(str(file), str(HOSTS_PATH), relabel=Relabel.PRIVATE),)
+
+    def get_placement(self, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
+        return pod_placement(self._config, self._machine, pod, sandbox)
+
+
+def _get_container(pod: Pod, name: str) -> Container:
+    container = pod.container(name)
+    assert container is not None, name
+    return container
+
+
+def _resolve_block_device(path: Path) -> Path:
+    """The device file behind a block volume. Raises ``RuntimeFailure``."""
+    if not path.is_block_device():
+        raise RuntimeFailure(CONFIG_ERROR, f"expected a block device at {path}")
+    return path.resolve()
+
+
+def _read_node_resolver() -> ResolverConfig:
+    """The node's own resolvers. A local stub of systemd-resolved is not reachable from pods."""
+    resolver = parse_resolv_conf(RESOLV_CONF.read_text()) if RESOLV_CONF.exists() else ResolverConfig()
+    if SYSTEMD_STUB_ADDRESS in resolver.servers and SYSTEMD_RESOLV_CONF.exists():
+        return parse_resolv_conf(SYSTEMD_RESOLV_CONF.read_text())
+    return resolver
+
+
+def _validated_user(security: Object, name: str) -> int | None:
+    user: int | None = security.get("runAsUser")
+    check_user(user, name, non_root=bool(security.get("runAsNonRoot")))
+    return user
+
+
+def _supplemental_groups(security: Object) -> tuple[int, ...]:
+    groups = list(security.get("supplementalGroups") or ())
+    if security.get("fsGroup") is not None:
+        groups.append(security["fsGroup"])
+    return tuple(groups)
