@@ -12,7 +12,7 @@ import msgspec
 from orchestrator.testing.explore.records import Difference, Fields, Perturbation, RunResult, StepRecord
 from orchestrator.testing.explore.scenario import ExploreError
 
-RANK_OPERATOR, RANK_DESTROYED, RANK_OBJECT, RANK_FIELD, RANK_COUNT, RANK_BOOKKEEPING = range(6)
+RANK_OPERATOR, RANK_DESTROYED, RANK_OBJECT, RANK_FIELD, RANK_COUNT, RANK_BOOKKEEPING, RANK_TIME = range(7)
 RANK_OF_PODS = 10
 """Is added for pods, which mostly differ because their workload does."""
 MIN_RANDOM_LENGTH = 8
@@ -146,6 +146,7 @@ def _compare_fields(reference: Reference, title: str, expected: Fields, found: F
         if title.startswith("secret/") and path.startswith(("data.", "metadata.annotations.")):
             value, wanted = value and "a value", wanted and "another value" if value else wanted and "a value"
         rank = RANK_BOOKKEEPING if path.startswith(("status", "metadata")) else RANK_FIELD
+        rank = RANK_TIME if "<time>" in (wanted, value) else rank
         text = f"{title}: {path} is {show_value(value, wanted)}, expected {show_value(wanted, value)}"
         yield _build_difference(rank, title, path, text)
 
