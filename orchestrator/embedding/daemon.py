@@ -10,7 +10,6 @@ from aiohttp import web
 
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.apiserver.http.server import HttpServer
-from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.client.protocol import ApiRequest, Response
 from orchestrator.embedding.errors import TimeIsReal
 from orchestrator.embedding.https_server import EmbeddedServer
@@ -21,9 +20,6 @@ from orchestrator.embedding.injection.injector import Faults
 
 class DaemonServer(EmbeddedServer):
     """Skips fault injection while no fault is in force, except for watches, which can be cut at any time."""
-
-    def get_local_reader(self) -> LocalReader | None:
-        return HttpServer.get_local_reader(self) if self._links.is_healthy else None
 
     async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
         if self._links.is_healthy and "watch" not in exchange.request.raw_path:

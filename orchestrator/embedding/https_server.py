@@ -24,7 +24,6 @@ from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.http.verbs import METHODS, derive_verb
 from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, send_watch_error
 from orchestrator.apiserver.http.watching import WatchSink
-from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest, Identity, Request, Response, Target, Verb
 from orchestrator.embedding.faults import Outage
@@ -173,10 +172,6 @@ class EmbeddedServer(HttpServer):
         """Let virtual time wait for the client of the current request, if it runs in real time."""
         if not IS_GUEST_REQUEST.get() and isinstance(self._links.clock, VirtualClock):
             self._links.clock.rest(seconds)
-
-    def get_local_reader(self) -> LocalReader | None:
-        """Each request has to pass ``intercept_request``."""
-        return None
 
     def list_routes(self) -> list[Route]:
         routes = super().list_routes()

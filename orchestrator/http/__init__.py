@@ -7,7 +7,6 @@
 | ``tunnel`` | connections that have switched to another protocol, such as WebSocket |
 | ``spdy`` | the framing of exec, attach and port-forward |
 | ``limits/`` | the limits of all servers on connections, request heads and slow clients |
-| ``repeat_server`` | answers a GET that differs from an earlier GET only in its path, without a task |
 | ``server``, ``http2/`` | a server for HTTP/1.1 and HTTP/2 on the same port; HTTP/2 itself |
 | ``http1_server``, ``http1_client`` | a minimal HTTP/1.1 server and client on httptools |
 

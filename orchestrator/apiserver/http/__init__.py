@@ -11,7 +11,6 @@ in one process the GET of an object needs none (``reads.local``).
 | ``paths``, ``verbs``, ``query``, ``deadline`` | parse the path, the method and the query |
 | ``resolution`` | checks the scope, subresource and verb of a request against its resource |
 | ``definitions``, ``deprecations`` | the served resources, and warnings for deprecated ones |
-| ``repeated_get`` | answers the GET of a small object at once, with the parts of the general path |
 | ``limits/`` | authorization before a body is read; the memory that one user may hold |
 | ``encoding/`` | request bodies, content negotiation and responses |
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |

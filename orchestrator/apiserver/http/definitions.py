@@ -42,15 +42,8 @@ class CatalogReplica:
 
     async def find_resource(self, target: Target) -> Resource | None:
         """The resource of a path. Custom resources are refreshed from the API server, since they can change."""
-        resource = self.find_resource_nowait(target)
-        return resource or (await self.refresh_catalog()).resource(target.group, target.version, target.resource)
-
-    def find_resource_nowait(self, target: Target) -> Resource | None:
-        """The resource of a path; None if there is no such resource, or if only the API server can tell."""
         resource = self._schema.resource(target.group, target.version, target.resource)
-        if resource is None and self._is_current():
-            return self.catalog.resource(target.group, target.version, target.resource)
-        return resource
+        return resource or (await self.refresh_catalog()).resource(target.group, target.version, target.resource)
 
     async def refresh_catalog(self) -> ResourceCatalog:
         """The catalog of served resources, updated from the API server."""

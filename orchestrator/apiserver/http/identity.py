@@ -43,7 +43,7 @@ class CallerAuthenticator:
     async def authenticate(self, exchange: Exchange, seconds: float) -> Identity:
         """Returns the identity of the caller, or the impersonated one. Raises ``StatusError``."""
         request = exchange.request
-        identity, impersonator, status = self.authenticate_nowait(request), None, None
+        identity, impersonator, status = self._authenticate_nowait(request), None, None
         if identity is None:
             if self._has_retired_certificate(request):
                 subject = describe_certificate(request.get_extra_info("peercert"))
@@ -74,7 +74,7 @@ class CallerAuthenticator:
             raise errors.unauthorized()
         return identity if identity.remote else msgspec.structs.replace(identity, remote=True)
 
-    def authenticate_nowait(self, request: web.BaseRequest) -> Identity | None:
+    def _authenticate_nowait(self, request: web.BaseRequest) -> Identity | None:
         """The identity of a valid certificate or of a cached token; None if ``authenticate`` has to decide."""
         if "impersonate-" in " ".join(request.headers).lower():
             return None

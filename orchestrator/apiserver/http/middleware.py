@@ -73,7 +73,7 @@ async def authenticate_caller(
 
 async def limit_connections(connections: ConnectionTable, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
     """Refuse the request and close its connection if the user has too many connections."""
-    if count_connection(connections, exchange.request, exchange.user):
+    if _count_connection(connections, exchange.request, exchange.user):
         return await call_next(exchange)
     refusal = errors.too_many_requests("too many open connections, please try again later")
     response = build_status_response(refusal.status, DEFAULT_VIEW)
@@ -81,7 +81,7 @@ async def limit_connections(connections: ConnectionTable, call_next: Handler, ex
     return response
 
 
-def count_connection(connections: ConnectionTable, request: web.BaseRequest, identity: Identity) -> bool:
+def _count_connection(connections: ConnectionTable, request: web.BaseRequest, identity: Identity) -> bool:
     """Count the connection for its user. Returns False if the user has too many connections.
 
     Anonymous callers remain under the limit of unidentified connections.

@@ -144,13 +144,6 @@ class Router:
         general_pattern = GROUP_RESOURCES if parsed_path.target.group else CORE_RESOURCES
         return handlers.get(_make_resource_key(parsed_path)) or handlers[general_pattern], parsed_path
 
-    def resolve_general_resource(self, path: str) -> ResourcePath | None:
-        """The parsed path, if it is the path of a resource that has no route of its own."""
-        parsed_path = parse_resource_path(path)
-        return (
-            None if parsed_path is None or _make_resource_key(parsed_path) in self._resource_handlers else parsed_path
-        )
-
 
 def _make_resource_key(path: ResourcePath) -> tuple[str, ...]:
     target = path.target

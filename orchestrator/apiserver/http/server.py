@@ -73,7 +73,6 @@ from orchestrator.apiserver.http.nonresource import (
 )
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import default_manager, parse_boolean, parse_query_options
-from orchestrator.apiserver.http.repeated_get import GetServices
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
 from orchestrator.apiserver.http.routing import (
@@ -101,8 +100,8 @@ from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
 from orchestrator.http.limits.listener import bind_sockets
+from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.proxying import ignore_disconnects
-from orchestrator.http.repeat_server import RepeatWebServer, Responder
 from orchestrator.store.local_access import LocalAccess
 
 OPENID_PATH = "/.well-known/openid-configuration"
@@ -182,19 +181,9 @@ class HttpServer(Actor):
         self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
-        self._server = RepeatWebServer(ignore_disconnects(self._handle_request), self._build_responder)
+        self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
         self._server.blocking_observer = self._slow_readers
         self._router = Router(self.list_routes(), self.list_middleware())
-        self._get_services = GetServices(
-            self._state,
-            self._router,
-            self._authenticator,
-            self._server.connection_table,
-            self._request_metrics,
-            self._cache,
-            self._generate_audit_id,
-            self.get_local_reader,
-        )
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port
         if self._config.keys is not None:
             self._config.keys.retirement_listeners.append(self._end_retired_access)
@@ -271,16 +260,6 @@ class HttpServer(Actor):
             Middleware(SessionRequests(self.context, self._api).track_request, Access.AUTHENTICATED),
             Middleware(authorize_path, Access.PATH_AUTHORIZED),
         ]
-
-    def get_local_reader(self) -> LocalReader | None:
-        """The reader for requests that are answered at once; None while each request has to pass the middleware."""
-        return self._local_reads.reader
-
-    def _build_responder(self, request: web.BaseRequest) -> Responder | None:
-        try:
-            return self._get_services.build_responder(request, self._negotiate_format(request))
-        except errors.StatusError:  # No requested format is available.
-            return None
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         handler, path = self._router.resolve_path(request.path)

@@ -39,18 +39,13 @@ class LocalReader:
     audit: RequestAuditor | None
     clock: Clock
 
-    def serve_nowait(self, message: ApiRequest, max_bytes: int = 0) -> Response | None:
-        """The response to a request of an HTTPS client; None if the request has to be sent as a message.
-
-        With ``max_bytes``, the reader also declines a larger object.
-        """
+    def serve_nowait(self, message: ApiRequest) -> Response | None:
+        """The response to a request of an HTTPS client; None if the request has to be sent as a message."""
         call = self._resolve_stored_get(message)
         reply = None if call is None else self.storage.get_nowait((call.key,))
         if call is None or reply is None:
             return None
         value = reply.values[0]
-        if max_bytes and value is not None and sum(map(len, value.parts)) > max_bytes:
-            return None
         if self.flows is None:
             return self._audit_and_respond(message, call, value, None)
         if not self.flows.ready:

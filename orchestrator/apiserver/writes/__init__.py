@@ -5,7 +5,7 @@
 3. ``write`` has the record that holds the state of one write through all later steps.
 4. ``queue`` orders the writes, and groups them into batches.
 5. ``template_cache``: a write that equals an earlier one, except for name, uid or address, reuses its result
-   (``cache_keys``, ``msgpack_template``, ``bodies``). ``no_op_cache``: a repeated write that changed nothing skips
+   (``cache_keys``, ``msgpack_template``). ``no_op_cache``: a repeated write that changed nothing skips
    the stages.
 6. ``stages`` (with ``plan`` and ``validation``): all other writes pass admission, preparation and validation.
 7. ``create``, ``update``, ``patch``, ``status``, ``delete`` (``delete_options``): what the verbs do to an object.

@@ -8,7 +8,6 @@ from collections.abc import Callable, Hashable
 import msgspec
 
 from orchestrator.apiserver.call import Call
-from orchestrator.apiserver.writes import bodies
 from orchestrator.store.protocol import Value
 
 
@@ -49,15 +48,9 @@ class TemplateSpec(msgspec.Struct, frozen=True, eq=False):
     """Whether the request's preconditions hold, such as a matching uid. The arguments are the request, the current
     object and its ``MetadataFields``, and the strings at ``request_paths`` followed by the strings at
     ``current_paths``."""
-    split_body: bodies.BodySplitter = lambda body: None
-    """A faster function that takes ``request_paths`` out of common bodies. If it returns None, ``extract_placeholders``
-    is used."""
-    split_current_status: Callable[[bytes, list[str]], tuple[bytes, list[str]] | None] = lambda status, placeholders: (
-        None
-    )
-    """Removes from the current status the per-object strings that the request repeats. Returns the remaining status,
-    and the removed strings that occur in managed fields. If it returns None, writes are equal only if their objects
-    have identical statuses."""
+    repeats_status: bool = False
+    """Whether the current status may already have the strings of the request, at the same paths. Otherwise writes are
+    equal only if their objects have identical statuses."""
 
 
 class CacheKey(msgspec.Struct, frozen=True, eq=False):

@@ -30,7 +30,6 @@ from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.uids import new_uid
-from orchestrator.apiserver.writes import bodies
 from orchestrator.apiserver.writes.cache_keys import CacheKey, MetadataFields, TemplateSpec
 from orchestrator.apiserver.writes.msgpack_template import (
     MsgpackTemplate,
@@ -131,7 +130,6 @@ TEMPLATE_SPECS: dict[tuple[str, str, str, Verb], TemplateSpec] = {
         adds_labels=True,
         depends_on_spec=True,
         check_preconditions=_meets_binding_preconditions,
-        split_body=bodies.split_binding,
     ),
     ("v1", "pods", "status", Verb.PATCH): TemplateSpec(
         (
@@ -146,8 +144,7 @@ TEMPLATE_SPECS: dict[tuple[str, str, str, Verb], TemplateSpec] = {
         ),
         managed_field_keys=(("status.podIPs.*.ip", 'k:{"ip":"%s"}'),),
         check_preconditions=_meets_status_preconditions,
-        split_body=bodies.split_status_patch,
-        split_current_status=bodies.split_current_status,
+        repeats_status=True,
     ),
     ("coordination.k8s.io/v1", "leases", "", Verb.PATCH): TemplateSpec(
         ("spec.renewTime",),
@@ -247,7 +244,7 @@ class WriteTemplateCache:
         body = request.body
         placeholders: list[str] = []
         if spec.request_paths:
-            extracted = spec.split_body(body) or _extract_body_placeholders(write, body)
+            extracted = _extract_body_placeholders(write, body)
             if extracted is None:
                 return None
             body, placeholders = extracted
@@ -276,7 +273,7 @@ class WriteTemplateCache:
             part = managed.replace(placeholders[-1].encode(), b"") + _encode(decoded)
             if len(times) == 1 and times[0] != now.encode():
                 part, second = part.replace(times[0], b""), 0
-        elif (extracted := spec.split_current_status(status, placeholders)) is not None:
+        elif spec.repeats_status and (extracted := _extract_repeated_values(write, status, placeholders)):
             status, repeated_values = extracted
             for value in repeated_values:
                 part = part.replace(f'"{value}"'.encode(), b"")
@@ -313,6 +310,20 @@ def _extract_body_placeholders(write: Write, body: bytes) -> tuple[bytes, list[s
         if extract_placeholders(decoded, write.plan.request_paths, placeholders)
         else None
     )
+
+
+def _extract_repeated_values(write: Write, status: bytes, placeholders: list[str]) -> tuple[bytes, list[str]] | None:
+    """Returns the current status with its per-object strings blanked, and those strings.
+
+    Returns None if the request, which has ``placeholders``, changes one of the strings.
+    """
+    decoded = {"status": decode_part(status)}
+    values: list[str] = []
+    if not extract_placeholders(decoded, write.plan.request_paths, values) or len(values) != len(placeholders):
+        return None
+    if any(value not in ("", requested) for value, requested in zip(values, placeholders, strict=True)):
+        return None
+    return _encode(decoded), [value for value in values if value]
 
 
 def _render_new_object(template: WriteTemplate, placeholders: list[str]) -> EncodedObject:

@@ -1,6 +1,5 @@
-"""A GET that is served without a task or a message gets the response and the audit events of the general path."""
+"""A GET that is served without a message gets the response and the audit events of the general path."""
 
-import asyncio
 import json
 from collections import Counter
 from random import Random
@@ -10,7 +9,6 @@ import pytest
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
-from orchestrator.apiserver.http.repeated_get import RepeatedGet
 from orchestrator.apiserver.writes.dispatcher import RequestDispatcher
 from orchestrator.client.protocol import Verb
 from tests.apiserver.harness import config_map
@@ -62,15 +60,6 @@ def messages(monkeypatch):
     return requests
 
 
-@pytest.fixture
-def immediate_responses(monkeypatch):
-    responses, respond = [], RepeatedGet.respond
-    monkeypatch.setattr(
-        RepeatedGet, "respond", lambda *arguments: responses.append(respond(*arguments)) or responses[-1]
-    )
-    return responses
-
-
 async def fetch(session, port, path, headers):
     async with session.get(f"http://127.0.0.1:{port}{path}", headers=headers) as response:
         fields = [(name, value) for name, value in response.headers.items() if name != "Date"]
@@ -91,7 +80,7 @@ async def change_something(server, random):
 
 
 @pytest.mark.slow
-async def test_generated_requests_get_the_same_responses_and_audit_events(tmp_path, immediate_responses):
+async def test_generated_requests_get_the_same_responses_and_audit_events(tmp_path):
     (tmp_path / "policy.yaml").write_text(
         "{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: RequestResponse}]}"
     )
@@ -119,23 +108,17 @@ async def test_generated_requests_get_the_same_responses_and_audit_events(tmp_pa
     counts = Counter(json.dumps(event) for event in events if event["auditID"].startswith("test-"))
     assert sum(counts.values()) > 2 * 240
     assert [event for event, count in counts.items() if count % 2] == []
-    assert sum(response is not None for response in immediate_responses) > 15
 
 
-async def test_a_get_needs_no_message_and_no_task(messages):
+async def test_a_get_needs_no_message(messages):
     async with start_secured_server() as server:
         token = await server.create_user("admin", "cluster-admin")
         await server.api.create("configmaps", config_map("a"))
+        assert (await server.call(token, f"{CONFIG_MAPS}/a"))[0] == 200  # Flow control loads its configuration.
+        messages.clear()
         client = await server.send_head(token, "GET", f"{CONFIG_MAPS}/a")
         assert await client.read_status() == 200
-        client.received.clear()
-        messages.clear()
-        tasks, loop = [], asyncio.get_running_loop()
-        loop.set_task_factory(lambda loop, coro, **options: tasks.append(coro) or asyncio.Task(coro, **options))
-        await client.send(f"GET {CONFIG_MAPS}/a HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer {token}\r\n\r\n".encode())
-        assert await client.read_status() == 200
-        loop.set_task_factory(None)
-        assert (messages, tasks) == ([], [])
+        assert messages == []
 
 
 async def test_a_token_that_expires_is_refused_on_an_open_connection():
