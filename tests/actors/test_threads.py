@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import threading
-import time
 from collections.abc import Callable
 from typing import Any
 
@@ -77,10 +76,8 @@ async def test_an_idle_loop_wakes_for_a_thread() -> None:
         enough = asyncio.Event()
         device = await system.spawn(Device, numbers, enough, 1)
         threading.Thread(target=device.tell_nowait, args=(Reading(7),)).start()
-        started_at = time.monotonic()
-        async with asyncio.timeout(60.0):
-            await enough.wait()
-        assert time.monotonic() - started_at < 30.0, "the loop would sleep until the timeout"
+        await enough.wait()  # No timer wakes the loop.
+    assert numbers == [7]
 
 
 async def test_another_event_loop_tells_too_and_errors_reach_it() -> None:

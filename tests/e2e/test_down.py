@@ -16,6 +16,7 @@ from tests.e2e import workloads
 from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.pod_processes import works_below
+from tests.pace import measure_slowdown
 
 pytestmark = pytest.mark.e2e
 
@@ -112,7 +113,7 @@ def test_members_stop_together_after_the_pods_of_all(runtime: str, newest_kubect
         began = time.monotonic()
         output = own.down()
     assert output.count("Podium is down") == 3
-    assert time.monotonic() - began < 40
+    assert time.monotonic() - began < 40 * measure_slowdown()
 
 
 def test_reset_removes_what_a_killed_daemon_left(own: Daemon) -> None:

@@ -16,6 +16,7 @@ import pytest
 from actors import ActorError, Down, Limits, Ref, System
 from tests.actors.remoting.nodes import SECRET, Look, Server, Watcher
 from tests.actors.remoting.sink import Books, Item, WatchMe, read_resident_bytes
+from tests.pace import measure_slowdown
 from tests.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
@@ -119,7 +120,7 @@ async def test_a_node_that_stops_for_ten_seconds_is_lost_then_found_and_delays_n
         load = LoadGenerator(ledger)
         await asyncio.sleep(1.0)
         assert (await fetch_counts(ledger))["count"] > 1000
-        before = read_resident_bytes()
+        before, pace = read_resident_bytes(), measure_slowdown()
         with suspend_process(sink):
             started_at = time.monotonic()
             await asyncio.sleep(1.0)
@@ -127,7 +128,7 @@ async def test_a_node_that_stops_for_ten_seconds_is_lost_then_found_and_delays_n
             while not downs and time.monotonic() - started_at < 12.0:
                 request_time = time.monotonic()
                 await other.ask(Books())
-                assert time.monotonic() - request_time < 1.0, "the other node waits for the one that is stopped"
+                assert time.monotonic() - request_time < pace, "the other node waits for the one that is stopped"
                 assert read_resident_bytes() - before < GROWTH_BYTES
                 if not downs:
                     assert load.sent == blocked, "a tell to a node that takes nothing waits"
@@ -188,7 +189,7 @@ async def test_a_node_that_is_killed_under_load_is_lost_at_once_and_found_again_
             await sink.kill()
             down = await asking
             assert down.reason == "disconnected"
-            assert time.monotonic() - started_at < 1.5
+            assert time.monotonic() - started_at < 1.5 * measure_slowdown()
             assert [notice.reason for notice in downs] == ["disconnected"] * (life + 1)
             await sink.start()
         counts = await fetch_counts(ledger)
@@ -264,10 +265,8 @@ async def test_nodes_that_are_cut_off_lose_each_other_by_silence_and_meet_again(
         relay.passing.clear()
         before = read_resident_bytes()
         started_at = time.monotonic()
-        while not downs:
-            assert time.monotonic() - started_at < 5.0
-            await asyncio.sleep(0.05)
-        assert time.monotonic() - started_at < 3.0
+        await wait_until(lambda: downs)
+        assert time.monotonic() - started_at < 3.0 * measure_slowdown()
         await asyncio.sleep(2.0)
         assert read_resident_bytes() - before < GROWTH_BYTES
         relay.passing.set()

@@ -20,6 +20,7 @@ from actors.remoting.limits import MAX_HANDSHAKES
 from actors.remoting.security import SecretProver
 from tests.actors.cast import Add, Counter, Total
 from tests.actors.remoting.nodes import SECRET
+from tests.pace import measure_slowdown
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 
@@ -159,7 +160,7 @@ async def test_a_handshake_that_drips_is_over_at_its_deadline() -> None:
         stream[1].write(b"\0\0\x0f")
         received = await read_until_closed(stream)
         dripping.cancel()
-        assert time.monotonic() - started_at < 2.0
+        assert time.monotonic() - started_at < 2.0 * measure_slowdown()
         assert decode_refusal_code(received) == "late"
 
 

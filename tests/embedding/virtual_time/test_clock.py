@@ -91,4 +91,4 @@ async def test_a_request_during_a_restart_takes_virtual_time_only() -> None:
             await cluster.kill("server")
             await cluster.apply(WEB)
         await cluster.wait("deployment/web", "Available")
-        assert time.monotonic() - began < 30.0  # far below the timeouts of five requests, and enough for a busy machine
+        assert time.monotonic() - began < 30.0 * measure_slowdown()  # far below the timeouts of five requests

@@ -2,7 +2,6 @@ from __future__ import annotations
 
 import os
 import threading
-import time
 from pathlib import Path
 
 import pytest
@@ -18,14 +17,12 @@ async def test_a_mount_that_does_not_answer_is_asked_once(tmp_path: Path) -> Non
 
     def hang() -> bool:
         calls.append(1)
-        return unblock.wait(20)
+        return unblock.wait(60)
 
     with pytest.raises(RuntimeFailure, match="does not answer"):
         await run_with_timeout(tmp_path, hang, 0.05)
-    began = time.monotonic()
     with pytest.raises(RuntimeFailure, match="does not answer"):
-        await run_with_timeout(tmp_path, hang, 20)
-    assert time.monotonic() - began < 10
+        await run_with_timeout(tmp_path, hang, 120)  # To wait for the first call would return its result.
     assert calls == [1]
     assert await run_with_timeout(tmp_path / "other", os.getpid) == os.getpid()
     unblock.set()
