@@ -120,11 +120,6 @@ def beyond_limit(error: LimitError) -> StatusError:
     return bad_request(str(error)) if isinstance(error, TooDeep) else too_large(str(error))
 
 
-def patch_rejected() -> StatusError:
-    """422 without details, as upstream, for a JSON patch that does not apply."""
-    return status(422, "Invalid", "the server rejected our request due to an error in our request", {})
-
-
 def unauthorized(message: str = "Unauthorized") -> StatusError:
     return status(401, "Unauthorized", message)
 

@@ -85,11 +85,6 @@ class Informers:
         """Whether ``ref`` has a subscription. An actor that finds one while it starts has been restarted."""
         return ref.path in self._subscribers
 
-    def unsubscribe(self, ref: Ref[Enqueue]) -> None:
-        self._subscribers.discard(ref.path)
-        for feed in self._entries.values():
-            feed.subscriptions.remove(ref.path)
-
     def list_subscribers(self, kind: Kind) -> list[str]:
         """The paths of the actors that are subscribed to ``kind``."""
         entry = self._entries.get(kind)

@@ -145,11 +145,6 @@ class Subscriptions:
     def list_paths(self) -> list[str]:
         return [path for path, _ in self._subscribers]
 
-    def remove(self, path: str) -> None:
-        for key in [key for key in self._subscribers if key[0] == path]:
-            del self._subscribers[key]
-        self._classify_subscribers()
-
     def _classify_subscribers(self) -> None:
         self._plain_subscribers, self._owner_subscribers, self._by_owner = [], [], {}
         for subscriber in self._subscribers.values():

@@ -191,16 +191,6 @@ def make_member_cert(ca: CertKeyPair, now: datetime.datetime, name: str) -> Cert
     return _issue_certificate(ca, now, name, (), purposes, names)
 
 
-def build_server_tls_context(
-    serving: CertKeyPair, ca: CertKeyPair, folder: Path, name: str = "apiserver"
-) -> ssl.SSLContext:
-    """A server-side TLS context with optional client certificates. Saves ``serving`` in ``folder`` as ``name``."""
-    serving.save(folder, name)
-    context = create_server_context(ca.certificate.decode())
-    context.load_cert_chain(folder / f"{name}.crt", folder / f"{name}.key")
-    return context
-
-
 def create_server_context(authorities: str) -> ssl.SSLContext:
     """A server-side TLS context that accepts client certificates from ``authorities`` (PEM), but has no certificate."""
     import ssl

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.groups.core.pod_table import format_pod_status
+from orchestrator.api.groups.core.pod_table import build_pod_row
 from orchestrator.api.pod.defaults import default_pull_policy
 from orchestrator.api.rules import find_rules
 from orchestrator.apimachinery.copying import deep_copy
@@ -158,13 +158,13 @@ STATES: list[tuple[dict[str, Any], str]] = [
 def test_the_status_column_says_what_goes_on(status: dict[str, Any], text: str) -> None:
     obj = make_pod(initContainers=[{"name": "i", "image": "a"}])
     obj["status"] = status
-    assert format_pod_status(obj) == text
+    assert build_pod_row(obj, 0.0)[2] == text
 
 
 def test_a_pod_that_is_being_deleted_is_terminating() -> None:
     obj = make_pod()
     obj["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    assert format_pod_status(obj) == "Terminating"
+    assert build_pod_row(obj, 0.0)[2] == "Terminating"
 
 
 def test_restarts_say_when_the_last_was() -> None:

@@ -40,7 +40,7 @@ from orchestrator.store.etcd_api.messages import PutRequest, TxnRequest, decode_
 from orchestrator.store.log.batch import BatchDamaged, decode_batch, encode_batch
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.mvcc.machine import StateMachine
-from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot, load_snapshot
+from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot
 from orchestrator.store.protocol import Change, Compare, CompareRelation, CompareTarget
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.replication.wire import (
@@ -52,6 +52,7 @@ from orchestrator.store.replication.wire import (
     encode_wire,
 )
 from tests.store.etcd_api.wire import RecordedConnection
+from tests.store.mvcc.snapshots import load_snapshot
 from tests.store.older import write_log
 
 HANG_SECONDS = 30

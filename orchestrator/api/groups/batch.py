@@ -50,7 +50,6 @@ _CONCURRENCY = ("Allow", "Forbid", "Replace")
 MAX_CRON_NAME = 52
 MAX_MANAGER = 63
 _URL_PATH = r"[A-Za-z0-9/\-._~%!$&'()*+,;=:]+"
-_JOB_TEMPLATE = ("spec", "jobTemplate", "spec", "template")
 MAX_INDEXED = 100_000
 """The maximum ``parallelism`` of an indexed job."""
 MAX_TRACKED_PARALLELISM = 10_000

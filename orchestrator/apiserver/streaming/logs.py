@@ -16,8 +16,6 @@ from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_we
 from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.client.nodes.sessions import OpenLog, SessionFinished
 
-STREAMS = ("All", "Stdout", "Stderr")
-
 
 def parse_log_options(query: Mapping[str, str], now: float) -> dict[str, object]:
     """Parse the query parameters of ``pods/log``. Raises BadRequest or Invalid."""

@@ -8,7 +8,6 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Confinement
 
-APPARMOR_ANNOTATION = "container.apparmor.security.beta.kubernetes.io/"
 UNCONFINED = "unconfined"
 SELINUX_PARTS = ("user", "role", "type", "level")
 

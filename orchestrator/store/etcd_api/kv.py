@@ -185,11 +185,6 @@ class RangeReader:
         reply = await self._store.ask(query, ASK_SECONDS)
         return [value for value in reply.values if value.key >= key_range.start], reply.count, reply.revision
 
-    async def read_previous_value(self, key: str, revision: int) -> Value | None:
-        """The value of ``key`` before the change at ``revision``."""
-        value: Value | None = (await self._store.ask(Get([key], revision - 1), ASK_SECONDS)).values[0]
-        return value
-
     async def compact(self, request: CompactionRequest) -> Json:
         if request.revision <= 0:
             raise GatewayError(OUT_OF_RANGE, COMPACTED)

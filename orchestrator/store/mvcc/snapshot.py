@@ -73,14 +73,6 @@ def dump_snapshot(machine: StateMachine) -> Iterator[bytes]:
     return _encode_chunks(head, live, machine.history.iter_frozen_newest_first(machine.history.compacted))
 
 
-def load_snapshot(chunks: Iterable[bytes]) -> StateMachine:
-    """Builds a state machine from the chunks of a snapshot. Raises ``UnreadableSnapshot``."""
-    loader = SnapshotLoader()
-    for chunk in chunks:
-        loader.add_chunk(chunk)
-    return loader.finish()
-
-
 class SnapshotLoader:
     """Builds a machine chunk by chunk."""
 

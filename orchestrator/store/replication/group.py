@@ -15,11 +15,6 @@ TICK_SECONDS = 0.02
 ELECTION_TICKS = 25
 """A leader that is not heard for 0.5 s is replaced. Even a busy member answers well within that time."""
 HEARTBEAT_TICKS = 5
-LEASE_TICKS = 12
-"""The leader's read lease: half of ``ELECTION_TICKS``.
-
-It stays safe if the clocks of two members differ in speed by a factor of nearly two over a quarter of a second.
-"""
 
 
 class FromMember(Tell, wire_name="orchestrator.store.group.FromMember"):

@@ -21,9 +21,10 @@ from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontPro
 from orchestrator.apiserver.aggregation.reading import read_aggregated_document, send_aggregated_request
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Target, Verb
-from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness
 from tests.grants import build_binding, build_cluster_role
+from tests.pki.serving import build_server_tls_context
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"

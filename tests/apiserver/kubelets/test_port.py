@@ -20,9 +20,10 @@ from orchestrator.apiserver.kubelets.port import KubeletPort
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES, PODS, SERVICEACCOUNTS, Kind
 from orchestrator.cluster.identities import build_node_identity
-from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_client_cert, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.kubelet import StreamKubelet
 from tests.controllers.control_plane import start_control_plane
+from tests.pki.serving import build_server_tls_context
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"

@@ -21,9 +21,10 @@ from orchestrator.apiserver.frontend_messages import FindBackend
 from orchestrator.apiserver.streaming.links import MAX_HTML_BYTES
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.client.protocol import Identity
-from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness, pod, start_api_server
 from tests.apiserver.kubelet import StreamKubelet
+from tests.pki.serving import build_server_tls_context
 
 pytestmark = pytest.mark.real_loop
 PODS = "/api/v1/namespaces/default/pods"

@@ -16,7 +16,8 @@ import pytest
 from orchestrator.client.nodes.joining import ClusterInfo, compute_ca_hash
 from orchestrator.daemon.joining.discovery import check_clock_skew, discover_cluster, discover_first_reachable_server
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.pki.certificates import CertKeyPair, build_server_tls_context, make_ca, make_serving_cert
+from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
+from tests.pki.serving import build_server_tls_context
 
 NOW = datetime.datetime.now(datetime.UTC)
 CA = make_ca(NOW)

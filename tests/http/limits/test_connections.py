@@ -17,8 +17,9 @@ from orchestrator.http.limits.connections import (
 )
 from orchestrator.http.limits.listener import RETRY_SECONDS, Listener, bind_sockets
 from orchestrator.http.limits.timeouts import HEAD_SECONDS
-from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 from tests.http.limits.clients import ManualTime, RawClients, require_descriptors, run_until, settle
+from tests.pki.serving import build_server_tls_context
 
 pytestmark = pytest.mark.real_loop
 

@@ -12,8 +12,9 @@ from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
 from orchestrator.http.limits.tls import CLOSE_SECONDS
-from orchestrator.pki.certificates import build_server_tls_context, make_ca, make_serving_cert
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 from tests.http.limits.clients import ManualTime, run_until, settle
+from tests.pki.serving import build_server_tls_context
 
 DATA = random.Random(0).randbytes(2_000_000)
 

@@ -15,10 +15,10 @@ from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, PODS, SERVICES
 from orchestrator.health import list_lasting_failures
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses
-from orchestrator.network.proxy.dataplane import SimulatedDataplane
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ProxyLocation, ServicePort
 from tests.harness import FakeApiHarness
+from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 
 FRONTEND = Frontend("TCP", "127.96.0.9", 80)
 

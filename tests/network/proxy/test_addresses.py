@@ -6,7 +6,7 @@ from collections.abc import Collection
 
 from orchestrator.client.kinds import SERVICES
 from orchestrator.network.proxy.addresses import LoopbackAddresses
-from orchestrator.network.proxy.dataplane import SimulatedDataplane
+from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.network.proxy.test_actor import start_proxy
 
 

@@ -12,10 +12,10 @@ from actors import child
 from orchestrator.client.kinds import NODES, SERVICES
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.network.proxy.actor import ServiceProxy
-from orchestrator.network.proxy.dataplane import SimulatedDataplane
 from orchestrator.network.proxy.status import DELETION_TAINT, MAX_SYNC_SECONDS, ProxyStatusServer, StatusPorts
 from orchestrator.network.proxy.topology import ProxyLocation
 from tests.harness import FakeApiHarness
+from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop

@@ -13,8 +13,9 @@ from orchestrator.store.commands import (
 )
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.reading import read_range
-from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot, load_snapshot
+from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot
 from orchestrator.store.protocol import Change, Range
+from tests.store.mvcc.snapshots import load_snapshot
 
 
 def random_change(rng: random.Random, leases: list[int]) -> Change:

@@ -69,11 +69,6 @@ def build_pod_row(pod: Object, now: float) -> list[Any]:
     ]
 
 
-def format_pod_status(pod: Object) -> str:
-    """The text in the STATUS column: ``Running``, ``CrashLoopBackOff``, ``Init:0/1``, ``Terminating`` ..."""
-    return str(build_pod_row(pod, 0.0)[2])
-
-
 def _is_sidecar(container: Object | None) -> bool:
     return bool(container) and container.get("restartPolicy") == "Always"  # type: ignore[union-attr]
 
