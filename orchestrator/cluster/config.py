@@ -294,7 +294,7 @@ def read_yaml_mapping(setting: str, path: Path) -> dict[str, Any]:
     if not isinstance(document, dict):
         raise ConfigError(setting, f"{path}: expected a mapping of settings, found {describe_document(document)}")
     if tool := TOOLS_BY_API_GROUP.get(str(document.get("apiVersion")).partition("/")[0]):
-        advice = '"Coming from kind" in docs/guides/switch.md explains how to switch'
+        advice = 'see the page "Switch from kind, envtest or mocks" in the manual'
         raise ConfigError(setting, f"{path} is a {tool} configuration file, which Podium does not read; {advice}")
     return document
 

@@ -52,8 +52,8 @@ def test_rules_for_simulated_containers_have_the_fields_of_the_python_api(tmp_pa
     ("text", "message"),
     [
         ("colour: red", "colour: no such setting"),
-        ("{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4}", "is a kind configuration file.*docs/guides/switch.md"),
-        ("{kind: Simple, apiVersion: k3d.io/v1alpha5}", "is a k3d configuration file.*docs/guides/switch.md"),
+        ("{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4}", "is a kind configuration file.*Switch from kind"),
+        ("{kind: Simple, apiVersion: k3d.io/v1alpha5}", "is a k3d configuration file.*Switch from kind"),
         ("nodes: many", "nodes: expected a whole number, found 'many'"),
         ("nodes: -1", "nodes: expected 0 to"),
         ("runtime: magic", "runtime: expected one of auto"),
