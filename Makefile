@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-access differential differential-compare schema roles cri docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-access differential differential-compare schema roles cri reference docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -140,11 +140,14 @@ cri: ## regenerate the messages for container runtimes, device plugins and CSI d
 	@$(PROTOC)/bin/python -m pip install --quiet grpcio-tools==1.74.0 setuptools
 	@$(PROTOC)/bin/python -m grpc_tools.protoc -I . --python_out=. --pyi_out=. $(CRI)
 
-docs: $(DEV) ## build the documentation site into .cache/site
-	@$(BIN)/python -m mkdocs build --strict
+reference: $(DEV) ## regenerate the manual's pages on commands and settings
+	@$(BIN)/python -m tools.docs reference
+
+docs: $(DEV) ## build the documentation site into .cache/docs/site
+	@$(BIN)/python -m tools.docs build
 
 docs-serve: $(DEV) ## preview the documentation site in a browser
-	@$(BIN)/python -m mkdocs serve
+	@$(BIN)/python -m tools.docs serve
 
 ui: ## build the web page into orchestrator/ui/site; needs Node.js
 	@cd orchestrator/ui/web && npm ci --silent && npm run --silent build

@@ -1,18 +1,13 @@
+# The configuration of Zensical. Build the site with `make docs`, which prepares the pages first.
 site_name: Podium
 site_description: Kubernetes in Python, for local development, tests and simulations
-site_dir: .cache/site
-strict: true
 use_directory_urls: false
-hooks: [tools/docs/hooks.py]
 
 validation:
-  omitted_files: warn
-  absolute_links: warn
-  unrecognized_links: warn
-  anchors: warn
+  invalid_links: true
+  invalid_link_anchors: true
 
 theme:
-  name: material
   font: false
   features: [navigation.tabs, navigation.sections, navigation.footer, content.code.copy, search.highlight]
   palette:

@@ -1,10 +1,11 @@
-"""The generated reference covers the released API, and links into the source tree are checked."""
+"""The generated reference covers the released API and is current, and the site has every page."""
 
-from pathlib import Path
+import re
 
 import pytest
 
-from tools.docs import api, commands, hooks, settings
+from tests.docs.pages import ROOT
+from tools.docs import api, commands, committed, settings, site
 from tools.public_api.listing import read_entries
 
 pytestmark = pytest.mark.slow
@@ -33,10 +34,28 @@ def test_the_cluster_is_documented_with_its_inherited_methods():
     ] == []
 
 
-def test_a_link_into_the_source_becomes_a_path_and_a_broken_link_warns(caplog):
-    page = Path(hooks.ROOT, "docs/guides/page.md")
+@pytest.mark.parametrize("name", committed.RENDERERS)
+def test_the_committed_page_is_current(name):
+    page = (committed.REFERENCE / name).read_text(encoding="utf-8")
+    assert page == committed.render_page(name), "run `make reference`"
+
+
+def test_a_command_lists_its_own_and_its_shared_options():
+    page = commands.render_commands()
+    sections = dict(section.split("\n", 1) for section in page.split("### podium ")[1:])
+    listed = {(command, flag) for command, text in sections.items() for flag in re.findall(r"--[\w-]+", text)}
+    assert {("up", "--detach"), ("get", "--namespace"), ("store snapshot restore", "--bump-revision")} <= listed
+    assert "| `-n, --namespace NAME` |" in page.partition("### ")[0]
+
+
+def test_a_link_into_the_source_becomes_a_path_and_a_broken_link_fails():
+    page = ROOT / "docs/guides/page.md"
     markdown = "[the license](../../LICENSE), [start](../index.md)"
-    assert hooks.replace_source_links(markdown, page) == "the license (`LICENSE`), [start](../index.md)"
-    assert not caplog.records
-    hooks.replace_source_links("[gone](../../missing.py)", page)
-    assert "missing.py" in caplog.text
+    assert site.replace_source_links(markdown, page) == "the license (`LICENSE`), [start](../index.md)"
+    with pytest.raises(FileNotFoundError, match=r"missing\.py"):
+        site.replace_source_links("[gone](../../missing.py)", page)
+
+
+def test_the_navigation_lists_every_page():
+    listed = re.findall(r"[\w/-]+\.md$", (ROOT / "mkdocs.yml").read_text(), re.MULTILINE)
+    assert sorted(listed) == sorted(path.relative_to(ROOT / "docs").as_posix() for path in ROOT.glob("docs/**/*.md"))

@@ -1,5 +1,5 @@
-"""Builds the generated parts of the documentation site.
+"""Builds the manual. ``python -m tools.docs --help`` lists the commands.
 
-``hooks`` (called by MkDocs) inserts the output of ``commands``, ``settings``, ``gates`` and ``api`` into the
-reference pages.
+``commands``, ``settings``, ``gates`` and ``api`` render the reference pages. ``committed`` writes the pages that are
+committed, and ``site`` inserts the others while it builds the site.
 """

@@ -1,37 +1,94 @@
-"""Renders the reference of the ``podium`` command from its argument parsers."""
+"""Renders the reference of the ``podium`` command from its argument parsers.
+
+The page does not use the help that argparse formats, because its layout differs between versions of Python.
+"""
 
 from __future__ import annotations
 
 import argparse
-from collections.abc import Iterator
+import re
+from collections.abc import Iterable, Iterator
 
 from orchestrator.cli.main import index_commands, main
 from tools.public_api.commands import capture_parser
 
-HELP_COLUMNS = 100
+INTRODUCTION = """# Commands
+
+This page lists every command with its arguments. In a terminal, run `podium help` or `podium COMMAND --help`."""
+SHARED_GROUPS = ("which cluster", "impersonation")
+"""The titles of the argument groups that most commands have. The page explains their options once."""
+ESCAPES = {"*": r"\*", "|": r"\|", "<": "&lt;"}
 
 
 def render_commands() -> str:
     commands = index_commands().values()
-    sections = []
+    parsers = {command.name: capture_parser(main, command.name) for command in commands}
+    shared = _list_shared_actions(parsers["get"])
+    sections = [INTRODUCTION, "## Shared options", _render_table(shared)]
     for group in dict.fromkeys(command.group for command in commands):
         sections.append(f"## {group.capitalize()}")
         for command in commands:
             if command.group == group:
-                sections += _render_parser(f"podium {command.name}", capture_parser(main, command.name))
+                sections += _render_parser(f"podium {command.name}", parsers[command.name], None, shared)
     return "\n\n".join(sections)
 
 
-def _render_parser(name: str, parser: argparse.ArgumentParser) -> Iterator[str]:
-    """Yield the help text of a command, followed by the help texts of its subcommands."""
-    parser.color = False
-    formatter_class = parser.formatter_class
-    parser.formatter_class = lambda prog: formatter_class(prog, width=HELP_COLUMNS)
-    yield f"### {name}\n\n```text\n{parser.format_help()}```"
+def _list_shared_actions(parser: argparse.ArgumentParser) -> list[argparse.Action]:
+    return [
+        action for group in parser._action_groups if group.title in SHARED_GROUPS for action in group._group_actions
+    ]
+
+
+def _render_parser(
+    name: str, parser: argparse.ArgumentParser, summary: str | None, shared: list[argparse.Action]
+) -> Iterator[str]:
+    """Yield the paragraphs about a command, followed by those about its subcommands."""
+    actions = [
+        action
+        for action in parser._actions
+        if action.help != argparse.SUPPRESS
+        and not isinstance(action, argparse._HelpAction | argparse._SubParsersAction)
+    ]
+    shared_rows = {_render_row(action) for action in shared}
+    yield f"### {name}"
+    if description := parser.description or summary:
+        yield _escape_text(description[0].upper() + description[1:].removesuffix(".") + ".")
+    if own := [action for action in actions if _render_row(action) not in shared_rows]:
+        yield _render_table(own)
+    if flags := [f"`{action.option_strings[-1]}`" for action in actions if action not in own]:
+        yield f"Shared options: {', '.join(flags)}"
+    if parser.epilog:
+        yield _escape_text(parser.epilog)
     for action in parser._actions:
         if isinstance(action, argparse._SubParsersAction):
+            summaries = {choice.dest: choice.help for choice in action._choices_actions}
             names_by_parser = {}
             for subcommand, subparser in action.choices.items():
                 names_by_parser.setdefault(subparser, subcommand)  # An alias has the parser of its command.
             for subparser, subcommand in names_by_parser.items():
-                yield from _render_parser(f"{name} {subcommand}", subparser)
+                yield from _render_parser(f"{name} {subcommand}", subparser, summaries.get(subcommand), shared)
+
+
+def _render_table(actions: Iterable[argparse.Action]) -> str:
+    ordered = sorted(actions, key=lambda action: bool(action.option_strings))
+    return "\n".join(["| Argument | Meaning |", "|---|---|", *map(_render_row, ordered)])
+
+
+def _render_row(action: argparse.Action) -> str:
+    meaning = " ".join(((action.help or "") % vars(action)).split())
+    if action.option_strings and action.required:
+        meaning = f"{meaning} (required)".lstrip()
+    return f"| {_format_argument(action)} | {_escape_text(meaning)} |"
+
+
+def _format_argument(action: argparse.Action) -> str:
+    choices = "{" + ",".join(map(str, action.choices)) + "}" if action.choices else None
+    value = action.metavar or choices or action.dest.upper()
+    pattern = {0: "", "?": "[{}]", "*": "[{} ...]", "+": "{} ...", argparse.REMAINDER: "{} ..."}.get(action.nargs, "{}")
+    argument = f"{', '.join(action.option_strings)} {pattern.format(value)}".strip()
+    return f"`{argument}`".replace("|", "` or `")  # Renderers disagree on how a table escapes | in a code span.
+
+
+def _escape_text(text: str) -> str:
+    """Escape the characters that Markdown would interpret, except in code spans."""
+    return re.sub(r"`[^`]*`|[*|<]", lambda match: ESCAPES.get(match[0], match[0]), text)

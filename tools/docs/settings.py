@@ -9,6 +9,10 @@ from itertools import pairwise
 from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
 from tools.public_api.settings import SECTIONS, list_alternatives
 
+INTRODUCTION = """# Settings
+
+These are the keys of the [configuration file](../guides/clusters.md#use-a-configuration-file), which you pass with
+`podium up --config FILE`."""
 GUIDES = {
     "apiserver": "[Authentication](../guides/authentication.md), [Audit log](../guides/audit-log.md), "
     "[Kubernetes versions](../guides/kubernetes-versions.md)",
@@ -27,7 +31,7 @@ def render_settings() -> str:
     """Render every setting that the configuration file accepts. Raises ValueError for a setting without a docstring."""
     docstrings = _read_field_docstrings()
     defaults = ClusterConfig()
-    paragraphs = []
+    paragraphs = [INTRODUCTION]
     for name in sorted(list_alternatives({"?": ""})):
         field_name = FIELDS_BY_YAML_NAME.get(name, name)
         if field_name not in docstrings:
@@ -47,7 +51,7 @@ def _read_field_docstrings() -> dict[str, str]:
     """Read the docstrings from the source, because Python does not keep the docstrings of attributes."""
     (class_definition,) = ast.parse(inspect.getsource(ClusterConfig)).body
     return {
-        statement.target.id: inspect.cleandoc(following.value.value)
+        statement.target.id: inspect.cleandoc(following.value.value).strip()
         for statement, following in pairwise(class_definition.body)
         if isinstance(statement, ast.AnnAssign) and isinstance(following, ast.Expr)
     }

@@ -47,7 +47,7 @@ def split_tests(prefix: str, command: str, *parts: Part, serial: bool = False) -
 STEPS = [
     Step("unit", "ci", PYTEST),
     Step("check", "ci", "make check"),
-    Step("docs", "ci", "python -m mkdocs build --strict"),
+    Step("docs", "ci", "python -m tools.docs build"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
     *split_tests(
         "e2e",
