@@ -32,17 +32,11 @@ nav:
   - Guides:
       - Develop locally:
           - guides/clusters.md
-          - guides/several-clusters.md
           - guides/switch.md
           - guides/command-line.md
           - guides/images.md
-          - guides/startup-manifests.md
-          - guides/tilt.md
-          - guides/skaffold.md
           - guides/expose-services.md
-          - guides/ingress.md
           - guides/storage.md
-          - guides/rootless.md
           - guides/docker-desktop.md
       - Inspect a cluster:
           - guides/web-page.md
@@ -66,15 +60,12 @@ nav:
           - guides/scheduler-plugins.md
       - Set up nodes:
           - guides/configure-nodes.md
-          - guides/containerd.md
           - guides/add-machines.md
-          - guides/dual-stack.md
           - guides/static-pods.md
           - guides/devices.md
           - guides/monitor-nodes.md
       - Operate a cluster:
           - guides/runbook.md
-          - guides/systemd.md
           - guides/monitor-the-control-plane.md
           - guides/backup.md
           - guides/high-availability.md
@@ -100,11 +91,13 @@ nav:
       - concepts/security.md
   - Reference:
       - reference/commands.md
+      - reference/command-behaviour.md
       - reference/settings.md
       - reference/python-api.md
       - reference/actors-api.md
       - reference/actor-semantics.md
       - reference/supported-systems.md
+      - reference/networking.md
       - reference/pod-fields.md
       - reference/feature-gates.md
       - reference/conformance.md

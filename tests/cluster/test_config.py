@@ -110,8 +110,9 @@ def test_the_example_is_accepted() -> None:
 
 def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
     """Blocks with a ``kind`` are the files that the other ones name."""
-    guides = ("clusters", "configure-nodes", "simulation", "dual-stack", "authentication", "audit-log")
-    pages = [(ROOT / f"docs/guides/{guide}.md").read_text() for guide in guides]
+    guides = ("clusters", "configure-nodes", "simulation", "authentication", "audit-log")
+    names = [*(f"guides/{guide}" for guide in guides), "concepts/networking"]
+    pages = [(ROOT / f"docs/{name}.md").read_text() for name in names]
     blocks = re.findall(r"```yaml\n(.*?)```", "".join(pages), re.DOTALL)
     files = {"login.yaml": "AuthenticationConfiguration", "audit.yaml": "Policy"}
     policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"

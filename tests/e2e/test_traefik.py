@@ -1,4 +1,4 @@
-"""The Ingress guide: its first example on the built-in router, and then behind the real Traefik."""
+"""The Ingress of the guide "Expose a Service": on the built-in router, and then behind the real Traefik."""
 
 import io
 import shutil
@@ -62,7 +62,7 @@ def test_traefik_takes_over_a_borrowed_class_and_asks_for_the_password(newest_ku
     try:
         daemon.kubectl("create", "deployment", "web", "--image", "podium/web")
         daemon.kubectl("expose", "deployment", "web", "--port", "80", "--target-port", "8080")
-        daemon.apply((ROOT / "docs/guides/ingress.md").read_text().split("```yaml")[1].partition("```")[0])
+        daemon.apply((ROOT / "docs/guides/expose-services.md").read_text().split("```yaml")[1].partition("```")[0])
         daemon.wait("the built-in router", lambda: ask(f"127.0.0.1:{http}") == 200)
         daemon.kubectl("annotate", "ingress", "web", "traefik.ingress.kubernetes.io/router.middlewares=login@file")
         daemon.kubectl("patch", "ingress", "web", "-p", '{"spec": {"ingressClassName": "traefik"}}')
