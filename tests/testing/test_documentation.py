@@ -10,8 +10,8 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PAGES = (
-    *(f"guides/{name}.md" for name in ("embedding", "faults", "fork", "simulation", "write-a-controller")),
-    *(f"guides/{name}.md" for name in ("pytest", "switch", "test-operators")),
+    *(f"guides/{name}.md" for name in ("embedding", "faults", "history", "simulation", "write-a-controller")),
+    *(f"guides/{name}.md" for name in ("pytest", "switch")),
     "development/add-a-controller.md",
 )
 FILES = [
