@@ -54,12 +54,9 @@ nav:
       - Extend Podium:
           - guides/write-a-controller.md
           - guides/configure-the-scheduler.md
-          - guides/scheduler-plugins.md
       - Set up nodes:
           - guides/configure-nodes.md
           - guides/add-machines.md
-          - guides/static-pods.md
-          - guides/devices.md
           - guides/monitor-nodes.md
       - Operate a cluster:
           - guides/runbook.md
@@ -96,6 +93,8 @@ nav:
       - reference/supported-systems.md
       - reference/networking.md
       - reference/pod-fields.md
+      - reference/devices.md
+      - reference/volumes.md
       - reference/feature-gates.md
       - reference/conformance.md
       - reference/controller-differences.md
