@@ -38,7 +38,6 @@ nav:
           - guides/expose-services.md
           - guides/storage.md
           - guides/docker-desktop.md
-      - Inspect a cluster:
           - guides/diagnose.md
           - guides/history.md
       - Test and simulate:
@@ -54,22 +53,15 @@ nav:
       - Extend Podium:
           - guides/write-a-controller.md
           - guides/configure-the-scheduler.md
-      - Set up nodes:
-          - guides/configure-nodes.md
-          - guides/add-machines.md
-          - guides/monitor-nodes.md
       - Operate a cluster:
           - guides/runbook.md
-          - guides/monitor-the-control-plane.md
+          - guides/configure-nodes.md
+          - guides/monitoring.md
           - guides/backup.md
           - guides/high-availability.md
           - guides/certificates.md
           - guides/authentication.md
-          - guides/audit-log.md
-          - guides/encrypt-secrets.md
-          - guides/maintain-the-store.md
           - guides/external-etcd.md
-          - guides/serve-etcd-api.md
       - Use the actor library:
           - guides/actors.md
           - guides/actors-in-services.md
@@ -95,9 +87,13 @@ nav:
       - reference/pod-fields.md
       - reference/devices.md
       - reference/volumes.md
+      - reference/certificates.md
+      - reference/access.md
+      - reference/metrics.md
       - reference/feature-gates.md
       - reference/conformance.md
       - reference/controller-differences.md
+      - reference/store-maintenance.md
       - reference/store-formats.md
       - reference/glossary.md
   - Troubleshooting: troubleshooting.md

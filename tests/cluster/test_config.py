@@ -110,7 +110,7 @@ def test_the_example_is_accepted() -> None:
 
 def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
     """Blocks with a ``kind`` are the files that the other ones name."""
-    guides = ("clusters", "configure-nodes", "simulation", "authentication", "audit-log")
+    guides = ("clusters", "configure-nodes", "simulation", "authentication")
     names = [*(f"guides/{guide}" for guide in guides), "concepts/networking"]
     pages = [(ROOT / f"docs/{name}.md").read_text() for name in names]
     blocks = re.findall(r"```yaml\n(.*?)```", "".join(pages), re.DOTALL)

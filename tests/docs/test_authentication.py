@@ -16,7 +16,7 @@ def test_a_person_is_added_and_removed(tmp_path_factory):
     home = tmp_path_factory.mktemp("home")
     (home / "kubectl").symlink_to(require_binary("kubectl-1.37"))
     blocks = list(BLOCK.finditer((ROOT / "docs/guides/authentication.md").read_text()))
-    configurations = [block["code"] for block in blocks if block["language"] == "yaml"]
+    configurations = [block["code"] for block in blocks if block["language"] == "yaml"][:2]
     for name, text in zip(("config.yaml", "login.yaml"), configurations, strict=True):
         (home / name).write_text(text)
     *adding, removing = (block["code"] for block in blocks if block["language"] == "sh")

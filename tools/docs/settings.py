@@ -14,13 +14,16 @@ INTRODUCTION = """# Settings
 These are the keys of the [configuration file](../guides/clusters.md#use-a-configuration-file), which you pass with
 `podium up --config FILE`."""
 GUIDES = {
-    "apiserver": "[Authentication](../guides/authentication.md), [Audit log](../guides/audit-log.md), "
+    "apiserver": "[Authentication and authorization](access.md), "
+    "[Audit log](../guides/authentication.md#write-an-audit-log), "
     "[Kubernetes versions](../guides/kubernetes-versions.md)",
     "backup": "[Backup and restore](../guides/backup.md#schedule)",
     "behaviours": "[Simulate nodes and containers](../guides/simulation.md#define-what-containers-do)",
-    "encryptionKeys": "[Encrypt Secrets at rest](../guides/encrypt-secrets.md)",
+    "dns": "[Cluster DNS](../concepts/networking.md#cluster-dns)",
+    "encryptionKeys": "[Encrypt Secrets at rest](../guides/certificates.md#encrypt-secrets-at-rest)",
     "etcd": "[Store the cluster in etcd](../guides/external-etcd.md)",
-    "history": "[See and undo past changes](../guides/history.md)",
+    "history": "[See, undo and rehearse changes](../guides/history.md)",
+    "ingress": "[Expose a Service](../guides/expose-services.md#use-an-ingress)",
     "kubelet": "[Configure nodes](../guides/configure-nodes.md)",
     "scheduler": "[Configure the scheduler](../guides/configure-the-scheduler.md)",
 }
