@@ -1,18 +1,13 @@
+# The configuration of Zensical. Build the site with `make docs`, which prepares the pages first.
 site_name: Podium
 site_description: Kubernetes in Python, for local development, tests and simulations
-site_dir: .cache/site
-strict: true
 use_directory_urls: false
-hooks: [tools/docs/hooks.py]
 
 validation:
-  omitted_files: warn
-  absolute_links: warn
-  unrecognized_links: warn
-  anchors: warn
+  invalid_links: true
+  invalid_link_anchors: true
 
 theme:
-  name: material
   font: false
   features: [navigation.tabs, navigation.sections, navigation.footer, content.code.copy, search.highlight]
   palette:
@@ -37,26 +32,16 @@ nav:
   - Guides:
       - Develop locally:
           - guides/clusters.md
-          - guides/several-clusters.md
           - guides/switch.md
           - guides/command-line.md
           - guides/images.md
-          - guides/startup-manifests.md
-          - guides/tilt.md
-          - guides/skaffold.md
           - guides/expose-services.md
-          - guides/ingress.md
           - guides/storage.md
-          - guides/rootless.md
           - guides/docker-desktop.md
-      - Inspect a cluster:
-          - guides/web-page.md
           - guides/diagnose.md
           - guides/history.md
-          - guides/fork.md
       - Test and simulate:
           - guides/pytest.md
-          - guides/test-operators.md
           - guides/explore.md
           - guides/podium-test.md
           - guides/kubernetes-versions.md
@@ -68,28 +53,15 @@ nav:
       - Extend Podium:
           - guides/write-a-controller.md
           - guides/configure-the-scheduler.md
-          - guides/scheduler-plugins.md
-      - Set up nodes:
-          - guides/configure-nodes.md
-          - guides/containerd.md
-          - guides/add-machines.md
-          - guides/dual-stack.md
-          - guides/static-pods.md
-          - guides/devices.md
-          - guides/monitor-nodes.md
       - Operate a cluster:
           - guides/runbook.md
-          - guides/systemd.md
-          - guides/monitor-the-control-plane.md
+          - guides/configure-nodes.md
+          - guides/monitoring.md
           - guides/backup.md
           - guides/high-availability.md
           - guides/certificates.md
           - guides/authentication.md
-          - guides/audit-log.md
-          - guides/encrypt-secrets.md
-          - guides/maintain-the-store.md
           - guides/external-etcd.md
-          - guides/serve-etcd-api.md
       - Use the actor library:
           - guides/actors.md
           - guides/actors-in-services.md
@@ -105,15 +77,23 @@ nav:
       - concepts/security.md
   - Reference:
       - reference/commands.md
+      - reference/command-behaviour.md
       - reference/settings.md
       - reference/python-api.md
       - reference/actors-api.md
       - reference/actor-semantics.md
       - reference/supported-systems.md
+      - reference/networking.md
       - reference/pod-fields.md
+      - reference/devices.md
+      - reference/volumes.md
+      - reference/certificates.md
+      - reference/access.md
+      - reference/metrics.md
       - reference/feature-gates.md
       - reference/conformance.md
       - reference/controller-differences.md
+      - reference/store-maintenance.md
       - reference/store-formats.md
       - reference/glossary.md
   - Troubleshooting: troubleshooting.md

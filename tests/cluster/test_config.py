@@ -52,8 +52,8 @@ def test_rules_for_simulated_containers_have_the_fields_of_the_python_api(tmp_pa
     ("text", "message"),
     [
         ("colour: red", "colour: no such setting"),
-        ("{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4}", "is a kind configuration file.*docs/guides/switch.md"),
-        ("{kind: Simple, apiVersion: k3d.io/v1alpha5}", "is a k3d configuration file.*docs/guides/switch.md"),
+        ("{kind: Cluster, apiVersion: kind.x-k8s.io/v1alpha4}", "is a kind configuration file.*Switch from kind"),
+        ("{kind: Simple, apiVersion: k3d.io/v1alpha5}", "is a k3d configuration file.*Switch from kind"),
         ("nodes: many", "nodes: expected a whole number, found 'many'"),
         ("nodes: -1", "nodes: expected 0 to"),
         ("runtime: magic", "runtime: expected one of auto"),
@@ -110,8 +110,9 @@ def test_the_example_is_accepted() -> None:
 
 def test_each_documented_setting_is_accepted(tmp_path: Path) -> None:
     """Blocks with a ``kind`` are the files that the other ones name."""
-    guides = ("clusters", "configure-nodes", "simulation", "dual-stack", "authentication", "audit-log")
-    pages = [(ROOT / f"docs/guides/{guide}.md").read_text() for guide in guides]
+    guides = ("clusters", "configure-nodes", "simulation", "authentication")
+    names = [*(f"guides/{guide}" for guide in guides), "concepts/networking"]
+    pages = [(ROOT / f"docs/{name}.md").read_text() for name in names]
     blocks = re.findall(r"```yaml\n(.*?)```", "".join(pages), re.DOTALL)
     files = {"login.yaml": "AuthenticationConfiguration", "audit.yaml": "Policy"}
     policy = "apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n"
