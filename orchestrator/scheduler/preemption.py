@@ -91,18 +91,22 @@ def find_preemption(
     if _has_terminating_victims(snapshot, pod, resolvable):
         return PreemptionResult(VICTIMS_TERMINATING_MESSAGE)
     columns = np.flatnonzero(resolvable)
+    first = source.randrange(max(1, len(columns)))
+    if all(priority >= pod.shape.priority for priority in snapshot.priorities):
+        reasons = {NO_VICTIMS: len(columns)} if len(columns) else {}
+        return PreemptionResult(_format_failure(reasons, snapshot.node_count, len(columns)), nominated="")
     all_budgets = tuple(budgets)
     dry_run = _PreemptionDryRun(snapshot, pod, profile, all_budgets)
     min_candidates = max(limits.least, snapshot.node_count * limits.percent // 100)
     candidates: list[PreemptionCandidate] = []
-    for column in np.roll(columns, -source.randrange(max(1, len(columns)))).tolist():
+    for column in np.roll(columns, -first).tolist():
         candidate = dry_run.evaluate_node(column)
         if candidate is not None:
             candidates.append(candidate)
             if len(candidates) >= min_candidates and any(not option.broken_budgets for option in candidates):
                 break
     if not candidates:
-        return PreemptionResult(dry_run.format_message(len(columns)), nominated="")
+        return PreemptionResult(_format_failure(dry_run.reasons, snapshot.node_count, len(columns)), nominated="")
     best = min(candidates, key=PreemptionCandidate.cost)
     node = snapshot.names[best.column]
     count = len(best.victims)
@@ -163,7 +167,7 @@ class _PreemptionDryRun:
         self._snapshot = snapshot
         self._pod = pod
         self._budgets = budgets
-        self._reasons: dict[str, int] = {}
+        self.reasons: dict[str, int] = {}
         self._filters = [plugin for plugin in profile.filters if plugin.applies(pod.shape, snapshot)]
         self._cacheable = not budgets and all(
             plugin.scope is Scope.STATIC or type(plugin) is NodeResourcesFit for plugin in self._filters
@@ -258,11 +262,11 @@ class _PreemptionDryRun:
 
     def _count_reasons(self, reasons: Iterable[str]) -> None:
         for reason in reasons:
-            self._reasons[reason] = self._reasons.get(reason, 0) + 1
+            self.reasons[reason] = self.reasons.get(reason, 0) + 1
 
-    def format_message(self, tried: int) -> str:
-        """The message in the format of a FitError. On nodes that were not tried, preemption cannot help."""
-        nodes = self._snapshot.node_count
-        if nodes > tried:
-            self._reasons[NOT_HELPFUL] = nodes - tried
-        return f"preemption: 0/{nodes} nodes are available: {format_reason_counts(self._reasons.items())}."
+
+def _format_failure(reasons: dict[str, int], nodes: int, tried: int) -> str:
+    """The message in the format of a FitError. On nodes that were not tried, preemption cannot help."""
+    if nodes > tried:
+        reasons = reasons | {NOT_HELPFUL: nodes - tried}
+    return f"preemption: 0/{nodes} nodes are available: {format_reason_counts(reasons.items())}."

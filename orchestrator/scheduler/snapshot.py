@@ -7,6 +7,7 @@ them to ``size``, the number of columns in use. Amounts are int64, in the units 
 from __future__ import annotations
 
 import heapq
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -91,6 +92,8 @@ class Snapshot:
         self.namespaces: dict[str, Labels] = {}
         self.nominated: dict[str, Placed] = {}
         """Pods with a nominated node, for which room is kept there, by uid."""
+        self.priorities: Counter[int] = Counter()
+        """The number of pods on nodes for each priority that occurs."""
         self.counters = PodCounters(FIRST_CAPACITY, self.namespace_labels)
         self.version = 0
         """Incremented with every change, so that cached results can be recognized as stale."""
@@ -267,6 +270,9 @@ class Snapshot:
         for name, amount in shape.requests.items():
             self._used[self.resource(name)][column] += sign * amount
         self._used[self.resources[PODS]][column] += sign
+        self.priorities[shape.priority] += sign
+        if not self.priorities[shape.priority]:
+            del self.priorities[shape.priority]
         self.scored_cpu[column] += sign * shape.scored[0]
         self.scored_memory[column] += sign * shape.scored[1]
         if sign > 0 or pod.pods is None:

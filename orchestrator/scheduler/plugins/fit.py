@@ -38,7 +38,7 @@ class NodeResourcesFit(Filter):
         blocks = [Block(nodes.used(PODS) + 1 > nodes.allocatable(PODS), TOO_MANY_PODS)]
         devices = nodes.snapshot.devices if self._with_devices else None
         for name, amount in shape.requests.items():
-            if self._is_ignored(name):
+            if self.is_ignored(name):
                 continue
             allocatable = nodes.allocatable(name)
             insufficient = allocatable - nodes.used(name) < amount
@@ -47,7 +47,7 @@ class NodeResourcesFit(Filter):
             blocks.append(Block(insufficient, f"Insufficient {name}", allocatable >= amount))
         return blocks
 
-    def _is_ignored(self, name: str) -> bool:
+    def is_ignored(self, name: str) -> bool:
         group, slash, _ = name.partition("/")
         return bool(slash) and (name in self._ignored or group in self._ignored_groups)
 
