@@ -1,13 +1,21 @@
 """The options and exit codes of ``podium simulate``. The examples in ``examples/simulation`` test whole runs."""
 
 import argparse
+import re
+import shlex
+import shutil
+import sys
+from pathlib import Path
 
 import pytest
 import structlog
 
 from orchestrator.cli.main import main
+from orchestrator.cli.show.escaping import EscapingStream
+from orchestrator.cli.show.progress_line import ProgressLine
 from orchestrator.cli.simulate import seeds
 
+ROOT = Path(__file__).parents[2]
 NODES = "--nodes count=1,cpu=1,memory=1Gi"
 
 
@@ -34,6 +42,9 @@ def trace_file(tmp_path, monkeypatch):
         (f"--trace t.csv {NODES} --percentile 95", "--percentile needs --max-wait"),
         (f"--trace t.csv {NODES} {NODES},price=1", "for all pools or for none"),
         (f"--trace t.csv {NODES} --scheduler no.yaml", "no.yaml: No such file"),
+        ("--trace t.csv --nodes no.csv", "expected a CSV file or a pool"),
+        (f"--trace t.csv {NODES} --column colour=red", "--column: expected NAME=HEADER"),
+        (f"--trace t.csv {NODES} --column cpu=a --column cpu=b", "give each name once"),
         (f"--trace t.csv {NODES} --report no/r.html", "existing folder"),
     ],
 )
@@ -57,3 +68,25 @@ def test_verbose_and_tell_are_the_same_flag(arguments, expected):
     parser = argparse.ArgumentParser()
     seeds.add_arguments(parser)
     assert parser.parse_args(arguments).tell is expected
+
+
+@pytest.mark.slow
+def test_each_command_of_the_guide_prints_what_the_guide_shows(tmp_path, capsys):
+    guide = (ROOT / "docs/guides/traces.md").read_text().replace("\\\n", "")
+    shutil.copytree(ROOT / "examples/simulation", tmp_path, dirs_exist_ok=True)
+    for name, content in re.findall(r'^```\w+ title="(.+?)"\n(.*?)^```', guide, re.MULTILINE | re.DOTALL):
+        (tmp_path / name).write_text(content)
+    examples = re.findall(r"^```console\n\$ podium (.*?)\n(.*?)^```", guide, re.MULTILINE | re.DOTALL)
+    assert len(examples) == guide.count("```console") > 1
+    for command, shown in examples:
+        assert main(shlex.split(command)) == 0
+        output = capsys.readouterr()
+        pattern = re.escape(shown).replace(re.escape("...\n"), r"(.*\n)+")
+        assert re.fullmatch(pattern, output.err + output.out), output.err + output.out
+
+
+def test_progress_on_a_terminal_rewrites_one_line_and_escapes_the_text(monkeypatch, capsys):
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: True)
+    monkeypatch.setattr(sys, "stderr", EscapingStream(sys.stderr))
+    ProgressLine().show("a\x1bb")
+    assert capsys.readouterr().err == "\r\x1b[Ka^[b"

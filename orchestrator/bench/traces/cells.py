@@ -55,7 +55,7 @@ def detect_decimal_mark(cells: Iterable[str], default: str) -> str:
     """The decimal mark that the plain numbers among ``cells`` prove, or "" if they prove both marks."""
     marks: set[str] = set()
     for text in cells:
-        if re.fullmatch(r"[\d.,' ]*\d", text) and len(readings := list_readings(text)) == 1:
+        if not text.isdecimal() and re.fullmatch(r"[\d.,' ]*\d", text) and len(readings := list_readings(text)) == 1:
             marks.update(readings)
     return "" if len(marks) > 1 else next(iter(marks), default)
 
@@ -68,6 +68,8 @@ class CellParser:
     default_unit: str = ""
 
     def parse_amount(self, text: str, units: Units, examples: str) -> Decimal:
+        if text.isascii() and text.isdecimal():
+            return Decimal(text) * units[self.default_unit]
         match = NUMBER_WITH_UNIT.fullmatch(text.lower().replace("\u2019", "'").removeprefix("'"))
         readings = list_readings(match[1]) if match else {}
         if not match or not readings or match[3] not in units:
@@ -82,6 +84,8 @@ class CellParser:
     def parse_seconds(self, text: str) -> float:
         if clock := re.fullmatch(r"(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", text):
             return int(clock[1]) * 3600 + int(clock[2]) * 60 + float(clock[3].replace(",", "."))
+        if days := re.fullmatch(r"(\d+)-(\d\d?:[0-5]\d:[0-5]\d(?:[.,]\d+)?)", text):
+            return int(days[1]) * 86400 + self.parse_seconds(days[2])
         if re.fullmatch(r"\d+:\d\d", text):
             raise ValueError(f"{text!r} can mean hours or minutes; write hours, minutes and seconds, as in 1:30:00")
         is_compound = re.fullmatch(r"(\d+([.,]\d+)? ?[a-z]+ ?){2,}", text)
@@ -96,6 +100,9 @@ class CellParser:
         if 0 < size < MIN_BYTES and not self.default_unit and not text[-1].isalpha():
             raise ValueError(f"{text!r} has no unit; write {text}Mi or {text}Gi, or a header such as 'memory (GiB)'")
         return size
+
+    def parse_gpus(self, text: str) -> Decimal:
+        return round(self.parse_amount(text, PIECES, "a number of GPUs") * 10**6) / Decimal(10**6)
 
     def parse_count(self, text: str) -> int:
         count = self.parse_amount(text, PIECES, "a whole number")

@@ -1,14 +1,18 @@
-"""Node pools: the equal nodes that one ``--nodes`` option describes."""
+"""Node pools: the equal nodes that one ``--nodes`` option describes, or the equal rows of a file."""
 
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from orchestrator.apimachinery.quantity import Quantity, QuantityFormat
 from orchestrator.bench.traces.cells import PIECES, CellParser
-from orchestrator.bench.traces.trace import Resources
+from orchestrator.bench.traces.columns import NODE_FIELDS
+from orchestrator.bench.traces.errors import TraceError
+from orchestrator.bench.traces.spreadsheet import Schema, read_table
+from orchestrator.bench.traces.trace import ColumnReader, Resources
 
 GPU_RESOURCE = "nvidia.com/gpu"
 DEFAULT_MAX_PODS = 110
@@ -47,6 +51,35 @@ def parse_pool(text: str) -> NodePool:
             fields[name] = FIELD_PARSERS[name](CellParser(), value)
         except ValueError as error:
             raise ValueError(f"{name}: {str(error).partition(', or a header')[0]}") from error
+    return _build_pool(fields, text)
+
+
+def read_node_list(content: bytes, decimal_mark: str = "") -> tuple[list[NodePool], list[str]]:
+    """The pools of a CSV file with a row for each node, and the ignored headers. Raises ``TraceError``."""
+    table = read_table(content, Schema(NODE_FIELDS, (("cpu",), ("memory",))))
+    reader = ColumnReader(table, decimal_mark or table.detect_decimal_mark())
+    defaults: dict[str, float] = {"count": 1, "gpu": 0, "pods": DEFAULT_MAX_PODS}
+    values = {
+        name: reader.read_optional(name, parse, defaults[name])
+        if name in defaults
+        else reader.read_required(name, parse)
+        for name, parse in FIELD_PARSERS.items()
+        if name in defaults or name in table.columns
+    }
+    counts: Counter[tuple[Resources, float | None]] = Counter()
+    for index, row in enumerate(table.rows):
+        fields = {name: column[index] for name, column in values.items()}
+        try:
+            pool = _build_pool(fields, ",".join(f"{name}={amount}" for name, amount in fields.items()))
+        except ValueError as error:
+            raise TraceError(f"row {row}: {error}") from error
+        counts[pool.capacity, pool.price] += pool.count or 0
+    if not 1 <= counts.total() <= MAX_NODES:
+        raise TraceError(f"expected 1 to {MAX_NODES} nodes, found {counts.total()}")
+    return [NodePool(count, *key) for key, count in counts.items()], table.list_ignored_headers()
+
+
+def _build_pool(fields: dict[str, float], text: str) -> NodePool:
     fields = {"gpu": 0, "pods": DEFAULT_MAX_PODS} | fields
     if not all(fields.get(name) for name in ("cpu", "memory", "pods")):
         raise ValueError(f"expected the size of a node, as in count=4,cpu=8,memory=32Gi, found {text!r}")

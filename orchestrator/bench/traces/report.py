@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from html import escape
 
@@ -11,7 +11,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.charts import Point, render_line_chart, render_page, render_table
-from orchestrator.bench.traces.playback import Playback
+from orchestrator.bench.traces.records import Playback
 from orchestrator.bench.traces.sizing import Sizing, WaitGoal
 from orchestrator.bench.traces.summary import (
     Steps,
@@ -35,6 +35,8 @@ class TraceReport:
     playbacks: Mapping[str, Playback]
     goal: WaitGoal | None = None
     sizings: Mapping[str, Sizing] = field(default_factory=dict)
+    notes: Sequence[str] = ()
+    """What was left out of the trace or changed."""
 
     def build_table(self) -> list[list[str]]:
         """A row for each figure, with a column for each scheduler."""
@@ -45,6 +47,14 @@ class TraceReport:
     def describe_sizings(self) -> list[str]:
         goal = self.goal
         return [f"{name}: {_describe_sizing(sizing, goal)}" for name, sizing in self.sizings.items() if goal]
+
+    def describe_backlogs(self) -> list[str]:
+        return [
+            f"{name}: the nodes are overloaded, so from {format_seconds(playback.backlog_since)} on, waiting pods were "
+            "tried oldest first and without backoff; --whole-cluster may place them differently"
+            for name, playback in self.playbacks.items()
+            if playback.backlog_since is not None
+        ]
 
     def describe_rejections(self) -> list[str]:
         """A line for each row of the trace whose pods could not run, with the reason."""
@@ -62,7 +72,8 @@ class TraceReport:
         return lines[:MAX_LISTED_REJECTIONS] + ([f"and {omitted} more; -o json lists all rows"] if omitted > 0 else [])
 
     def build_document(self) -> Object:
-        return {"schedulers": [self._describe_scheduler(name) for name in self.playbacks]}
+        document: Object = {"schedulers": [self._describe_scheduler(name) for name in self.playbacks]}
+        return document | ({"notes": notes} if (notes := [*self.notes, *self.describe_backlogs()]) else {})
 
     def _describe_scheduler(self, name: str) -> Object:
         playback = self.playbacks[name]
@@ -74,7 +85,9 @@ class TraceReport:
         return document
 
     def render_html(self) -> str:
-        sections = [f"<p>{escape(line)}</p>" for line in self.describe_sizings()]
+        sections = [
+            f"<p>{escape(line)}</p>" for line in (*self.describe_sizings(), *self.notes, *self.describe_backlogs())
+        ]
         sections += [f'<p class="error">{escape(line)}</p>' for line in self.describe_rejections()]
         sections += [
             render_table(self.build_table()),

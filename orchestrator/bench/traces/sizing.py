@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cache
 
-from orchestrator.bench.traces.playback import Playback
 from orchestrator.bench.traces.pools import MAX_NODES, NodePool
+from orchestrator.bench.traces.records import Playback
 from orchestrator.bench.traces.summary import select_percentile, sum_overlaps
 from orchestrator.bench.traces.trace import TracePod
 
@@ -36,24 +38,56 @@ class Sizing:
         return self.playbacks[max(self.playbacks) if self.count is None else self.count]
 
 
-def size_pool(
-    pods: Sequence[TracePod], pools: Sequence[NodePool], goal: WaitGoal, play: Callable[[list[NodePool]], Playback]
-) -> Sizing:
-    """Size the one pool without a count. Pods that are too large for every pool do not count against the goal."""
-    searched_pool = next(pool for pool in pools if pool.count is None)
-    fitting_pods = [pod for pod in pods if any(pool.can_hold(pod.requests) for pool in pools)]
-    playbacks: dict[int, Playback] = {}
+class PoolSearch:
+    """Sizes the one pool without a count. Pods that are too large for every pool do not count against the goal.
 
-    def meets_goal(count: int) -> bool:
-        playback = playbacks[count] = play([replace(p, count=count) if p is searched_pool else p for p in pools])
-        return len(playback.runs) == len(fitting_pods) and goal.measure_wait(playback) <= goal.seconds
+    The caller plays the counts of ``iter_next_counts`` and records the playbacks, until no count is left. The result
+    does not depend on how many counts are played at once, or on which playback ends first.
+    """
 
-    minimum = 0 if len(pools) > 1 else 1
-    # With a node for each pod that fits the pool, further nodes cannot help.
-    maximum = max(min(sum(searched_pool.can_hold(pod.requests) for pod in pods), MAX_NODES), minimum)
-    guess = min(max(_estimate_count(fitting_pods, pools, goal), minimum), maximum)
-    count = find_threshold(meets_goal, guess, range(minimum, maximum + 1))
-    return Sizing(count, dict(sorted(playbacks.items())))
+    def __init__(self, pods: Sequence[TracePod], pools: Sequence[NodePool], goal: WaitGoal) -> None:
+        self._pools, self._goal = pools, goal
+        searched_pool = next(pool for pool in pools if pool.count is None)
+        fits = cache(lambda requests: any(pool.can_hold(requests) for pool in pools))
+        fitting_pods = [pod for pod in pods if fits(pod.requests)]
+        self._fitting_count = len(fitting_pods)
+        minimum = 0 if len(pools) > 1 else 1
+        # With a node for each pod that fits the pool, further nodes cannot help.
+        maximum = max(min(sum(searched_pool.can_hold(pod.requests) for pod in pods), MAX_NODES), minimum)
+        self._guess = min(max(_estimate_count(fitting_pods, pools, goal), minimum), maximum)
+        self._counts = range(minimum, maximum + 1)
+        self._playbacks: dict[int, Playback] = {}
+        self._verdicts: dict[int, bool] = {}
+
+    def list_pools(self, count: int) -> list[NodePool]:
+        return [replace(pool, count=count) if pool.count is None else pool for pool in self._pools]
+
+    def record_playback(self, count: int, playback: Playback) -> None:
+        self._playbacks[count] = playback
+        have_all_run = len(playback.runs) == self._fitting_count
+        self._verdicts[count] = have_all_run and self._goal.measure_wait(playback) <= self._goal.seconds
+
+    def iter_next_counts(self) -> Iterator[int]:
+        """The count that the search needs now, and then the counts that it may need afterwards, nearest first."""
+        assumptions = deque([self._verdicts])
+        while assumptions:
+            verdicts = assumptions.popleft()
+            try:
+                find_threshold(verdicts.__getitem__, self._guess, self._counts)
+            except KeyError as unknown:
+                count = unknown.args[0]
+                yield count
+                assumptions += [verdicts | {count: False}, verdicts | {count: True}]
+
+    def build_result(self) -> Sizing:
+        needed: dict[int, Playback] = {}
+
+        def meets_goal(count: int) -> bool:
+            needed[count] = self._playbacks[count]
+            return self._verdicts[count]
+
+        count = find_threshold(meets_goal, self._guess, self._counts)
+        return Sizing(count, dict(sorted(needed.items())))
 
 
 def find_threshold(passes: Callable[[int], bool], guess: int, candidates: range) -> int | None:

@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import codecs
 import csv
+import gzip
 import io
 import re
+import sys
 import unicodedata
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from itertools import islice
+import zlib
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from itertools import compress, islice, pairwise
 from typing import TypeVar
 
+from orchestrator.bench.traces.cells import detect_decimal_mark
+from orchestrator.bench.traces.columns import Choice, Field, choose_columns, simplify_header
 from orchestrator.bench.traces.errors import TraceError
 
 T = TypeVar("T")
@@ -21,6 +26,11 @@ Row = tuple[int, list[str]]
 DELIMITERS = ",;\t|"
 HEADER_ROWS = 50
 """The number of rows in which the header is searched. Titles and notes may stand above the header."""
+MAX_LISTED_ROWS = 5
+MAX_UNPACKED_BYTES = 2**30
+GZIP_SIGNATURE = b"\x1f\x8b"
+RULER = re.compile(r"^-+( -+)+ *\r?$", re.MULTILINE)
+"""The line below the header of a table with columns of fixed width, as ``sacct`` prints it."""
 WORKBOOK_SIGNATURES = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 ENCODINGS_BY_MARK = {
     codecs.BOM_UTF32_LE: "utf-32",
@@ -30,42 +40,100 @@ ENCODINGS_BY_MARK = {
 }
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Column:
     """One column of a table. ``unit`` is what follows the name in the header, such as ``gib`` in ``Memory (GiB)``."""
 
     header: str
     unit: str
-    cells: list[tuple[int, str]]
-    """The row number and the text of each cell."""
+    rows: list[int]
+    """The number of each row. All columns of a table share this list."""
+    texts: list[str] = field(default_factory=list)
 
     def parse_cells(self, parse: Callable[[str], T]) -> list[T]:
         """Apply ``parse`` to each cell. A ``ValueError`` becomes a ``TraceError`` that names the cell."""
-        values = []
-        for row_number, text in self.cells:
+        values = {}
+        for text in dict.fromkeys(self.texts):
             try:
-                values.append(parse(text))
+                values[text] = parse(text)
             except ValueError as error:
-                raise TraceError(f"row {row_number}, column {self.header!r}: {error}") from error
-        return values
+                raise TraceError(f"row {self.rows[self.texts.index(text)]}, column {self.header!r}: {error}") from error
+        return [values[text] for text in self.texts]
+
+    def copy(self) -> Column:
+        return replace(self)
+
+
+@dataclass(slots=True)
+class Table:
+    headers: list[str]
+    rows: list[int]
+    columns: dict[str, Column]
+    """The columns by the name of their field."""
+    extras: dict[str, Column]
+    """Further columns by their simplified header."""
+    delimiter: str
+    notes: list[str] = field(default_factory=list)
+    """What was left out or changed."""
+    _used_headers: set[str] = field(default_factory=set)
+
+    def use_extra(self, *names: str) -> Column | None:
+        """The first of these extra columns that exists. It no longer counts as ignored."""
+        column = next((self.extras[name] for name in names if name in self.extras), None)
+        self._used_headers.update([column.header] if column else ())
+        return column
+
+    def list_ignored_headers(self) -> list[str]:
+        used_headers = self._used_headers | {column.header for column in self.columns.values()}
+        return [header for header in self.headers if header and header not in used_headers]
+
+    def describe_columns(self) -> str:
+        """Which header gives which field, or "" if all headers are the names of their fields."""
+        if all(column.header.lower() == name for name, column in self.columns.items()):
+            return ""
+        return ", ".join(
+            f"{name}{column.unit and '_'}{column.unit}={column.header}" for name, column in self.columns.items()
+        )
+
+    def leave_out(self, is_unusable: Sequence[bool], reason: str) -> None:
+        """Remove the marked rows, and add a note."""
+        if not (rows := list(compress(self.rows, is_unusable))):
+            return
+        more = f" and {len(rows) - MAX_LISTED_ROWS:,} more" if len(rows) > MAX_LISTED_ROWS else ""
+        self.notes.append(f"rows left out ({reason}): {', '.join(map(str, rows[:MAX_LISTED_ROWS]))}{more}")
+        is_kept = [not flag for flag in is_unusable]
+        self.rows[:] = list(compress(self.rows, is_kept))
+        for column in (*self.columns.values(), *self.extras.values()):
+            column.texts = list(compress(column.texts, is_kept))
+
+    def detect_decimal_mark(self) -> str:
+        texts = {text for name, column in self.columns.items() if name != "name" for text in column.texts}
+        uses_points = self.delimiter == "," and not any("," in text for text in texts)
+        return detect_decimal_mark(texts, "." if uses_points else "")
 
 
 @dataclass(frozen=True, slots=True)
-class Table:
-    columns: dict[str, Column]
-    ignored_headers: list[str]
-    delimiter: str
+class Schema:
+    """What to read from a table. Each entry of ``required`` names fields of which one must have a column."""
+
+    fields: Mapping[str, Field]
+    required: Sequence[Sequence[str]]
+    assignments: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    """The header and the unit that the user has given for a field."""
+    extra_headers: Collection[str] = ()
+    advice: str = "rename a column"
 
 
-HeaderParser = Callable[[str], tuple[str, str] | None]
-"""Returns the name and the unit of the column that a header stands for, or None for an unknown header."""
-
-
-def read_table(content: bytes, parse_header: HeaderParser, required: Sequence[str]) -> Table:
+def read_table(content: bytes, schema: Schema) -> Table:
     """The known columns of a CSV file. Raises ``TraceError``."""
-    text = _decode_text(content)
-    delimiter, (header_number, headers) = _find_header(text, parse_header, required)
-    columns = _create_columns((header_number, headers), parse_header)
+    text = _separate_fixed_columns(_decode_text(_unpack(content)))
+    delimiter, (header_number, headers), choices = _find_header(text, schema)
+    rows: list[int] = []
+    columns = {name: Column(headers[position], unit, rows) for name, (position, unit) in choices.items()}
+    positions = {simplify_header(header): position for position, header in enumerate(headers)}
+    extras = {name: Column(headers[positions[name]], "", rows) for name in schema.extra_headers if name in positions}
+    targets = [(choices[name].position, column.texts) for name, column in columns.items()]
+    targets += [(positions[name], column.texts) for name, column in extras.items()]
     for row_number, cells in _iterate_rows(text, delimiter, strict=True):
         if row_number <= header_number or cells == headers or _is_comment(cells):
             continue
@@ -74,10 +142,32 @@ def read_table(content: bytes, parse_header: HeaderParser, required: Sequence[st
                 f"row {row_number}: expected {len(headers)} cells as in the header, found {len(cells)}; "
                 f"a cell that contains {delimiter!r} needs quotes"
             )
-        for index, (_, column) in columns.items():
-            column.cells.append((row_number, cells[index] if index < len(cells) else ""))
-    ignored_headers = [header for index, header in enumerate(headers) if header and index not in columns]
-    return Table(dict(columns.values()), ignored_headers, delimiter)
+        rows.append(row_number)
+        for position, texts in targets:
+            texts.append(sys.intern(cells[position]) if position < len(cells) else "")
+    return Table(headers, rows, columns, extras, delimiter)
+
+
+def _unpack(content: bytes) -> bytes:
+    if not content.startswith(GZIP_SIGNATURE):
+        return content
+    try:
+        with gzip.open(io.BytesIO(content)) as file:
+            content = file.read(MAX_UNPACKED_BYTES + 1)
+    except (OSError, EOFError, zlib.error) as error:
+        raise TraceError(f"the gzip file is damaged: {error}") from error
+    if len(content) > MAX_UNPACKED_BYTES:
+        raise TraceError(f"the gzip file holds more than {MAX_UNPACKED_BYTES // 2**20:,} MiB")
+    return content
+
+
+def _separate_fixed_columns(text: str) -> str:
+    """Turn a table with a ruler in its second line into tab-separated values. The ruler becomes a blank row."""
+    if not (ruler := RULER.match(text, text.find("\n") + 1)):
+        return text
+    spans = list(pairwise([*(dashes.start() for dashes in re.finditer("-+", ruler[0])), None]))
+    lines = text.replace(ruler[0], "", 1).split("\n")
+    return "\n".join("\t".join(line[start:end].strip() for start, end in spans) for line in lines)
 
 
 def _decode_text(content: bytes) -> str:
@@ -117,38 +207,26 @@ def _is_comment(cells: Sequence[str]) -> bool:
     return cells[0].startswith("#") and not any(cell[:1].isdigit() for cell in cells[1:])
 
 
-def _find_header(text: str, parse_header: HeaderParser, required: Sequence[str]) -> tuple[str, Row]:
-    """The delimiter and the first row that names all required columns."""
-    candidates: list[tuple[list[str], Row]] = []
+def _find_header(text: str, schema: Schema) -> tuple[str, Row, dict[str, Choice]]:
+    """The delimiter, the first row that names all required columns, and these columns."""
+    candidates: list[tuple[int, str]] = []
     for delimiter in DELIMITERS:
-        for row in islice(_iterate_rows(text, delimiter, strict=False), HEADER_ROWS):
-            names = {parsed[0] for parsed in map(parse_header, row[1]) if parsed}
-            missing = [name for name in required if name not in names]
+        for number, cells in islice(_iterate_rows(text, delimiter, strict=False), HEADER_ROWS):
+            try:
+                choices = choose_columns(cells, schema.fields, schema.assignments)
+            except ValueError as error:
+                candidates.append((0, f"row {number}: {error}"))
+                continue
+            missing = [repr(header) for name, (header, _) in schema.assignments.items() if name not in choices]
+            missing += [
+                f"for {' or '.join(names)}"
+                for names in schema.required
+                if not any(name in choices or name in schema.assignments for name in names)
+            ]
             if not missing:
-                return delimiter, row
-            candidates.append((missing, row))
+                return delimiter, (number, cells), choices
+            problem = f"the header has no column {', '.join(missing)}; found {', '.join(cells)[:200]!r}"
+            candidates.append((len(missing), f"row {number}: {problem}"))
     if not candidates:
         raise TraceError("the file is empty")
-    missing, (row_number, cells) = min(candidates, key=lambda candidate: len(candidate[0]))
-    raise TraceError(
-        f"row {row_number}: the header has no column for {', '.join(missing)}; found {', '.join(cells)[:200]!r}"
-    )
-
-
-def _create_columns(header_row: Row, parse_header: HeaderParser) -> Mapping[int, tuple[str, Column]]:
-    """The name and the empty column for the position of each known header."""
-    row_number, headers = header_row
-    columns: dict[int, tuple[str, Column]] = {}
-    for index, header in enumerate(headers):
-        if (parsed := parse_header(header)) is None:
-            continue
-        name, unit = parsed
-        earlier_column = dict(columns.values()).get(name)
-        if earlier_column is None:
-            columns[index] = (name, Column(header, unit, []))
-        elif name != "name":  # A second label, such as an ID beside a name, cannot change the result.
-            raise TraceError(
-                f"row {row_number}: the columns {earlier_column.header!r} and {header!r} both give the {name}; "
-                "rename one of them"
-            )
-    return columns
+    raise TraceError(f"{min(candidates, key=lambda candidate: candidate[0])[1]}; {schema.advice}")

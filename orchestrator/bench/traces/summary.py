@@ -9,7 +9,7 @@ from itertools import accumulate
 
 import msgspec
 
-from orchestrator.bench.traces.playback import Playback
+from orchestrator.bench.traces.records import Playback
 
 Interval = tuple[float, float]
 Steps = list[tuple[float, int]]

@@ -1,9 +1,11 @@
-"""Parses the arrival column of a trace, which holds offsets, times of day or dates."""
+"""Parses the columns of a trace that hold points in time: offsets, times of day or dates."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from datetime import UTC, datetime
+from functools import partial
 
 from orchestrator.bench.traces.cells import CellParser, describe_cell
 from orchestrator.bench.traces.errors import TraceError
@@ -18,14 +20,18 @@ SERIAL_DAYS = (36526, 73051)
 MAX_SERIAL_SPAN = 366
 
 
-def parse_arrivals(column: Column, parser: CellParser, date_order: str) -> list[float]:
-    """The seconds from the earliest arrival to each arrival. ``date_order`` is "dmy", "mdy" or "" to detect it."""
-    date_order = date_order or _detect_date_order(column)
-    first_text = column.cells[0][1]
-    first_form = _classify_arrival(first_text)
+def parse_times(columns: Sequence[Column], decimal_mark: str, date_order: str) -> list[list[float]]:
+    """For each column, the seconds since the earliest time of the first column, which has the arrivals.
 
-    def parse_arrival(text: str) -> float:
-        if _classify_arrival(text) != first_form:
+    ``date_order`` is "dmy", "mdy" or "" to detect it.
+    """
+    column = columns[0]
+    date_order = date_order or _detect_date_order(columns)
+    first_text = column.texts[0]
+    first_form = _classify_time(first_text)
+
+    def parse_time(parser: CellParser, text: str) -> float:
+        if _classify_time(text) != first_form:
             raise ValueError(f"expected {first_form} like the first row's {first_text!r}, found {describe_cell(text)}")
         if date := DATE.fullmatch(text):
             return _parse_date(date, date_order)
@@ -34,26 +40,29 @@ def parse_arrivals(column: Column, parser: CellParser, date_order: str) -> list[
         time = TIME_OF_DAY.fullmatch(text)
         return _parse_time_of_day(time) if time else parser.parse_seconds(text)
 
-    arrivals = column.parse_cells(parse_arrival)
-    earliest, latest = min(arrivals), max(arrivals)
+    times = [
+        each.parse_cells(partial(parse_time, CellParser(decimal_mark, each.unit or column.unit))) for each in columns
+    ]
+    earliest, latest = min(times[0]), max(times[0])
     has_unit = column.unit or re.search("[a-z:]", first_text)
     if not has_unit and SERIAL_DAYS[0] <= earliest < latest <= min(SERIAL_DAYS[1], earliest + MAX_SERIAL_SPAN):
         raise TraceError(
-            f"row {column.cells[0][0]}, column {column.header!r}: {first_text!r} can be seconds or a spreadsheet's "
+            f"row {column.rows[0]}, column {column.header!r}: {first_text!r} can be seconds or a spreadsheet's "
             "number for a date; name the column 'arrival (s)' or 'arrival (days)'"
         )
-    return [round(arrival - earliest, 3) for arrival in arrivals]
+    return [[round(time - earliest, 3) for time in values] for values in times]
 
 
-def _classify_arrival(text: str) -> str:
+def _classify_time(text: str) -> str:
     if date := DATE.fullmatch(text):
         return "a date with a time zone" if date["zone"] else "a date without a time zone"
     return "a time of day" if TIME_OF_DAY.fullmatch(text) else "an offset"
 
 
-def _detect_date_order(column: Column) -> str:
+def _detect_date_order(columns: Sequence[Column]) -> str:
     """The order of day and month, or "" if both orders are possible and give different intervals."""
-    dates = [date for _, text in column.cells if (date := DATE.fullmatch(text)) and len(date[1]) <= 2]
+    texts = {text for column in columns for text in column.texts}
+    dates = [date for text in texts if (date := DATE.fullmatch(text)) and len(date[1]) <= 2]
     if any(int(date[3]) > 12 for date in dates):
         return "mdy"
     is_single_day = len({date.group(1, 3, 4) for date in dates}) == 1

@@ -4,23 +4,26 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import sys
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.show.progress_line import ProgressLine
 from orchestrator.cli.show.table import format_table
 
 if TYPE_CHECKING:
     from orchestrator.bench.traces.pools import NodePool
     from orchestrator.bench.traces.report import TraceReport
     from orchestrator.bench.traces.sizing import WaitGoal
-    from orchestrator.bench.traces.trace import TracePod
+    from orchestrator.bench.traces.trace import Trace
     from orchestrator.scheduler.configuration import SchedulerConfiguration
 
 DEFAULT_SCHEDULER = "default"
+QUIET_SECONDS = 5.0
+"""A log shows no progress of a simulation that is shorter than this."""
 DECIMAL_MARKS = {"point": ".", "comma": ","}
 
 
@@ -31,7 +34,14 @@ def add_arguments(parser: argparse._ArgumentGroup) -> None:
         "--nodes",
         action="append",
         metavar="POOL",
-        help="equal nodes, as in count=4,cpu=8,memory=32Gi; optional: gpu, pods, and price per hour; repeatable",
+        help="equal nodes, as in count=4,cpu=8,memory=32Gi (optional: gpu, pods, and price per hour), or a CSV file "
+        "with such columns; repeatable",
+    )
+    add(
+        "--column",
+        action="append",
+        metavar="NAME=HEADER",
+        help="take a value of the trace from this column, as in cpu=plan_cpu or memory_gib=plan_mem; repeatable",
     )
     add(
         "--scheduler",
@@ -46,6 +56,7 @@ def add_arguments(parser: argparse._ArgumentGroup) -> None:
     )
     add("--percentile", type=float, metavar="P", help="the percentage of pods that must meet --max-wait (default 100)")
     add("--seed", type=int, default=0, help="decides ties between nodes; a seed always gives the same output")
+    add("--whole-cluster", action="store_true", help="also run the API server, the store and the kubelets (slow)")
     add("--report", type=Path, metavar="FILE", help="also write an HTML page with charts")
     add("-o", "--output", choices=("json",), help="print JSON instead of the table")
     add("--decimal", choices=tuple(DECIMAL_MARKS), help="the decimal mark of the trace, if it cannot be detected")
@@ -58,7 +69,8 @@ def run(options: argparse.Namespace) -> int:
     schedulers = _read_schedulers(options.scheduler or [DEFAULT_SCHEDULER])
     if options.report and (options.report.is_dir() or not options.report.parent.is_dir()):
         raise CommandError(f"--report: expected a file in an existing folder, found {options.report}", code=2)
-    report = _simulate(options, _read_pods(options), pools, schedulers, goal)
+    report = _simulate(options, _read_trace(options), pools, schedulers, goal)
+    _print_warnings(report.describe_backlogs())
     if options.output == "json":
         print(json.dumps(report.build_document(), indent=2))
     else:
@@ -74,60 +86,83 @@ def run(options: argparse.Namespace) -> int:
 
 def _simulate(
     options: argparse.Namespace,
-    pods: list[TracePod],
+    trace: Trace,
     pools: list[NodePool],
     schedulers: dict[str, SchedulerConfiguration],
     goal: WaitGoal | None,
 ) -> TraceReport:
-    import logging
-
-    import structlog
-
-    from orchestrator.bench.traces.playback import Playback, play_trace
+    from orchestrator.bench.failure import BenchmarkError
+    from orchestrator.bench.traces.experiment import Experiment
     from orchestrator.bench.traces.report import TraceReport
-    from orchestrator.bench.traces.sizing import size_pool
 
-    def play(name: str, sized_pools: list[NodePool]) -> Playback:
-        if sys.stderr.isatty():
-            node_count = sum(pool.count or 0 for pool in sized_pools)
-            print(f"playing {len(pods):,} pods on {node_count:,} nodes with the scheduler {name}", file=sys.stderr)
-        return play_trace(pods, sized_pools, schedulers[name], seed=options.seed)
-
-    structlog.configure(
-        wrapper_class=structlog.make_filtering_bound_logger(logging.ERROR),
-        logger_factory=structlog.PrintLoggerFactory(sys.stderr),
-    )
+    progress = ProgressLine(quiet_seconds=QUIET_SECONDS)
+    experiment = Experiment(trace.pods, schedulers, options.seed, options.whole_cluster)
     title = f"Simulation of {Path(options.trace).name}, seed {options.seed}"
-    if goal is None:
-        return TraceReport(title, {name: play(name, pools) for name in schedulers})
-    sizings = {name: size_pool(pods, pools, goal, partial(play, name)) for name in schedulers}
-    return TraceReport(title, {name: sizing.final_playback for name, sizing in sizings.items()}, goal, sizings)
+    try:
+        if goal is None:
+            return TraceReport(title, experiment.compare_schedulers(pools, progress.show), notes=trace.notes)
+        sizings = experiment.size_pool(pools, goal, progress.show)
+    except BenchmarkError as error:
+        raise CommandError(f"podium simulate: {error}") from error
+    finally:
+        progress.show("")
+    playbacks = {name: sizing.final_playback for name, sizing in sizings.items()}
+    return TraceReport(title, playbacks, goal, sizings, trace.notes)
 
 
-def _read_pods(options: argparse.Namespace) -> list[TracePod]:
+def _read_trace(options: argparse.Namespace) -> Trace:
+    from orchestrator.bench.traces.columns import parse_assignment
     from orchestrator.bench.traces.errors import TraceError
     from orchestrator.bench.traces.trace import read_trace
 
+    try:
+        assignments = dict(map(parse_assignment, options.column or ()))
+    except ValueError as error:
+        raise CommandError(f"--column: {error}", code=2) from error
+    if len(assignments) < len(options.column or ()) or {"duration", "end"} <= assignments.keys():
+        raise CommandError("--column: give each name once, and either duration or end", code=2)
     content = sys.stdin.buffer.read() if options.trace == "-" else Path(options.trace).read_bytes()
     try:
-        decimal_mark = DECIMAL_MARKS.get(options.decimal, "")
-        trace = read_trace(content, decimal_mark=decimal_mark, date_order=options.date_order or "")
+        mark, order = DECIMAL_MARKS.get(options.decimal, ""), options.date_order or ""
+        trace = read_trace(content, decimal_mark=mark, date_order=order, assignments=assignments)
     except TraceError as error:
         raise CommandError(f"{options.trace}: {error}", code=2) from error
-    if trace.ignored_headers:
-        print(f"warning: these columns are ignored: {', '.join(trace.ignored_headers)}", file=sys.stderr)
-    return trace.pods
+    if trace.used_columns:
+        print(f"columns: {trace.used_columns}", file=sys.stderr)
+    _print_warnings([f"these columns are ignored: {', '.join(trace.ignored_headers)}"] if trace.ignored_headers else [])
+    _print_warnings(trace.notes)
+    return trace
+
+
+def _read_pools(text: str, decimal_mark: str) -> list[NodePool]:
+    """The pools of one ``--nodes`` option, which describes a pool or names a file."""
+    from orchestrator.bench.traces.errors import TraceError
+    from orchestrator.bench.traces.pools import parse_pool, read_node_list
+
+    try:
+        if not text or text.isdecimal() or ("=" in text and not os.path.isfile(text)):
+            return [parse_pool(text)]
+        pools, ignored_headers = read_node_list(Path(text).read_bytes(), decimal_mark)
+    except ValueError as error:
+        raise CommandError(f"--nodes: {error}", code=2) from error
+    except OSError as error:
+        problem = f"expected a CSV file or a pool such as count=4,cpu=8,memory=32Gi; {text}: {error.strerror}"
+        raise CommandError(f"--nodes: {problem}", code=2) from error
+    except TraceError as error:
+        raise CommandError(f"{text}: {error}", code=2) from error
+    _print_warnings([f"these columns of {text} are ignored: {', '.join(ignored_headers)}"] if ignored_headers else [])
+    return pools
+
+
+def _print_warnings(lines: list[str]) -> None:
+    for line in lines:
+        print(f"warning: {line}", file=sys.stderr)
 
 
 def _parse_pools(options: argparse.Namespace) -> list[NodePool]:
-    from orchestrator.bench.traces.pools import parse_pool
-
     if not options.nodes:
         raise CommandError("--trace needs nodes, as in --nodes count=4,cpu=8,memory=32Gi", code=2)
-    try:
-        pools = [parse_pool(text) for text in options.nodes]
-    except ValueError as error:
-        raise CommandError(f"--nodes: {error}", code=2) from error
+    pools = [pool for text in options.nodes for pool in _read_pools(text, DECIMAL_MARKS.get(options.decimal, ""))]
     unsized_count = sum(pool.count is None for pool in pools)
     if options.max_wait is None and unsized_count:
         raise CommandError("--nodes: give each pool a count, or pass --max-wait to find the count", code=2)
