@@ -9,23 +9,35 @@ from orchestrator.bench.burner.plan import JOB_LABEL, JobPlan
 from orchestrator.bench.burner.readiness import describe_object
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.client.kinds import NAMESPACES, Kind
-from orchestrator.client.protocol import Options, Request, Verb
+from orchestrator.client.protocol import Options, Request, Target, Verb
 
 POLL_SECONDS = 0.2
 STUCK_POLLS = 1500
 """A cleanup fails after this many checks (five minutes) in which no object has disappeared."""
 
 
-async def delete_job_objects(api: ClusterApi, plan: JobPlan) -> None:
+async def delete_job_objects(api: ClusterApi, plan: JobPlan, *, namespaces_last: bool = False) -> None:
     """Delete by the job's label, and wait until everything is gone. Raises ``BenchmarkError``."""
     selector = f"{JOB_LABEL}={plan.job.name}"
-    await _delete_selected_objects(api, NAMESPACES, selector)
+    if not namespaces_last:
+        await _delete_selected_objects(api, NAMESPACES, selector)
     for step in reversed(plan.list_distinct_steps()):  # Custom objects go before their definition.
         kind = await api.find_kind(step.api_version, step.kind)
         if kind is not None and await api.send_tolerating(
             Request(Verb.LIST, kind.target(""), options=Options(selector, limit=1)), NOT_FOUND
         ):
             await _delete_selected_objects(api, kind, selector)
+    if namespaces_last:
+        await _delete_selected_objects(api, NAMESPACES, selector)
+
+
+async def wait_until_gone(api: ClusterApi, target: Target) -> None:
+    """Raises ``BenchmarkError``."""
+    for _ in range(STUCK_POLLS):
+        if await api.send_tolerating(Request(Verb.GET, target), NOT_FOUND) is None:
+            return
+        await asyncio.sleep(POLL_SECONDS)
+    raise BenchmarkError(f"{target.path} is not being deleted; check its finalizers")
 
 
 async def _delete_selected_objects(api: ClusterApi, kind: Kind, selector: str) -> None:

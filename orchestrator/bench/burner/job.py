@@ -3,12 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import math
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.bench.burner.api import CONFLICT, NOT_FOUND, ClusterApi, decode_response, find_target
+from orchestrator.bench.burner.churn import (
+    CreatedObject,
+    choose_namespaces,
+    choose_oldest_objects,
+    list_objects_of_namespaces,
+)
+from orchestrator.bench.burner.cleanup import wait_until_gone
 from orchestrator.bench.burner.job_file import Measurement
 from orchestrator.bench.burner.plan import (
     RUN_LABEL,
@@ -83,12 +91,14 @@ class JobRun:
         self._slots = asyncio.Semaphore(options.connections)
         self._requests: set[asyncio.Task[None]] = set()
         self._background_tasks: list[asyncio.Task[None]] = []
-        self._created_namespaces: set[str] = set()
+        self._created_namespaces: dict[str, None] = {}
+        self._created_objects: dict[str, CreatedObject] = {}
+        """The objects that churn may delete, by uid, oldest first."""
         self._selections: dict[int, list[Object]] = {}
 
     async def prepare(self) -> None:
         """Do everything that is not measured: discovery, the start of the watches, and the first lists."""
-        if self._options.watch_pods and self._job.job_type != "delete":
+        if self._options.watch_pods and self._job.job_type not in ("delete", "read"):
             await self._start_watcher(PODS, "")
         for step in self._plan.list_distinct_steps():
             if not self._job.creates_objects:
@@ -105,7 +115,9 @@ class JobRun:
         self.started_at = time.perf_counter()
         monitor = self._group.create_task(self._monitor_progress())
         if self._job.creates_objects:
-            await self._create_objects()
+            await self._create_objects(dict(enumerate(self._plan.iterations)))
+            if self._job.churn_config.is_enabled:
+                await self._churn_objects()
         elif self._job.job_type == "patch" and self._job.execution_mode == "parallel":
             await self._change_objects_in_parallel()
         else:
@@ -117,9 +129,10 @@ class JobRun:
         for task in self._background_tasks:
             task.cancel()
 
-    async def _create_objects(self) -> None:
+    async def _create_objects(self, iterations: dict[int, list[Step]], *, is_paced: bool = True) -> None:
+        """Without ``is_paced``, nothing happens between the iterations, and the job always waits at the end."""
         job = self._job
-        for iteration, steps in enumerate(self._plan.iterations):
+        for iteration, steps in iterations.items():
             for step in steps:
                 kind = await self._api.require_kind(step.api_version, step.kind)
                 namespace = (step.namespace or await self._ensure_namespace(iteration)) if kind.namespaced else ""
@@ -128,14 +141,53 @@ class JobRun:
                     request = Request(Verb.PATCH, target, step.body, PatchType.APPLY, APPLY_OPTIONS)
                 else:
                     request = Request(Verb.CREATE, kind.target(namespace), step.body)
-                await self._start_request(step, kind, request)
-            if job.pod_wait and not job.wait_when_finished:
+                await self._start_request(step, kind, request, iteration=iteration)
+            if is_paced and job.pod_wait and not job.wait_when_finished:
                 await self._wait_for_objects(steps)
-            if job.job_iteration_delay:
+            if is_paced and job.job_iteration_delay:
                 await asyncio.sleep(job.job_iteration_delay)
         await self._wait_for_responses()
-        if job.wait_when_finished:
+        if job.wait_when_finished or not is_paced:
             await self._wait_for_objects(self._plan.list_distinct_steps())
+
+    async def _churn_objects(self) -> None:
+        job, churn, namespaces = self._job, self._job.churn_config, list(self._created_namespaces)
+        by_namespace = churn.mode == "namespaces"
+        if not (namespaces if by_namespace else choose_oldest_objects(job, self._created_objects.values())):
+            self.notes.add(f"The job has no {churn.mode} to churn.")
+            return
+        deadline, cycles, total = time.perf_counter() + (churn.duration or math.inf), 0, 0
+        while cycles < (churn.cycles or math.inf) and time.perf_counter() < deadline:
+            if by_namespace:
+                chosen_namespaces = choose_namespaces(job, namespaces)
+                objects = list_objects_of_namespaces(job, self._created_objects.values(), set(chosen_namespaces))
+            else:
+                chosen_namespaces, objects = [], choose_oldest_objects(job, self._created_objects.values())
+            await self._delete_for_churn(chosen_namespaces, objects)
+            await asyncio.sleep(churn.delete_delay)
+            iterations: dict[int, list[Step]] = {}
+            for obj in sorted(objects, key=lambda obj: (obj.iteration, job.objects.index(obj.step.spec))):
+                iterations.setdefault(obj.iteration, []).append(obj.step)
+            await self._create_objects(iterations, is_paced=by_namespace)
+            await asyncio.sleep(churn.delay)
+            cycles, total = cycles + 1, total + len(objects)
+        self.notes.add(f"Churn cycles: {cycles:,}. Objects that were deleted and created again: {total:,}.")
+
+    async def _delete_for_churn(self, namespaces: Sequence[str], objects: list[CreatedObject]) -> None:
+        for obj in objects:
+            del self._created_objects[obj.uid]
+            for watcher in self.watchers.values():
+                watcher.stop_expecting(obj.uid)
+        targets = [obj.target for obj in objects if not (namespaces and obj.target.namespace)]
+        targets += [NAMESPACES.target("", name) for name in namespaces]
+        options = Options() if namespaces else Options(propagation_policy="Foreground")
+        for target in targets:
+            await self._bucket.acquire()
+            await self._api.send_tolerating(Request(Verb.DELETE, target, options=options), NOT_FOUND)
+        for target in targets:
+            await wait_until_gone(self._api, target)
+        for name in namespaces:
+            del self._created_namespaces[name]
 
     async def _change_objects_in_parallel(self) -> None:
         for steps in zip(*self._plan.iterations, strict=True):
@@ -170,6 +222,8 @@ class JobRun:
         for obj in objects:
             if self._job.job_type == "delete":
                 request = Request(Verb.DELETE, find_target(kind, obj))
+            elif self._job.job_type == "read":
+                request = Request(Verb.GET, find_target(kind, obj))
             else:
                 patch_type = PatchType(step.spec.patch_type.removeprefix("application/"))
                 options = APPLY_OPTIONS if patch_type is PatchType.APPLY else Options()
@@ -185,20 +239,22 @@ class JobRun:
             metadata = {"name": name, "labels": labels, "annotations": format_labels(job.namespace_annotations)}
             body = encode_part({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
             await self._api.send_tolerating(Request(Verb.CREATE, NAMESPACES.target(""), body), CONFLICT)
-            self._created_namespaces.add(name)
+            self._created_namespaces[name] = None
         return name
 
-    async def _start_request(self, step: Step, kind: Kind, request: Request, uid: str = "") -> None:
+    async def _start_request(
+        self, step: Step, kind: Kind, request: Request, uid: str = "", *, iteration: int = 0
+    ) -> None:
         watcher = await self._find_watcher(step, kind)
         await self._slots.acquire()
         await self._bucket.acquire()
         self.namespaces.add(request.target.namespace)
-        task = self._group.create_task(self._send_request(step, kind, request, uid, watcher))
+        task = self._group.create_task(self._send_request(step, kind, request, uid, watcher, iteration))
         self._requests.add(task)
         task.add_done_callback(self._requests.discard)
 
     async def _send_request(
-        self, step: Step, kind: Kind, request: Request, uid: str, watcher: KindWatcher | None
+        self, step: Step, kind: Kind, request: Request, uid: str, watcher: KindWatcher | None, iteration: int
     ) -> None:
         sent_at = time.perf_counter()
         response = await self._api.send_tolerating(request, *((CONFLICT, NOT_FOUND) if uid else (CONFLICT,)))
@@ -210,6 +266,9 @@ class JobRun:
         metadata = decode_response(response).get("metadata") or {}
         write = Write(kind, metadata.get("uid", uid), metadata.get("generation", 0), sent_at, responded_at)
         self.writes.append(write)
+        if self._job.churn_config.is_enabled:
+            target = kind.target(request.target.namespace, metadata["name"])
+            self._created_objects[write.uid] = CreatedObject(step, iteration, target, write.uid)
         if watcher is not None and request.verb is Verb.DELETE:
             watcher.expect(write, None)
         elif watcher is not None and (rule := _find_own_rule(step, kind)):
@@ -217,8 +276,8 @@ class JobRun:
 
     async def _find_watcher(self, step: Step, kind: Kind) -> KindWatcher | None:
         """The watcher of a step's objects, if the job waits for these objects or measures their conditions."""
-        if self._job.job_type == "delete":
-            is_needed = self._job.wait_for_deletion
+        if self._job.job_type in ("delete", "read"):
+            is_needed = self._job.job_type == "delete" and self._job.wait_for_deletion
         else:
             is_custom = "." in kind.group and not kind.group.endswith(".k8s.io")
             is_needed = bool(_find_own_rule(step, kind) or (is_custom and step.spec.wait))

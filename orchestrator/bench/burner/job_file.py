@@ -1,4 +1,5 @@
-"""Reads a kube-burner job file. Every field that is not declared here is refused by name.
+"""Reads a kube-burner job file. Every field that is not declared here is refused by name, unless it only
+exports results.
 
 The names and defaults are those of kube-burner 2. The job type ``apply`` and the measurement ``conditionLatency`` are
 Podium's additions.
@@ -10,7 +11,7 @@ import os
 import re
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
-from typing import Annotated, Any, Literal
+from typing import Annotated, Any, Literal, NamedTuple
 
 import msgspec
 from msgspec import Meta, Struct, field
@@ -78,13 +79,25 @@ class ObjectSpec(Struct, rename="camel"):
     run_once: bool = False
     repeat_every_n_iterations: Positive = 1
     churn: bool = True
-    """Has an effect only together with ``churnConfig``, which is refused."""
+
+
+class ChurnConfig(Struct, rename="camel"):
+    cycles: Annotated[int, Meta(ge=0)] = 0
+    duration: Seconds = Seconds(0)
+    percent: Annotated[int, Meta(ge=0, le=100)] = 0
+    delay: Seconds = Seconds(0)
+    delete_delay: Seconds = Seconds(0)
+    mode: Literal["namespaces", "objects"] = "namespaces"
+
+    @property
+    def is_enabled(self) -> bool:
+        return bool(self.cycles or self.duration)
 
 
 class Job(Struct, rename="camel"):
     name: str
-    objects: Annotated[list[ObjectSpec], Meta(min_length=1)]
-    job_type: Literal["create", "apply", "patch", "delete"] = "create"
+    objects: list[ObjectSpec] = []
+    job_type: Literal["create", "apply", "patch", "delete", "read"] = "create"
     job_iterations: Positive = 1
     job_iteration_delay: Seconds = Seconds(0)
     job_pause: Seconds = Seconds(0)
@@ -109,11 +122,12 @@ class Job(Struct, rename="camel"):
     object_delay: Seconds = Seconds(0)
     object_wait: bool = False
     measurements: list[Measurement] = []
+    churn_config: ChurnConfig = field(default_factory=ChurnConfig)
     pre_load_images: bool | None = None
     pre_load_period: Seconds = Seconds(0)
     """Simulated nodes have no images to load. ``run`` refuses preloading for every other cluster."""
     skip_indexing: bool = False
-    """Has an effect only together with ``metricsEndpoints``, which is refused."""
+    """Has an effect only together with ``metricsEndpoints``, which is skipped."""
 
     @property
     def creates_objects(self) -> bool:
@@ -123,9 +137,11 @@ class Job(Struct, rename="camel"):
         if not JOB_NAME.fullmatch(self.name):
             raise ValueError(f"the job name {self.name!r} must have at most 63 lower-case letters, digits and hyphens")
         self.qps, self.burst = self.qps or DEFAULT_QPS, self.burst or DEFAULT_BURST
+        if self.churn_config.is_enabled and not self.creates_objects:
+            raise ValueError(f"a {self.job_type} job takes no churnConfig")
         patch_types = [f"application/{patch_type}" for patch_type in PatchType]
         for spec in self.objects:
-            if self.job_type != "delete" and not spec.object_template:
+            if self.job_type not in ("delete", "read") and not spec.object_template:
                 raise ValueError(f"each object of a {self.job_type} job needs an objectTemplate")
             if not self.creates_objects and not (spec.kind and spec.label_selector):
                 raise ValueError(f"each object of a {self.job_type} job needs a kind and a labelSelector")
@@ -137,6 +153,8 @@ class GlobalSettings(Struct, rename="camel"):
     measurements: list[Measurement] = []
     request_timeout: Seconds = Seconds(60)
     gc: bool = False
+    cluster_health: bool = False
+    deletion_strategy: Literal["default", "gvr"] = "default"
     function_templates: list[str] = []
 
 
@@ -153,6 +171,7 @@ SECTION_TYPES: dict[str, type[Struct]] = {
     "global": GlobalSettings,
     "jobs": Job,
     "objects": ObjectSpec,
+    "churnConfig": ChurnConfig,
     "waitOptions": WaitOptions,
     "customStatusPaths": StatusPath,
     "measurements": Measurement,
@@ -170,7 +189,26 @@ DISABLED_VALUES: dict[str, Any] = {
     "metricsAggregate": False,
     "metricsClosing": "afterJobPause",
 }
-"""Unsupported features of kube-burner, each with the value that turns the feature off. That value is accepted."""
+"""Features that are unsupported or that ``--ignore`` can drop, each with the value that turns the feature off."""
+IGNORABLE_FIELDS = ("churnConfig", "clusterHealth", "deletionStrategy")
+"""Supported fields that ``--ignore`` drops as well."""
+EXPORT_FIELDS = frozenset(
+    {"metricsEndpoints", "gcMetrics", "metricsAggregate", "metricsClosing", "quantilesIndexer", "timeseriesIndexer"}
+)
+EXPORT_MEASUREMENTS = frozenset(
+    {"pprof"}
+    | {
+        f"{subject}Latency"
+        for subject in ("dataVolume", "netpol", "node", "pvc", "service", "vmi", "vmim", "volumeSnapshot")
+    }
+)
+"""Measurements that Podium does not take. Without thresholds, they only export results."""
+
+
+class DroppedField(NamedTuple):
+    name: str
+    location: str
+    only_exports: bool
 
 
 def load_job_file(
@@ -181,19 +219,21 @@ def load_job_file(
     allow_missing: bool = False,
     overrides: Sequence[str] = (),
     ignored_names: Collection[str] = (),
-) -> tuple[JobFile, list[str]]:
-    """The file, and the paths of the fields that were dropped for ``ignored_names``. Raises ``BenchmarkError``."""
+) -> tuple[JobFile, list[DroppedField]]:
+    """The file, and the fields that only export results or are in ``ignored_names``. Raises ``BenchmarkError``."""
     values = {**os.environ, **(_parse_mapping(user_data, read_text_file(user_data)) if user_data else {})}
     document = _parse_mapping(path, TemplateFile(path).render(values | {"UUID": run_id}, allow_missing=allow_missing))
     for override in overrides:
         _apply_override(document, override)
-    unsupported = list(_remove_unsupported_fields(document, JobFile, ""))
-    if refused := [(name, location) for name, location in unsupported if name not in ignored_names]:
+    dropped = list(_remove_unsupported_fields(document, JobFile, "", ignored_names))
+    if refused := [
+        (name, where) for name, where, only_exports in dropped if not only_exports and name not in ignored_names
+    ]:
         options = " ".join(dict.fromkeys(f"--ignore {name}" for name, _ in refused))
         locations = ", ".join(location for _, location in refused)
         raise BenchmarkError(f"{path}: Podium does not support {locations}; to run the rest, pass {options}")
     try:
-        return msgspec.convert(document, JobFile, dec_hook=_parse_seconds), [location for _, location in unsupported]
+        return msgspec.convert(document, JobFile, dec_hook=_parse_seconds), dropped
     except msgspec.ValidationError as error:
         problem, _, location = str(error).partition(" - at `$.")
         problem = problem.replace("Invalid enum value", "Podium does not support the value")
@@ -230,23 +270,27 @@ def _apply_override(document: dict[str, Any], override: str) -> None:
         raise BenchmarkError(f"--set {override}: expected a field of the file and a value, as jobs.0.qps=20") from error
 
 
-def _remove_unsupported_fields(section: Any, section_type: type[Struct], path: str) -> Iterator[tuple[str, str]]:
-    """Remove empty and unsupported fields, and yield the name and the path of each unsupported field."""
+def _remove_unsupported_fields(
+    section: Any, section_type: type[Struct], path: str, ignored_names: Collection[str]
+) -> Iterator[DroppedField]:
+    """Remove empty and unsupported fields, and yield each unsupported field."""
     if isinstance(section, list):
         for index, item in enumerate(list(section)):
             name = item.get("name") if section_type is Measurement and isinstance(item, dict) else None
             if isinstance(name, str) and name not in KINDS_BY_MEASUREMENT:
                 section.remove(item)
-                yield name, f"{path}[{index}] ({name})"
+                only_exports = name in EXPORT_MEASUREMENTS and not item.get("thresholds")
+                yield DroppedField(name, f"{path}[{index}] ({name})", only_exports)
             else:
-                yield from _remove_unsupported_fields(item, section_type, f"{path}[{index}]")
+                yield from _remove_unsupported_fields(item, section_type, f"{path}[{index}]", ignored_names)
     elif isinstance(section, dict):
         for name, value in list(section.items()):
             location = f"{path}.{name}".removeprefix(".")
-            is_supported = name in section_type.__struct_encode_fields__
+            is_ignored = name in IGNORABLE_FIELDS and name in ignored_names
+            is_supported = name in section_type.__struct_encode_fields__ and not is_ignored
             if value is None or not is_supported:
                 del section[name]
             if not is_supported and not (name in DISABLED_VALUES and value in (None, DISABLED_VALUES[name])):
-                yield str(name), location
+                yield DroppedField(str(name), location, name in EXPORT_FIELDS)
             elif is_supported and name in SECTION_TYPES:
-                yield from _remove_unsupported_fields(value, SECTION_TYPES[name], location)
+                yield from _remove_unsupported_fields(value, SECTION_TYPES[name], location, ignored_names)

@@ -30,7 +30,7 @@ INHERITED_LABEL_PATHS: dict[str, list[tuple[str, ...]]] = {
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One object to create, or one patch or deletion for all objects that ``spec`` selects."""
+    """One object to create, or one patch, deletion or read for all objects that ``spec`` selects."""
 
     spec: ObjectSpec
     status_rule: Rule | None
@@ -88,8 +88,9 @@ class Planner:
         libraries = [self._find_file(name) for name in self.file.settings.function_templates]
         for index, spec in enumerate(job.objects):
             rule = compile_status_rule(spec.wait_options.custom_status_paths)
-            if job.job_type == "delete":
-                iterations[0].append(Step(spec, rule, spec.api_version, spec.kind))
+            if job.job_type in ("delete", "read"):
+                for steps in iterations:
+                    steps.append(Step(spec, rule, spec.api_version, spec.kind))
                 continue
             template = TemplateFile(self._find_file(spec.object_template), libraries)
             for iteration, steps in enumerate(iterations):

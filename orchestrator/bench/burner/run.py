@@ -25,7 +25,7 @@ from orchestrator.bench.burner.latency import check_thresholds, summarize_job
 from orchestrator.bench.burner.own_cluster import ClusterOptions, OwnCluster, start_own_cluster
 from orchestrator.bench.burner.plan import RUN_LABEL, JobPlan, Planner
 from orchestrator.bench.burner.processes import read_cpu_seconds, run_operator
-from orchestrator.bench.burner.readiness import describe_object
+from orchestrator.bench.burner.readiness import describe_object, list_stages
 from orchestrator.bench.burner.results import ClusterFacts, JobResult, RunReport
 from orchestrator.bench.burner.templates import read_text_file
 from orchestrator.bench.failure import BenchmarkError, open_task_group
@@ -68,7 +68,7 @@ class BenchmarkRun:
     def __init__(self, options: RunOptions) -> None:
         run_id = str(uuid.uuid4())
         self._options = options
-        self._file, ignored = load_job_file(
+        self._file, dropped = load_job_file(
             options.file,
             run_id,
             user_data=options.user_data,
@@ -76,8 +76,11 @@ class BenchmarkRun:
             overrides=options.overrides,
             ignored_names=options.ignored_names,
         )
+        ignored = [entry.location for entry in dropped if entry.name in options.ignored_names]
+        skipped = ", ".join(entry.location for entry in dropped if entry.name not in options.ignored_names)
+        self.warnings = [f"Skipped, because Podium does not export these results: {skipped}."] if skipped else []
         notes = [f"Ignored on request: {', '.join(ignored)}."] if ignored else []
-        notes += _check_options(self._file, options)
+        notes += self.warnings + _check_options(self._file, options)
         planner = Planner(self._file, options.file.parent, run_id)
         self._plans = [planner.plan_job(job) for job in self._file.jobs]
         self._manifests = [obj for path in options.manifests for obj in _read_manifests(path)]
@@ -99,6 +102,8 @@ class BenchmarkRun:
             ):
                 directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="podium-bench-")))
                 api = await self._connect(stack, directory)
+                if self._file.settings.cluster_health:
+                    await _check_nodes(api)
                 await self._apply_manifests(api)
                 await self._start_operators(stack, directory, group)
                 await self._run_jobs(api)
@@ -187,7 +192,7 @@ class BenchmarkRun:
     async def _clean_up(self, api: ClusterApi, plans: list[JobPlan]) -> None:
         for plan in reversed(plans):
             self._begin_activity(f"{plan.job.name}: cleaning up")
-            await delete_job_objects(api, plan)
+            await delete_job_objects(api, plan, namespaces_last=self._file.settings.deletion_strategy == "gvr")
 
     async def _run_job(self, api: ClusterApi, plan: JobPlan) -> None:
         job, earlier_retries = plan.job, api.retries
@@ -240,6 +245,14 @@ def _check_options(file: JobFile, options: RunOptions) -> list[str]:
     if any(job.pre_load_images is not False for job in jobs):
         return ["Images were not preloaded, so latencies include the time of image pulls."]
     return []
+
+
+async def _check_nodes(api: ClusterApi) -> None:
+    for node in (await api.list_objects(NODES))[0]:
+        stages = list_stages(node)
+        problems = [stage for stage in stages if stage.endswith("Pressure")] if "Ready" in stages else ["NotReady"]
+        if problems:
+            raise BenchmarkError(f"clusterHealth: {describe_object(node)} reports {', '.join(problems)}")
 
 
 def _read_manifests(path: Path) -> list[Object]:

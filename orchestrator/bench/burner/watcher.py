@@ -119,6 +119,10 @@ class KindWatcher:
         if write.uid in self.histories:
             self._complete_writes(write.uid)
 
+    def stop_expecting(self, uid: str) -> None:
+        if self.pending.pop(uid, None) and not self.pending:
+            self._idle.set()
+
     async def wait_until_done(self) -> None:
         if self.pending:
             await self._idle.wait()

@@ -17,9 +17,10 @@ from orchestrator.bench.burner.run import CLIENT, BenchmarkRun, RunOptions
 from orchestrator.bench.charts import render_line_chart, render_page, render_table
 from orchestrator.bench.comparison import FALSE_ALARM_RATE, MIN_PAIRS, Verdict, run_pairs
 from orchestrator.bench.failure import BenchmarkError
-from orchestrator.cli.bench.job_file import ProgressLine, build_run_options, execute_run, split_words
+from orchestrator.cli.bench.job_file import build_run_options, execute_run, prepare_run, split_words
 from orchestrator.cli.bench.options import add_run_arguments
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.show.progress_line import ProgressLine
 
 DEFAULT_PAIRS, MAX_PAIRS = 40, 200
 NAMES = "AB"
@@ -37,12 +38,12 @@ def run_benchmark(options: argparse.Namespace) -> int:
 
     def measure_side(side: int) -> float:
         show_progress(f"running {NAMES[side]}")
-        reports[side].append(execute_run(configurations[side]))
+        reports[side].append(execute_run(configurations[side], BenchmarkRun(configurations[side])))
         return read_metric(reports[side][-1], metric, NAMES[side])
 
     configurations = [parse_configuration(text, options, show_progress) for text in options.operands]
     for configuration in configurations:
-        BenchmarkRun(configuration)  # An invalid file is refused before the first run.
+        prepare_run(configuration)  # An invalid file is refused before the first run.
     pairs, verdict = run_pairs(measure_side, max_pairs, random.Random())
     lines = [*describe_sides(options.operands, reports, pairs, metric), describe_verdict(verdict, metric)]
     print("\n".join(lines))

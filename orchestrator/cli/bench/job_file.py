@@ -5,9 +5,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import shlex
-import shutil
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -20,30 +18,16 @@ from orchestrator.bench.burner.results import RunReport
 from orchestrator.bench.burner.run import DEFAULT_TIMEOUT_SECONDS, BenchmarkRun, RunOptions
 from orchestrator.cli.bench.options import refuse_options
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.show.progress_line import ProgressLine
 from orchestrator.cluster.host.loop import create_event_loop
 
 OWN_CLUSTER_STALL_SECONDS = 10.0
 """Nothing adds nodes to a temporary cluster, so it is pointless to wait long for pods that do not fit."""
-LOG_SECONDS = 5.0
-"""The interval between two lines of progress in a log."""
-
-
-class ProgressLine:
-    """Shows progress on standard error: one changing line on a terminal, and a line every few seconds elsewhere."""
-
-    def __init__(self) -> None:
-        self._logged_at = float("-inf")
-
-    def show(self, text: str) -> None:
-        if sys.stderr.isatty():
-            print(f"\r\x1b[K{text[: shutil.get_terminal_size().columns - 1]}", end="", file=sys.stderr, flush=True)
-        elif text and time.monotonic() - self._logged_at >= LOG_SECONDS:
-            self._logged_at = time.monotonic()
-            print(text, file=sys.stderr, flush=True)
 
 
 def run_benchmark(options: argparse.Namespace) -> int:
-    report = execute_run(build_run_options(options, Path(options.operands[0]), ProgressLine().show))
+    run_options = build_run_options(options, Path(options.operands[0]), ProgressLine().show)
+    report = execute_run(run_options, prepare_run(run_options))
     if options.json:
         options.json.write_bytes(msgspec.json.encode(report) + b"\n")
     if options.html:
@@ -55,8 +39,15 @@ def run_benchmark(options: argparse.Namespace) -> int:
     return 0 if report.has_passed else 1
 
 
-def execute_run(options: RunOptions) -> RunReport:
+def prepare_run(options: RunOptions) -> BenchmarkRun:
+    """Read the files, and print their warnings."""
     run = BenchmarkRun(options)
+    for warning in run.warnings:
+        print(f"warning: {warning}", file=sys.stderr)
+    return run
+
+
+def execute_run(options: RunOptions, run: BenchmarkRun) -> RunReport:
     try:
         with asyncio.Runner(loop_factory=create_event_loop) as runner:
             return runner.run(run.execute())

@@ -29,13 +29,14 @@ def render_objects(folder, *overrides, jobs=JOBS, template=CONFIGMAP, **options)
 @pytest.mark.parametrize(
     ("override", "message"),
     [
-        ("metricsEndpoints=[{endpoint: x}]", "not support metricsEndpoints; to run the rest, pass --ignore metricsEnd"),
-        ("jobs.0.churnConfig.cycles=2", r"not support jobs\[0\].churnConfig"),
+        ("jobs.0.hooks=[{cmd: [x]}]", r"not support jobs\[0\].hooks; to run the rest, pass --ignore hooks"),
+        ("jobs.0.churnConfig.mode=pods", r"churnConfig.mode: Podium does not support the value 'pods'"),
         ("jobs.0.podwait=false", r"not support jobs\[0\].podwait"),
         ("jobs.0.objects.0.group={id: 1}", r"not support jobs\[0\].objects\[0\].group"),
         ("global.waitWhenFinished=true", "not support global.waitWhenFinished"),
-        ("global.measurements=[{name: pprof, pprofInterval: 1m}]", r"global.measurements\[0\] \(pprof\);"),
-        ("jobs.0.jobType=read", r"jobs\[0\].jobType: Podium does not support the value 'read'"),
+        ("global.measurements=[{name: pvcLatency, thresholds: [{}]}]", r"global.measurements\[0\] \(pvcLatency\);"),
+        ("global.measurements=[{name: podlatency}]", r"global.measurements\[0\] \(podlatency\);"),
+        ("jobs.0.jobType=kubevirt", r"jobs\[0\].jobType: Podium does not support the value 'kubevirt'"),
         ("jobs.0.jobIterations=0", r"jobs\[0\].jobIterations"),
         ("jobs.0.qps=.nan", r"jobs\[0\].qps"),
         ("jobs.0.jobPause=5", r"jobs\[0\].jobPause: .*missing unit"),
@@ -53,6 +54,19 @@ def test_a_bad_or_unsupported_field_is_refused_by_name(tmp_path, override, messa
 
 def test_a_feature_that_is_off_or_explicitly_ignored_is_accepted(tmp_path):
     assert render_objects(tmp_path, "jobs.0.hooks=[]", "global.gcMetrics=true", ignored_names=["gcMetrics"])
+
+
+def test_sections_that_only_export_results_are_skipped_with_a_warning(tmp_path):
+    overrides = ["metricsEndpoints=[{endpoint: x}]", "global.measurements=[{name: pprof}]"]
+    assert render_objects(tmp_path, *overrides)
+    (warning,) = BenchmarkRun(RunOptions(tmp_path / "jobs.yaml", overrides=overrides)).warnings
+    assert warning.endswith(": metricsEndpoints, global.measurements[0] (pprof).")
+
+
+def test_churn_can_be_ignored(tmp_path):
+    (tmp_path / "jobs.yaml").write_text("jobs: [{name: a, churnConfig: {cycles: 2}}]")
+    file, _ = load_job_file(tmp_path / "jobs.yaml", "run", ignored_names=["churnConfig"])
+    assert not file.jobs[0].churn_config.is_enabled
 
 
 @pytest.mark.parametrize(

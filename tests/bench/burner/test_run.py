@@ -5,6 +5,7 @@ import json
 import os
 import signal
 import sys
+from contextlib import aclosing
 from dataclasses import replace
 from pathlib import Path
 
@@ -82,6 +83,36 @@ async def test_create_patch_and_delete_jobs_measure_the_pods_that_they_cause(clu
     page = render_html(report)
     assert "Pod latencies" in page
     assert "http" not in page.replace(report.cluster.server, "")
+
+
+async def test_a_read_job_gets_each_selected_object_in_each_iteration_and_a_job_may_be_empty(run_jobs):
+    selection = {"kind": "Pod", "labelSelector": {"kube-burner.io/job": "pods"}}
+    report = await run_jobs(
+        {"name": "empty", "objects": None},
+        build_pod_job(jobIterations=2),
+        {"name": "read", "jobType": "read", "jobIterations": 3, "objects": [selection], **FAST},
+        settings={"clusterHealth": True, "gc": True, "deletionStrategy": "gvr"},
+    )
+    assert ([job.requests for job in report.jobs], report.errors) == ([0, 2, 6], [])
+    assert count_samples(report.jobs[2]) == {"Pod Response": 6}
+    assert "Job empty" in format_text(report)
+    assert "Job empty" in render_html(report)
+
+
+@pytest.mark.parametrize(("mode", "new_namespaces"), [("namespaces", 2), ("objects", 0)])
+async def test_churn_replaces_a_share_of_the_objects(cluster, run_jobs, mode, new_namespaces):
+    job = build_pod_job(jobIterations=4, churnConfig={"cycles": 1, "percent": 50, "mode": mode})
+    revision = (await cluster.client.list(NAMESPACES)).revision
+    report = await run_jobs(job)
+    assert (report.jobs[0].requests, report.jobs[0].ready_pods, report.errors) == (6, 6, [])
+    assert report.jobs[0].notes == ["Churn cycles: 1. Objects that were deleted and created again: 2."]
+    assert len(await list_names(cluster, PODS)) == 4
+    await cluster.client.create(NAMESPACES, {"metadata": {"name": "last"}})
+    deletions = 0
+    async with aclosing(cluster.watch("namespaces", revision=revision)) as events:
+        while (event := await anext(events)).object["metadata"]["name"] != "last":
+            deletions += event.type == "DELETED"
+    assert deletions == new_namespaces
 
 
 async def test_the_example_applies_twice_and_the_second_apply_changes_nothing(cluster, run_jobs):
