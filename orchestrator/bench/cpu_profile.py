@@ -17,6 +17,7 @@ from orchestrator.cluster.profiling.sampler import sample_cpu, shorten_filename
 
 SAMPLE_SECONDS = 0.001
 """CPU time between two samples. The kernel rounds it up to its own tick."""
+TOTAL = "main thread, all"
 MAX_FRAMES = 60
 """The maximum number of frames recorded for one stack, starting with the innermost."""
 
@@ -78,7 +79,7 @@ class CpuProfiler:
         scale = (self.seconds - self.gc_seconds) / total / per * 1e6
         by_component = {component: round(count * scale, 1) for component, count in samples.most_common()}
         by_component["garbage collector"] = round(self.gc_seconds / per * 1e6, 1)
-        by_component["main thread, all"] = round(self.seconds / per * 1e6, 1)
+        by_component[TOTAL] = round(self.seconds / per * 1e6, 1)
         return by_component
 
     def format_table(self, per: int) -> str:

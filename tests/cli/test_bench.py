@@ -2,6 +2,7 @@
 
 import pytest
 
+from orchestrator.cli.bench.reconcile import format_report
 from orchestrator.cli.main import main
 
 
@@ -36,3 +37,15 @@ def test_an_option_that_cannot_be_honoured_is_refused(arguments, message, capsys
         code = stop.code
     assert code
     assert message in capsys.readouterr().err
+
+
+def test_the_report_begins_with_the_rates_and_sums_the_costs_below_one_percent():
+    costs = {"dns": 0.5, "store": 98.0, "proxy": 0.4, "kubelet": 1.1, "main thread, all": 100.0}
+    rounds = [
+        {"phase": phase, "pods_per_second": rate, "faults": [], "cpu_microseconds_per_pod_by_hop": costs, "seconds": 1}
+        for phase, rate in (("ready", 1200), ("deleted", 30), ("ready", 1500))
+    ]
+    cell = {"pods": 5, "nodes": 2, "deployments": 1, "normal_events": True}
+    lines = [" ".join(line.split()) for line in format_report({"cell": cell, "rounds": rounds}).splitlines()]
+    assert lines[1:3] == ["ready: 1,200.0, 1,500.0 pods per second", "deleted: 30.0 pods per second"]
+    assert lines[-3:] == ["store 98.0", "kubelet 1.1", "2 below 1% 0.9"]

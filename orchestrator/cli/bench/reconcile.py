@@ -18,6 +18,7 @@ from typing import Any
 
 from orchestrator.bench.burner.report import EVENTS_SENTENCES
 from orchestrator.bench.cell import CELLS, BenchmarkCell
+from orchestrator.bench.cpu_profile import TOTAL
 from orchestrator.bench.machine import describe_machine
 from orchestrator.bench.measure import PhaseProfiles, measure_cell
 from orchestrator.cli.bench.options import RECONCILE_OPTIONS, refuse_options
@@ -33,6 +34,8 @@ SCENARIOS_BY_OPTION = {
     "services": ("services",),
     "share": ("failure",),
 }
+MIN_SHARE = 0.01
+"""The text sums the costs below this share of their total."""
 
 
 def build_cell(options: argparse.Namespace, place: dict[str, str]) -> BenchmarkCell:
@@ -102,11 +105,17 @@ def report_cpu_profile(profile: PhaseProfiles, path: Path) -> str:
 
 
 def format_report(report: dict[str, Any]) -> str:
-    """One table per phase, one column per round. Values that are not numbers appear only in the JSON."""
+    """The rates, and then one table per phase with one column per round. Only the JSON has all values."""
     cell = report["cell"]
     lines = [f"{cell['pods']} pods on {cell['nodes']} nodes, {cell['deployments']} Deployments"]
+    phases = dict.fromkeys(row["phase"] for row in report["rounds"])
+    for phase in phases:
+        if rates := [
+            row["pods_per_second"] for row in report["rounds"] if row["phase"] == phase and "pods_per_second" in row
+        ]:
+            lines.append(f"{phase}: {', '.join(f'{rate:,.1f}' for rate in rates)} pods per second")
     lines.append(EVENTS_SENTENCES[cell["normal_events"]])
-    for phase in dict.fromkeys(row["phase"] for row in report["rounds"]):
+    for phase in phases:
         rows = [flatten_record(row) for row in report["rounds"] if row["phase"] == phase]
         names = list(dict.fromkeys(name for row in rows for name in row))
         width = max(map(len, names))
@@ -122,8 +131,8 @@ def format_report(report: dict[str, Any]) -> str:
 def format_cost_columns(report: dict[str, Any], phase: str) -> list[str]:
     """Two columns for the last round of a phase: CPU per component, and memory per kind of actor."""
     row = [row for row in report["rounds"] if row["phase"] == phase][-1]
-    cpu_costs = sorted(row.get("cpu_microseconds_per_pod_by_hop", {}).items(), key=lambda item: -item[1])
-    memory_costs = list((row.get("memory") or {}).get("held_mb_by_actor", {}).items())
+    cpu_costs = sum_small_costs(row.get("cpu_microseconds_per_pod_by_hop", {}))
+    memory_costs = sum_small_costs((row.get("memory") or {}).get("held_mb_by_actor", {}))
     cpu_title = "CPU by hop, µs a pod" if cpu_costs else ""
     lines = [f"  {cpu_title:<42}  {'memory by actor, MB' if memory_costs else ''}".rstrip()]
     for component, actor in zip_longest(cpu_costs, memory_costs):
@@ -132,9 +141,18 @@ def format_cost_columns(report: dict[str, Any], phase: str) -> list[str]:
     return lines
 
 
+def sum_small_costs(costs: dict[str, float]) -> list[tuple[str, float]]:
+    """The costs, largest first, with one row for all costs below ``MIN_SHARE``."""
+    rows = sorted(costs.items(), key=lambda item: -item[1])
+    limit = MIN_SHARE * costs.get(TOTAL, sum(costs.values()))
+    small = [cost for _, cost in rows if cost < limit]
+    return rows if len(small) < 2 else [*rows[: -len(small)], (f"{len(small)} below {MIN_SHARE:.0%}", sum(small))]
+
+
 def flatten_record(row: dict[str, Any]) -> dict[str, Any]:
     """The numeric fields of a record, plus the percentiles of start and API latencies."""
-    numbers = {name: value for name, value in row.items() if isinstance(value, int | float) and name != "round"}
+    numbers = {name: value for name, value in row.items() if isinstance(value, int | float)}
+    numbers = {name: value for name, value in numbers.items() if name not in ("round", "pods_per_second")}
     starts = row.get("created_to_ready_seconds") or {}
     numbers |= {f"created_to_ready_{name}": starts[name] for name in ("p50", "p99") if name in starts}
     if starts:
