@@ -75,7 +75,7 @@ class SchedulingRun:
         self.repeatable = True
         """False: some plugin cannot be updated after each placed pod, so the run ends with its first pod."""
         self._run_filters(filters)
-        self._jitter = random_fractions(ties, snapshot.size)
+        self._jitter = random_fractions(ties, snapshot.size if self.feasible.any() else 0)
         self.last_score = 0
 
     def _run_filters(self, filters: list[Filter]) -> None:
@@ -152,7 +152,7 @@ class SchedulingRun:
         if plugin.normalize is not Normalize.NONE:
             feasible_scores = raw[self.feasible]
             highest = int(feasible_scores.max(initial=0))
-            self._static_scores.append(_StaticScore(raw, highest, int((feasible_scores == highest).sum())))
+            self._static_scores.append(_StaticScore(raw, highest, int(np.count_nonzero(feasible_scores == highest))))
         return normalized(raw, self.feasible, plugin.normalize)
 
     # each score depends on its node alone
@@ -183,6 +183,9 @@ class SchedulingRun:
         if candidates is None:
             candidates = np.flatnonzero(self.feasible)
         keys = self._local_scores[candidates] + self._jitter[candidates]
+        if count == 1 < len(candidates):
+            top = keys.argmax()
+            return [(-float(keys[top]), int(candidates[top]))]
         if count < len(candidates):
             best = np.argpartition(keys, len(keys) - count)[len(keys) - count :]
             candidates, keys = candidates[best], keys[best]

@@ -57,7 +57,7 @@ class FilterResults:
 
     def __init__(self, present: Mask) -> None:
         self.feasible: Mask = present.copy()
-        self.diagnosis = Diagnosis(int(present.sum()), resolvable=present.copy())
+        self.diagnosis = Diagnosis(int(np.count_nonzero(present)), resolvable=present.copy())
 
     def reject_all(self, plugin: str, reason: str) -> None:
         """Rejects all nodes. Preemption would not help."""
@@ -70,7 +70,7 @@ class FilterResults:
         still_feasible = self.feasible.copy()
         for block in blocks:
             rejected = block.nodes & self.feasible
-            count = int(rejected.sum())
+            count = int(np.count_nonzero(rejected))
             if not count:
                 continue
             reasons = self.diagnosis.reasons

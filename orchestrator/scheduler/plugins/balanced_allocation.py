@@ -24,23 +24,23 @@ class BalancedAllocation(Score):
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         names = [name for name in self._resources if name in ("cpu", "memory") or shape.requests.get(name)]
-        capacity = np.array([nodes.allocatable(name) for name in names])
+        capacity = np.array([nodes.allocatable(name) for name in names], np.float64)
+        has_resource, divisor = capacity > 0, np.maximum(capacity, 1.0)
         used = np.array([nodes.used(name) for name in names])
         requested = np.array([shape.requests.get(name, 0) for name in names])[:, None]
+        before, after = (_balance_score(amounts / divisor, has_resource) for amounts in (used, used + requested))
         half = MAX_SCORE // 2
-        improvement = half + _balance_score(used + requested, capacity) - _balance_score(used, capacity)
-        return half + improvement // 2
+        return half + ((half + after - before) >> 1)
 
 
-def _balance_score(used: Ints, capacity: Ints) -> Ints:
+def _balance_score(utilization: Floats, has_resource: NDArray[np.bool_]) -> Ints:
     """100 minus the standard deviation of the utilization in percent, over the resources that the node has."""
-    has_resource = capacity > 0
-    utilization = np.where(has_resource, np.minimum(used / np.where(has_resource, capacity, 1), 1.0), 0.0)
-    count = has_resource.sum(axis=0)
+    utilization = np.minimum(utilization, 1.0)
     if len(utilization) == 2:
-        deviation: Floats = np.where(count == 2, np.abs(utilization[0] - utilization[1]) / 2, 0.0)
+        deviation: Floats = np.abs(utilization[0] - utilization[1]) * 0.5
+        deviation[~(has_resource[0] & has_resource[1])] = 0.0
     else:
-        deviation = _standard_deviation(utilization, has_resource, count)
+        deviation = _standard_deviation(utilization * has_resource, has_resource, has_resource.sum(axis=0))
     return ((1 - deviation) * MAX_SCORE).astype(np.int64)
 
 

@@ -87,25 +87,25 @@ class FitScore(Score):
         for name, weight in self.scoring.resources:
             requested, capacity = requested_and_capacity(name, shape, nodes)
             counts = capacity > 0
-            points = self._score_utilization(requested, np.where(counts, capacity, 1))
+            points = self._score_utilization(requested, np.maximum(capacity, 1))
             if ratio:
                 counts &= points > 0
-            total += np.where(counts, points * weight, 0)
-            weights += np.where(counts, weight, 0)
-        divisor = np.where(weights > 0, weights, 1)
+            counted_weight = counts * weight
+            total += points * counted_weight
+            weights += counted_weight
+        divisor = np.maximum(weights, 1)
         if ratio:
             return np.floor(total / divisor + 0.5).astype(np.int64)
         return total // divisor
 
     def _score_utilization(self, requested: Ints, capacity: Ints) -> Ints:
-        overcommitted = requested > capacity
         match self.scoring.strategy:
             case FitStrategy.LEAST:
-                return np.where(overcommitted, 0, (capacity - requested) * MAX_SCORE // capacity)
+                return np.maximum(capacity - requested, 0) * MAX_SCORE // capacity
             case FitStrategy.MOST:
                 return np.minimum(requested, capacity) * MAX_SCORE // capacity
             case FitStrategy.RATIO:
-                return self._interpolate_score(np.where(overcommitted, 100, requested * 100 // capacity))
+                return self._interpolate_score(np.where(requested > capacity, 100, requested * 100 // capacity))
 
     def _interpolate_score(self, utilization: Ints) -> Ints:
         """Interpolates linearly between the points. Integer division truncates towards zero, as in Go."""
