@@ -34,7 +34,7 @@ ShowProgress = Callable[[str], object]
 class Candidate(NamedTuple):
     scheduler: str
     pools: tuple[NodePool, ...]
-    count: int = 0
+    size: int = 0
     """The size of the searched pool."""
 
 
@@ -72,7 +72,7 @@ class Experiment:
             return list(filter(None, chain.from_iterable(zip_longest(*queues))))[:limit]
 
         for candidate, playback in self._play_candidates(list_candidates, show):
-            searches[candidate.scheduler].record_playback(candidate.count, playback)
+            searches[candidate.scheduler].record_playback(candidate.size, playback)
         return {name: search.build_result() for name, search in searches.items()}
 
     def play_candidate(self, candidate: Candidate, report_progress: ReportProgress) -> Playback:
