@@ -18,6 +18,7 @@ GPU_RESOURCE = "nvidia.com/gpu"
 DEFAULT_MAX_PODS = 110
 MAX_NODES = 5000
 """The size of the largest cluster that Kubernetes supports."""
+TOTAL_NAMES = ("total", "totals", "grand total", "sum")
 FIELD_PARSERS: dict[str, Callable[[CellParser, str], float]] = {
     "count": CellParser.parse_count,
     "cpu": CellParser.parse_millicores,
@@ -55,8 +56,12 @@ def parse_pool(text: str) -> NodePool:
 
 
 def read_node_list(content: bytes, decimal_mark: str = "") -> tuple[list[NodePool], list[str]]:
-    """The pools of a CSV file with a row for each node, and the ignored headers. Raises ``TraceError``."""
+    """The pools of a CSV file with a row for each node, and what was left out. Raises ``TraceError``."""
     table = read_table(content, Schema(NODE_FIELDS, (("cpu",), ("memory",))))
+    if names := table.columns.get("name"):
+        table.leave_out([text.lower().rstrip(":") in TOTAL_NAMES for text in names.texts], "a total")
+    if ignored_headers := table.list_ignored_headers():
+        table.notes.append(f"these columns are ignored: {', '.join(ignored_headers)}")
     reader = ColumnReader(table, decimal_mark or table.detect_decimal_mark())
     defaults: dict[str, float] = {"count": 1, "gpu": 0, "pods": DEFAULT_MAX_PODS}
     values = {
@@ -76,7 +81,7 @@ def read_node_list(content: bytes, decimal_mark: str = "") -> tuple[list[NodePoo
         counts[pool.capacity, pool.price] += pool.count or 0
     if not 1 <= counts.total() <= MAX_NODES:
         raise TraceError(f"expected 1 to {MAX_NODES} nodes, found {counts.total()}")
-    return [NodePool(count, *key) for key, count in counts.items()], table.list_ignored_headers()
+    return [NodePool(count, *key) for key, count in counts.items()], table.notes
 
 
 def _build_pool(fields: dict[str, float], text: str) -> NodePool:

@@ -142,7 +142,7 @@ def _read_pools(text: str, decimal_mark: str) -> list[NodePool]:
     try:
         if not text or text.isdecimal() or ("=" in text and not os.path.isfile(text)):
             return [parse_pool(text)]
-        pools, ignored_headers = read_node_list(Path(text).read_bytes(), decimal_mark)
+        pools, notes = read_node_list(Path(text).read_bytes(), decimal_mark)
     except ValueError as error:
         raise CommandError(f"--nodes: {error}", code=2) from error
     except OSError as error:
@@ -150,7 +150,7 @@ def _read_pools(text: str, decimal_mark: str) -> list[NodePool]:
         raise CommandError(f"--nodes: {problem}", code=2) from error
     except TraceError as error:
         raise CommandError(f"{text}: {error}", code=2) from error
-    _print_warnings([f"these columns of {text} are ignored: {', '.join(ignored_headers)}"] if ignored_headers else [])
+    _print_warnings([f"{text}: {note}" for note in notes])
     return pools
 
 

@@ -183,6 +183,7 @@ def test_slurms_list_of_resources_gives_all_requests():
 def test_equal_rows_of_a_node_list_form_a_pool():
     text = b"sn,cpu_milli,memory_mib,gpu,model\na,8000,1024,0,\nb,4000,1024,2,T4\nc,8000,1024,,\n"
     pools = [NodePool(2, Resources(8000, 2**30, 0, 110)), NodePool(1, Resources(4000, 2**30, 2, 110))]
-    assert read_node_list(text) == (pools, ["model"])
+    notes = ["rows left out (a total): 5", "these columns are ignored: model"]
+    assert read_node_list(text + b"Total,20000,3072,2") == (pools, notes)
     with pytest.raises(TraceError, match="row 5: expected the size of a node"):
         read_node_list(text + b"d,0,1024")
