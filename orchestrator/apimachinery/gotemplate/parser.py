@@ -281,7 +281,8 @@ class TemplateParser:
     def parse_command(self, action: ActionTokens, last: Evaluator | None) -> Evaluator:
         """Parses an operand or a function call. ``last``, the value piped in, becomes the call's last argument."""
         first = action.peek()
-        if first is None or first.kind != "word" or first.text in CONSTANTS:
+        has_field = any(token.kind == "field" and token.joined for token in action.tokens[action.position + 1 :][:1])
+        if first is None or first.kind != "word" or first.text in CONSTANTS or has_field:
             value = self.parse_operand(action)
             follows = action.peek()
             if last is not None or (follows is not None and follows.text not in ("|", ")")):

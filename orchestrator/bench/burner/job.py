@@ -91,7 +91,10 @@ class JobRun:
         self._slots = asyncio.Semaphore(options.connections)
         self._requests: set[asyncio.Task[None]] = set()
         self._background_tasks: list[asyncio.Task[None]] = []
-        self._created_namespaces: dict[str, None] = {}
+        self._needs_namespaces = False
+        """Whether a template names no namespace. Other templates may then rely on the job's namespace as well."""
+        self._created_namespaces: dict[str, bool] = {}
+        """Whether the job has created each of its namespaces. Churn never deletes a namespace that existed before."""
         self._created_objects: dict[str, CreatedObject] = {}
         """The objects that churn may delete, by uid, oldest first."""
         self._selections: dict[int, list[Object]] = {}
@@ -107,6 +110,7 @@ class JobRun:
                 self._selections[id(step.spec)] = await self._select_objects(step, kind)
             elif served_kind := await self._api.find_kind(step.api_version, step.kind):
                 await self._find_watcher(step, served_kind)
+                self._needs_namespaces |= served_kind.namespaced and not step.namespace
         if self._job.creates_objects and self._job.pre_create_namespaces:
             for iteration in range(self._job.job_iterations):
                 await self._ensure_namespace(iteration)
@@ -133,6 +137,8 @@ class JobRun:
         """Without ``is_paced``, nothing happens between the iterations, and the job always waits at the end."""
         job = self._job
         for iteration, steps in iterations.items():
+            if self._needs_namespaces:
+                await self._ensure_namespace(iteration)
             for step in steps:
                 kind = await self._api.require_kind(step.api_version, step.kind)
                 namespace = (step.namespace or await self._ensure_namespace(iteration)) if kind.namespaced else ""
@@ -151,7 +157,8 @@ class JobRun:
             await self._wait_for_objects(self._plan.list_distinct_steps())
 
     async def _churn_objects(self) -> None:
-        job, churn, namespaces = self._job, self._job.churn_config, list(self._created_namespaces)
+        job, churn = self._job, self._job.churn_config
+        namespaces = [name for name, is_own in self._created_namespaces.items() if is_own]
         by_namespace = churn.mode == "namespaces"
         if not (namespaces if by_namespace else choose_oldest_objects(job, self._created_objects.values())):
             self.notes.add(f"The job has no {churn.mode} to churn.")
@@ -187,7 +194,7 @@ class JobRun:
         for target in targets:
             await wait_until_gone(self._api, target)
         for name in namespaces:
-            del self._created_namespaces[name]
+            self._created_namespaces.pop(name, None)
 
     async def _change_objects_in_parallel(self) -> None:
         for steps in zip(*self._plan.iterations, strict=True):
@@ -238,8 +245,8 @@ class JobRun:
             labels = build_job_labels(job, self._plan.run_id) | format_labels(job.namespace_labels)
             metadata = {"name": name, "labels": labels, "annotations": format_labels(job.namespace_annotations)}
             body = encode_part({"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-            await self._api.send_tolerating(Request(Verb.CREATE, NAMESPACES.target(""), body), CONFLICT)
-            self._created_namespaces[name] = None
+            response = await self._api.send_tolerating(Request(Verb.CREATE, NAMESPACES.target(""), body), CONFLICT)
+            self._created_namespaces[name] = response is not None
         return name
 
     async def _start_request(

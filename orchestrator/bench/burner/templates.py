@@ -6,10 +6,11 @@ import math
 import os
 import random
 import string
+import time
 import uuid
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NoReturn
 
 import yaml
 
@@ -30,6 +31,18 @@ class StrictValues(dict[str, Any]):
         if key not in self:
             raise TemplateError(f'map has no entry for key "{key}"')
         return self[key]
+
+
+class CurrentTime(StrictValues):
+    """The result of ``now``, with the Unix times of Go's ``Time``. It cannot be printed as a whole."""
+
+    def __init__(self) -> None:
+        nanoseconds = time.time_ns()
+        divisors = {"Unix": 10**9, "UnixMilli": 10**6, "UnixMicro": 10**3, "UnixNano": 1}
+        super().__init__({name: nanoseconds // divisor for name, divisor in divisors.items()})
+
+    def __iter__(self) -> NoReturn:
+        raise TemplateError(f"Podium supports now only with a field: {', '.join(self.keys())}")
 
 
 def convert_maps(value: Any, map_type: type[dict[str, Any]]) -> Any:
@@ -56,6 +69,8 @@ def read_text_file(path: Path) -> str:
 FUNCTIONS: Functions = {
     "Binomial": math.comb,
     "GetIPAddress": lambda addresses, iteration, count: " ".join(addresses.split(" ")[iteration * count :][:count]),
+    "GetSubnet16": lambda index: f"{(index >> 8) + 1 & 255}.{index & 255}.0.0/16",
+    "GetSubnet24In16": lambda index, offset: f"{(index >> 8) + 1 & 255}.{index & 255}.{offset & 255}.0/24",
     "GetSubnet24": lambda index: f"{(index >> 16) + 1 & 255}.{index >> 8 & 255}.{index & 255}.0/24",
     "ReadFile": lambda path: read_text_file(Path(path)),
     "append": lambda values, value: [*values, value],
@@ -63,6 +78,7 @@ FUNCTIONS: Functions = {
     "env": lambda name: os.environ.get(name, ""),
     "get": lambda values, key: dict.get(values, key, ""),
     "index": lambda value, *keys: index_value(convert_maps(value, dict), *keys),
+    "now": CurrentTime,
     "randAlpha": _make_random_text_function(string.ascii_letters),
     "randAlphaNum": _make_random_text_function(string.ascii_letters + string.digits),
     "randInt": random.randrange,

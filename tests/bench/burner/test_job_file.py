@@ -89,6 +89,18 @@ def test_the_job_file_is_a_template_of_the_environment(tmp_path, monkeypatch):
     assert len(render_objects(tmp_path, jobs=jobs)) == 3
 
 
+def test_templates_can_compute_subnets(tmp_path):
+    template = CONFIGMAP + "data: {a: {{ GetSubnet16 258 }}, b: {{ GetSubnet24In16 258 7 }} }"
+    assert render_objects(tmp_path, template=template)[0]["data"] == {"a": "2.2.0.0/16", "b": "2.2.7.0/24"}
+
+
+def test_templates_can_read_the_unix_time(tmp_path, time_machine):
+    time_machine.move_to(1_800_000_000, tick=False)
+    assert render_objects(tmp_path, template=CONFIGMAP + "data: {a: t{{now.Unix}} }")[0]["data"] == {"a": "t1800000000"}
+    with pytest.raises(BenchmarkError, match="now only with a field"):
+        render_objects(tmp_path, template=CONFIGMAP + "data: {a: t{{now}} }")
+
+
 def test_every_document_gets_the_labels_and_a_deployment_passes_them_to_its_pods(tmp_path):
     template = CONFIGMAP + "---\napiVersion: apps/v1\nkind: Deployment\nmetadata: {name: web, labels: {a: b}}\n"
     configmap, deployment = render_objects(tmp_path, template=template)

@@ -115,6 +115,19 @@ async def test_churn_replaces_a_share_of_the_objects(cluster, run_jobs, mode, ne
     assert deletions == new_namespaces
 
 
+async def test_churn_keeps_a_namespace_that_existed_before(cluster, run_jobs):
+    await cluster.client.create(NAMESPACES, {"metadata": {"name": "pods-0"}})
+    report = await run_jobs(build_pod_job(churnConfig={"cycles": 1}))
+    assert (report.jobs[0].notes, report.errors) == (["The job has no namespaces to churn."], [])
+
+
+async def test_the_jobs_namespace_exists_before_a_template_that_names_it(run_jobs, tmp_path):
+    (tmp_path / "named.yaml").write_text(TEMPLATES["configmap.yaml"].replace("default", "pods-0"))
+    job = build_pod_job()
+    job["objects"].insert(0, {"objectTemplate": "named.yaml"})
+    assert (await run_jobs(job)).errors == []
+
+
 async def test_the_example_applies_twice_and_the_second_apply_changes_nothing(cluster, run_jobs):
     overrides = ["jobs.0.jobPause=0", "jobs.1.jobIterations=3", "jobs.2.jobIterations=3"]
     report = await run_jobs(file=EXAMPLES / "custom-objects.yaml", overrides=overrides)
