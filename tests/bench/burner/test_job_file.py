@@ -29,13 +29,14 @@ def render_objects(folder, *overrides, jobs=JOBS, template=CONFIGMAP, **options)
 @pytest.mark.parametrize(
     ("override", "message"),
     [
-        ("metricsEndpoints=[{endpoint: x}]", "not support metricsEndpoints; to run the rest, pass --ignore metricsEnd"),
-        ("jobs.0.churnConfig.cycles=2", r"not support jobs\[0\].churnConfig"),
+        ("jobs.0.hooks=[{cmd: [x]}]", r"not support jobs\[0\].hooks; to run the rest, pass --ignore hooks"),
+        ("jobs.0.churnConfig.mode=pods", r"churnConfig.mode: Podium does not support the value 'pods'"),
         ("jobs.0.podwait=false", r"not support jobs\[0\].podwait"),
         ("jobs.0.objects.0.group={id: 1}", r"not support jobs\[0\].objects\[0\].group"),
         ("global.waitWhenFinished=true", "not support global.waitWhenFinished"),
-        ("global.measurements=[{name: pprof, pprofInterval: 1m}]", r"global.measurements\[0\] \(pprof\);"),
-        ("jobs.0.jobType=read", r"jobs\[0\].jobType: Podium does not support the value 'read'"),
+        ("global.measurements=[{name: pvcLatency, thresholds: [{}]}]", r"global.measurements\[0\] \(pvcLatency\);"),
+        ("global.measurements=[{name: podlatency}]", r"global.measurements\[0\] \(podlatency\);"),
+        ("jobs.0.jobType=kubevirt", r"jobs\[0\].jobType: Podium does not support the value 'kubevirt'"),
         ("jobs.0.jobIterations=0", r"jobs\[0\].jobIterations"),
         ("jobs.0.qps=.nan", r"jobs\[0\].qps"),
         ("jobs.0.jobPause=5", r"jobs\[0\].jobPause: .*missing unit"),
@@ -53,6 +54,19 @@ def test_a_bad_or_unsupported_field_is_refused_by_name(tmp_path, override, messa
 
 def test_a_feature_that_is_off_or_explicitly_ignored_is_accepted(tmp_path):
     assert render_objects(tmp_path, "jobs.0.hooks=[]", "global.gcMetrics=true", ignored_names=["gcMetrics"])
+
+
+def test_sections_that_only_export_results_are_skipped_with_a_warning(tmp_path):
+    overrides = ["metricsEndpoints=[{endpoint: x}]", "global.measurements=[{name: pprof}]"]
+    assert render_objects(tmp_path, *overrides)
+    (warning,) = BenchmarkRun(RunOptions(tmp_path / "jobs.yaml", overrides=overrides)).warnings
+    assert warning.endswith(": metricsEndpoints, global.measurements[0] (pprof).")
+
+
+def test_churn_can_be_ignored(tmp_path):
+    (tmp_path / "jobs.yaml").write_text("jobs: [{name: a, churnConfig: {cycles: 2}}]")
+    file, _ = load_job_file(tmp_path / "jobs.yaml", "run", ignored_names=["churnConfig"])
+    assert not file.jobs[0].churn_config.is_enabled
 
 
 @pytest.mark.parametrize(
@@ -73,6 +87,18 @@ def test_the_job_file_is_a_template_of_the_environment(tmp_path, monkeypatch):
         render_objects(tmp_path, jobs=jobs)
     monkeypatch.setenv("BENCH_COUNT", "3")
     assert len(render_objects(tmp_path, jobs=jobs)) == 3
+
+
+def test_templates_can_compute_subnets(tmp_path):
+    template = CONFIGMAP + "data: {a: {{ GetSubnet16 258 }}, b: {{ GetSubnet24In16 258 7 }} }"
+    assert render_objects(tmp_path, template=template)[0]["data"] == {"a": "2.2.0.0/16", "b": "2.2.7.0/24"}
+
+
+def test_templates_can_read_the_unix_time(tmp_path, time_machine):
+    time_machine.move_to(1_800_000_000, tick=False)
+    assert render_objects(tmp_path, template=CONFIGMAP + "data: {a: t{{now.Unix}} }")[0]["data"] == {"a": "t1800000000"}
+    with pytest.raises(BenchmarkError, match="now only with a field"):
+        render_objects(tmp_path, template=CONFIGMAP + "data: {a: t{{now}} }")
 
 
 def test_every_document_gets_the_labels_and_a_deployment_passes_them_to_its_pods(tmp_path):
