@@ -70,3 +70,18 @@ class FakeApiHarness(Harness):
             harness = cls(system, await system.spawn(lambda: fake_api, name="api"), cls.IDENTITY)
             harness.fake_api = fake_api
             yield harness
+
+
+class InformerHarness(FakeApiHarness):
+    """A fake API server with informers and an event recorder."""
+
+    informers: Informers
+    recorder: EventRecorder
+
+    @classmethod
+    @asynccontextmanager
+    async def start(cls) -> AsyncIterator[Self]:
+        async with super().start() as harness:
+            harness.recorder = await harness.start_recorder("test")
+            harness.informers = harness.create_informers()
+            yield harness

@@ -22,7 +22,7 @@ from orchestrator.client.recorder import (
     InvolvedObject,
     build_event_record,
 )
-from tests.controllers.harness import ControllerHarness
+from tests.harness import InformerHarness
 
 
 def make_config_map(name: str, **data: str) -> Object:
@@ -30,7 +30,7 @@ def make_config_map(name: str, **data: str) -> Object:
 
 
 async def test_each_verb_has_its_effect() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         created = await harness.client.create(CONFIGMAPS, make_config_map("one", a="1"))
         assert created["metadata"]["uid"]
         created["data"] = {"a": "2"}
@@ -43,14 +43,14 @@ async def test_each_verb_has_its_effect() -> None:
 
 
 async def test_an_error_response_is_a_status_error() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         with pytest.raises(StatusError) as caught:
             await harness.client.get(CONFIGMAPS, "none", "default")
         assert (caught.value.code, caught.value.reason) == (404, "NotFound")
 
 
 async def test_an_update_of_an_old_revision_is_a_conflict() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         created = await harness.client.create(CONFIGMAPS, make_config_map("one"))
         await harness.client.patch(CONFIGMAPS, "one", "default", {"data": {"b": "3"}})
         with pytest.raises(StatusError) as caught:
@@ -59,7 +59,7 @@ async def test_an_update_of_an_old_revision_is_a_conflict() -> None:
 
 
 async def test_a_batch_has_a_response_for_each_request() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         writes = [requests.create(CONFIGMAPS, make_config_map(name)) for name in ("a", "a", "b")]
         assert [response.code for response in await harness.client.batch(writes)] == [201, 409, 201]
 
@@ -72,7 +72,7 @@ async def test_a_large_batch_is_split_at_the_bound() -> None:
             sizes.append(len(requests))
             return await super().batch(requests)
 
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         transport = harness.client.transport
         assert isinstance(transport, MailboxTransport)
         client = Client(CountingTransport(transport.api, Identity("test")))
@@ -84,7 +84,7 @@ async def test_a_large_batch_is_split_at_the_bound() -> None:
 
 
 async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         involved = InvolvedObject("v1", "Pod", "default", "web", "uid-1")
         for _ in range(3):
             harness.recorder.event(involved, "Normal", "Started", "it runs")
@@ -98,7 +98,7 @@ async def test_equal_events_are_counted_and_their_rate_is_limited() -> None:
 
 
 async def test_events_of_one_message_are_written_and_counted_separately() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         involved_objects = [
             InvolvedObject("v1", "Pod", "default", f"p{number}", f"uid-{number}")
             for number in range(MAX_RECORDS_PER_MESSAGE + 3)
@@ -132,7 +132,7 @@ class Leader(Actor):
 
 async def test_one_candidate_leads_and_another_follows_when_it_dies() -> None:
     Leader.running.clear()
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         for name in ("one", "two"):
             spec = child(Leader, name)
             await harness.system.spawn(

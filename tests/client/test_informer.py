@@ -14,7 +14,7 @@ from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.freshness import FreshnessTracker
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
-from tests.controllers.harness import ControllerHarness
+from tests.harness import InformerHarness
 
 
 class Listener(Actor):
@@ -38,7 +38,7 @@ def make_config_map(name: str, **data: str) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name, "namespace": "default"}, "data": data}
 
 
-async def start_listener(harness: ControllerHarness) -> Listener:
+async def start_listener(harness: InformerHarness) -> Listener:
     listener = Listener()
     ref = await harness.system.spawn(lambda: listener, name="listener")
     await harness.informers.subscribe(CONFIGMAPS, ref, get_own_key)
@@ -48,7 +48,7 @@ async def start_listener(harness: ControllerHarness) -> Listener:
 
 
 async def test_a_cache_has_existing_objects_and_follows_changes() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         await harness.client.create(CONFIGMAPS, make_config_map("one"))
         cache = await harness.informers.synced(CONFIGMAPS)
         assert cache.get("default", "one") is not None
@@ -59,7 +59,7 @@ async def test_a_cache_has_existing_objects_and_follows_changes() -> None:
 
 
 async def test_a_subscriber_is_notified_of_each_change_with_its_revision() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         await harness.client.create(CONFIGMAPS, make_config_map("one"))
         listener = await start_listener(harness)
         created = await harness.client.create(CONFIGMAPS, make_config_map("two"))
@@ -69,14 +69,14 @@ async def test_a_subscriber_is_notified_of_each_change_with_its_revision() -> No
 
 
 async def test_all_users_of_a_kind_share_one_informer() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         first = await harness.informers.synced(CONFIGMAPS)
         assert await harness.informers.cache(CONFIGMAPS) is first
         assert harness.fake_api.requests["list configmaps"] == 1
 
 
 async def test_an_ended_watch_resumes_without_a_list() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         listener = await start_listener(harness)
         harness.fake_api.end_watches(Refusal.SLOW)
         await harness.client.create(CONFIGMAPS, make_config_map("meanwhile"))
@@ -86,7 +86,7 @@ async def test_an_ended_watch_resumes_without_a_list() -> None:
 
 
 async def test_changes_that_the_server_no_longer_has_are_found_by_a_list() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         listener = await start_listener(harness)
         await harness.client.create(CONFIGMAPS, make_config_map("kept"))
         await harness.client.create(CONFIGMAPS, make_config_map("lost"))
@@ -101,7 +101,7 @@ async def test_changes_that_the_server_no_longer_has_are_found_by_a_list() -> No
 
 
 async def test_a_restarted_informer_reports_the_changes_since_its_death() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         listener = await start_listener(harness)
         harness.system.kill("informer-configmaps")
         await harness.client.create(CONFIGMAPS, make_config_map("meanwhile"))
@@ -110,7 +110,7 @@ async def test_a_restarted_informer_reports_the_changes_since_its_death() -> Non
 
 
 async def test_a_cache_follows_a_restarted_server() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         cache = await harness.informers.synced(CONFIGMAPS)
         harness.system.kill("api")
         await harness.settle(100.0)
@@ -120,7 +120,7 @@ async def test_a_cache_follows_a_restarted_server() -> None:
 
 
 async def test_progress_updates_the_revision_of_a_kind_without_changes() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         from orchestrator.client.kinds import SECRETS
 
         cache = await harness.informers.synced(CONFIGMAPS)
@@ -133,7 +133,7 @@ async def test_progress_updates_the_revision_of_a_kind_without_changes() -> None
 
 @pytest.mark.parametrize("hastened", [False, True], ids=["left alone", "asked for progress each second"])
 async def test_a_silent_watch_is_opened_again(hastened: bool) -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         cache = await harness.informers.synced(CONFIGMAPS)
         await harness.settle(0.1)
         harness.system.ref("api").tell_nowait(Unwatch(1))  # As on a dead connection.
@@ -148,7 +148,7 @@ async def test_a_silent_watch_is_opened_again(hastened: bool) -> None:
 
 @pytest.mark.parametrize("moment", [1.0, 38.2, 47.7])
 async def test_the_first_check_after_the_timeout_detects_silence_whenever_it_began(moment: float) -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         await harness.settle(moment)
         cache = await harness.informers.synced(CONFIGMAPS)
         await harness.settle(0.1)
@@ -160,7 +160,7 @@ async def test_the_first_check_after_the_timeout_detects_silence_whenever_it_beg
 
 
 async def test_a_restarted_informer_ignores_frames_of_the_previous_watch() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         await harness.client.create(CONFIGMAPS, make_config_map("gone"))
         cache = await harness.informers.synced(CONFIGMAPS)
         old = cache.list()[0]
@@ -179,7 +179,7 @@ async def test_a_restarted_informer_ignores_frames_of_the_previous_watch() -> No
 
 @pytest.mark.parametrize("later_revisions", [0, 100], ids=["behind", "passed"])
 async def test_a_cache_takes_older_objects_after_the_state_has_gone_back(later_revisions: int) -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         api = harness.fake_api
         await harness.client.create(CONFIGMAPS, make_config_map("one", key="old"))
         objects, revision = dict(api.objects), api.revision

@@ -19,7 +19,7 @@ from orchestrator.client.protocol import Request, Response
 from orchestrator.client.reflector import CREDIT_FRAMES, SILENCE_SECONDS, Reflector, WatchQuery
 from orchestrator.client.transport import Subscription, Transport
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
-from tests.controllers.harness import ControllerHarness
+from tests.harness import InformerHarness
 
 
 class RecordingTransport:
@@ -100,8 +100,8 @@ class NameReflector(Reflector):
 
 
 @asynccontextmanager
-async def start_reflector() -> AsyncIterator[tuple[ControllerHarness, NameReflector, RecordingTransport]]:
-    async with ControllerHarness.start() as harness:
+async def start_reflector() -> AsyncIterator[tuple[InformerHarness, NameReflector, RecordingTransport]]:
+    async with InformerHarness.start() as harness:
         await harness.client.create(CONFIGMAPS, make_config_map("first"))
         transport = RecordingTransport(harness.client.transport, harness.system.clock)
         reflector = NameReflector(Client(transport))

@@ -2,7 +2,7 @@
 
 from pathlib import PurePosixPath
 
-from actors import Refused, child
+from actors import Refused
 from orchestrator.client.kinds import NODES
 from orchestrator.client.nodes.volumes import VolumeDirectory
 from orchestrator.controllers.volumes.provisioner import VolumeProvisioner
@@ -42,9 +42,4 @@ async def start_provisioner(harness, *machines, unregistered=(), **options):
     async def ask_node(node, request):
         return next(machine for machine in machines if node.name in machine.nodes).handle_request(request)
 
-    def create_provisioner():
-        return VolumeProvisioner(
-            harness.client, harness.informers, harness.recorder, base_path=BASE, ask_node=ask_node, **options
-        )
-
-    await harness.system.spawn(child(create_provisioner), name="provisioner")
+    return await harness.start_controller(VolumeProvisioner, base_path=BASE, ask_node=ask_node, **options)

@@ -65,8 +65,10 @@ async def start_with_flunders(controller: Any) -> AsyncIterator[tuple[Controller
     server = FlunderServer()
     async with ControllerHarness.start() as harness:
         spec = {"group": GROUP, "version": "v1", "service": {"namespace": "default", "name": "wardle"}}
+        spec |= {"groupPriorityMinimum": 100, "versionPriority": 100}
+        created = await harness.client.create(APISERVICES, {"metadata": {"name": f"v1.{GROUP}"}, "spec": spec})
         status = {"conditions": [{"type": "Available", "status": "True"}]}
-        await harness.client.create(APISERVICES, {"metadata": {"name": f"v1.{GROUP}"}, "spec": spec, "status": status})
+        await harness.client.update_status(APISERVICES, created | {"status": status})
         await harness.start_controller(controller, send_aggregated=server)
         yield harness, server
 

@@ -36,6 +36,7 @@ async def create_nodes_and_claim(
     await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="pv", accessModes=[mode]))
     reference = {"namespace": "default", "name": "data"}
     spec = {"csi": {"driver": DRIVER, "volumeHandle": "disk-1"}, "accessModes": [mode], "claimRef": reference}
+    spec["capacity"] = {"storage": "1Gi"}
     volume = {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "pv"}, "spec": spec}
     await harness.client.create(PERSISTENTVOLUMES, volume)
     await harness.settle()

@@ -19,7 +19,6 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.framework.outcome import Outcome
-from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.controllers.workloads.autoscaler import STEADY_CHECK_KEY, AutoscalerController, plan_scale
 from orchestrator.controllers.workloads.autoscaler_behavior import (
     ScalingHistory,
@@ -34,7 +33,7 @@ from orchestrator.controllers.workloads.autoscaler_target import (
     parse_scale,
     read_workload_scale,
 )
-from tests.apiserver.harness import ApiServerHarness
+from tests.controllers.control_plane import ControlPlaneHarness
 from tests.controllers.harness import deployment
 
 NOW = 1_000_000.0
@@ -281,9 +280,8 @@ async def start_autoscaler(
     metrics: list[Object], controller: type[AutoscalerController] = AutoscalerController, **options: Any
 ) -> AsyncIterator[tuple[System, Client, FakeLoad]]:
     """A Deployment with two ready pods, and an autoscaler with its own identity in front of the real API server."""
-    identity = next(entry.identity for entry in CONTROLLERS if entry.controller is AutoscalerController)
-    async with ApiServerHarness.start() as harness:
-        system, client, controller_client = harness.system, harness.client, harness.client_of(identity)
+    async with ControlPlaneHarness.start() as harness:
+        system, client, controller_client = harness.system, harness.client, harness.create_controller_client(controller)
         await client.create(DEPLOYMENTS, deployment(replicas=2))
         await client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}}, "default")
         for name in ("one", "two"):

@@ -9,7 +9,7 @@ from orchestrator.controllers.accounts.resource_quota import ResourceQuotaContro
 from orchestrator.controllers.jobs.ttl_after_finished import TtlAfterFinishedController
 from orchestrator.controllers.workloads.disruption import DisruptionController
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
-from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
+from tests.controllers.harness import ControllerHarness, bare_pod, finished_job_status, replicaset, template
 
 
 def budget(**spec: object) -> Object:
@@ -91,7 +91,9 @@ async def test_a_quota_counts_created_and_deleted_objects() -> None:
         await harness.start_controller(ResourceQuotaController)
         limits = {"resources": {"requests": {"cpu": "500m", "memory": "64Mi"}}}
         for name in ("one", "two"):
-            await harness.client.create(PODS, bare_pod(name, {}, containers=[{"name": "c", **limits}]))
+            await harness.client.create(
+                PODS, bare_pod(name, {}, containers=[{"name": "c", "image": "web:1", **limits}])
+            )
         hard = {"pods": "5", "requests.cpu": "2", "memory": "1Gi", "count/replicasets.apps": "3"}
         quota = {
             "apiVersion": "v1",
@@ -117,11 +119,12 @@ async def test_a_finished_job_is_deleted_after_its_ttl() -> None:
             "apiVersion": "batch/v1",
             "kind": "Job",
             "metadata": {"name": "j", "namespace": "default"},
-            "spec": {"ttlSecondsAfterFinished": 30},
+            "spec": {"ttlSecondsAfterFinished": 30, "template": template("j", "web:1", restartPolicy="Never")},
         }
         created = await harness.client.create(JOBS, job)
-        complete = {"type": "Complete", "status": "True", "lastTransitionTime": rfc3339(harness.system.clock.time())}
-        await harness.client.update_status(JOBS, {**created, "status": {"conditions": [complete]}})
+        await harness.client.update_status(
+            JOBS, {**created, "status": finished_job_status(harness.system.clock.time())}
+        )
         await harness.settle(20.0)
         assert not (await harness.client.get(JOBS, "j", "default"))["metadata"].get("deletionTimestamp")
         await harness.settle(20.0)

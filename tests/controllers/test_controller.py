@@ -13,9 +13,19 @@ from orchestrator.client.view import View
 from orchestrator.controllers import Apply, Controller, Delete, RequeueAt, SetStatus
 from orchestrator.controllers.framework.actions import Observed
 from orchestrator.controllers.framework.outcome import DONE, Outcome
+from tests.apiserver.harness import install_crd
 from tests.controllers.harness import ControllerHarness
 
 CERTIFICATES = Kind("example.com", "v1", "certificates", "Certificate")
+COUNTERS = Kind("example.com", "v1", "counters", "Counter")
+
+
+async def define_kind(harness: ControllerHarness, kind: Kind) -> None:
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    version = {"name": "v1", "served": True, "storage": True, "schema": schema, "subresources": {"status": {}}}
+    names = {"plural": kind.resource, "kind": kind.kind}
+    spec = {"group": kind.group, "scope": "Namespaced", "names": names, "versions": [version]}
+    await install_crd(harness, {"metadata": {"name": f"{kind.resource}.{kind.group}"}, "spec": spec})
 
 
 class Certificates(Controller, kind="certificates.example.com/v1"):
@@ -39,6 +49,7 @@ class Certificates(Controller, kind="certificates.example.com/v1"):
 @pytest.mark.slow
 async def test_a_controller_with_only_a_plan_renews_secrets() -> None:
     async with ControllerHarness.start() as harness:
+        await define_kind(harness, CERTIFICATES)
         await harness.start_controller(Certificates)
         obj = {"apiVersion": "example.com/v1", "kind": "Certificate", "metadata": {"name": "c", "namespace": "default"}}
         await harness.client.create(CERTIFICATES, obj)
@@ -98,7 +109,7 @@ async def test_with_a_pace_a_burst_of_changes_causes_two_reconciles() -> None:
         assert RecordingController.seen == ["default/busy"] * 2
 
 
-class SteppingController(Controller, kind=CONFIGMAPS):
+class SteppingController(Controller, kind=COUNTERS):
     """Counts to three in the status, then deletes its Secret. Each step makes the next plan due at once."""
 
     owns = ("secrets",)
@@ -116,9 +127,10 @@ class SteppingController(Controller, kind=CONFIGMAPS):
 async def test_a_plan_sees_the_writes_of_the_previous_plan() -> None:
     SteppingController.seen.clear()
     async with ControllerHarness.start(lag_seconds=0.1) as harness:
-        await create_config_map(harness.client, "count")
-        owner = (await harness.objects(CONFIGMAPS))[0]["metadata"]
-        reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "count", "uid": owner["uid"], "controller": True}
+        await define_kind(harness, COUNTERS)
+        counter = {"apiVersion": "example.com/v1", "kind": "Counter"}
+        owner = await harness.client.create(COUNTERS, counter | {"metadata": {"name": "count"}}, "default")
+        reference = counter | {"name": "count", "uid": owner["metadata"]["uid"], "controller": True}
         metadata = {"name": "held", "namespace": "default", "ownerReferences": [reference]}
         await harness.client.create(SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": metadata})
         await harness.start_controller(SteppingController)
@@ -171,6 +183,9 @@ async def test_custom_kinds_of_one_group_and_version_are_told_apart(watched, res
             return Apply({"apiVersion": "example.com/v1", "kind": name, "metadata": {"name": "owned"}})
 
     async with ControllerHarness.start() as s:
+        await define_kind(s, CERTIFICATES)
+        for plural in sorted({*watched, resource}):
+            await define_kind(s, Kind("example.com", "v1", plural, name if plural == resource else f"Other{plural}"))
         await s.start_controller(Applying)
         obj = {"apiVersion": "example.com/v1", "kind": "Certificate", "metadata": {"name": "c", "namespace": "default"}}
         await s.client.create(CERTIFICATES, obj)

@@ -7,14 +7,17 @@ from typing import Any
 
 import pytest
 
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.kinds import CRONJOBS, EVENTS, JOBS
 from orchestrator.controllers.jobs.cronjob import CronJobController
 from orchestrator.controllers.jobs.cronjob_plan import CronJobSnapshot, plan_cronjob
 from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
-from tests.controllers.harness import ControllerHarness, template
+from orchestrator.store.protocol import Batch, Change
+from tests.controllers.harness import ControllerHarness, finished_job_status, template
 from tests.controllers.views import view
+
+JOB_SPEC = {"template": template("web", "web:1", restartPolicy="Never")}
 
 
 def cronjob(schedule: str = "*/1 * * * *", **spec: Any) -> Object:
@@ -22,7 +25,7 @@ def cronjob(schedule: str = "*/1 * * * *", **spec: Any) -> Object:
         "apiVersion": "batch/v1",
         "kind": "CronJob",
         "metadata": {"name": "web", "namespace": "default"},
-        "spec": {"schedule": schedule, "jobTemplate": {"spec": {"template": template("web", "web:1")}}, **spec},
+        "spec": {"schedule": schedule, "jobTemplate": {"spec": JOB_SPEC}, **spec},
     }
 
 
@@ -32,14 +35,9 @@ async def get_cronjob_status(harness: ControllerHarness) -> Object:
 
 
 async def finish_jobs(harness: ControllerHarness, condition_type: str = "Complete") -> None:
-    timestamp = rfc3339(harness.system.clock.time())
+    status = finished_job_status(harness.system.clock.time(), condition_type)
     for job in await harness.objects(JOBS):
         if not job.get("status"):
-            status = {
-                "conditions": [{"type": condition_type, "status": "True"}],
-                "completionTime": timestamp,
-                "startTime": timestamp,
-            }
             await harness.client.update_status(JOBS, {**job, "status": status})
 
 
@@ -83,7 +81,7 @@ async def test_a_schedule_for_each_minute_creates_exactly_its_jobs() -> None:
         await harness.client.create(CRONJOBS, cronjob("*/10 * * * *", successfulJobsHistoryLimit=200))
         await harness.settle(86_401.0)
         jobs = await harness.objects(JOBS)
-        assert len(jobs) == harness.fake_api.requests["create jobs"] == 144
+        assert len(jobs) == harness.requests["create jobs"] == 144
         minutes = sorted(int(job["metadata"]["name"].rpartition("-")[2]) for job in jobs)
         assert minutes == list(range(minutes[0], minutes[0] + 1440, 10))
 
@@ -207,7 +205,7 @@ def job(name: str, uid: str = "", annotations: dict[str, str] | None = None) -> 
     metadata: Object = {"name": name, "namespace": "default", "annotations": annotations or {}}
     if uid:
         metadata["ownerReferences"] = [reference]
-    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": {}}
+    return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": JOB_SPEC}
 
 
 async def test_earlier_times_of_a_new_schedule_are_not_missed() -> None:
@@ -264,11 +262,11 @@ async def test_no_job_is_started_if_its_name_is_taken() -> None:
         for number in range(4):
             await harness.client.create(JOBS, job(f"web-{minute + number}"))
         await harness.client.create(CRONJOBS, cronjob())
-        before = harness.fake_api.requests["create jobs"]
+        before = harness.requests["create jobs"]
         await harness.settle(150.0)
-        assert harness.fake_api.requests["create jobs"] == before
+        assert harness.requests["create jobs"] == before
         await harness.settle(91.0)
-        assert harness.fake_api.requests["create jobs"] == before + 1
+        assert harness.requests["create jobs"] == before + 1
 
 
 async def test_a_manual_job_causes_an_event_and_does_not_block_the_schedule() -> None:
@@ -289,13 +287,13 @@ async def test_a_job_created_just_before_a_crash_appears_in_the_status() -> None
         name = f"web-{int(harness.system.clock.time() // 60)}"
         annotations = {"batch.kubernetes.io/cronjob-scheduled-timestamp": timestamp}
         await harness.client.create(JOBS, job(name, created["metadata"]["uid"], annotations))
-        before = harness.fake_api.requests["create jobs"]
+        before = harness.requests["create jobs"]
         await harness.start_controller(CronJobController)
         await harness.settle(1.0)
         status = await get_cronjob_status(harness)
         assert status["lastScheduleTime"] == timestamp
         assert [reference["name"] for reference in status["active"]] == [name]
-        assert harness.fake_api.requests["create jobs"] == before
+        assert harness.requests["create jobs"] == before
 
 
 async def test_the_annotation_of_a_job_has_the_offset_of_the_time_zone() -> None:
@@ -338,7 +336,9 @@ async def test_finished_and_missing_jobs_leave_the_active_list_with_an_event() -
 async def test_an_invalid_schedule_starts_nothing_and_causes_an_event() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
-        await harness.client.create(CRONJOBS, cronjob("@every now and then"))
+        stored = await harness.client.create(CRONJOBS, cronjob())
+        stored["spec"]["schedule"] = "@every now and then"  # Only a server of another release would accept it.
+        await harness.store.ask(Batch([Change("batch/cronjobs/default/web", encode(stored).parts())]))
         await harness.settle(300.0)
         assert await harness.objects(JOBS) == []
         assert await count_events(harness, "UnparseableSchedule") == 1

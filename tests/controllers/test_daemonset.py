@@ -222,4 +222,4 @@ async def test_a_failed_pod_is_replaced_at_once_and_later_ones_with_back_off() -
         assert await fail_pod() == "waits"
         await harness.settle(1.0)
         (pod,) = await harness.objects(PODS)
-        assert "status" not in pod
+        assert pod["status"]["phase"] == "Pending"

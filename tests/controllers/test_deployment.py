@@ -7,7 +7,7 @@ from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.controllers.workloads.deployment import DeploymentController, build_change_patch
 from orchestrator.controllers.workloads.deployment_plan import ReplicaSetChange
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
-from tests.controllers.harness import ControllerHarness, deployment, replicaset
+from tests.controllers.harness import ControllerHarness, deployment, replicaset, template
 
 REVISION = "deployment.kubernetes.io/revision"
 
@@ -208,8 +208,8 @@ async def test_a_hash_collision_is_counted_and_leads_to_another_name() -> None:
             "metadata": {"name": name, "namespace": "default"},
             "spec": {
                 "replicas": 0,
-                "selector": {"matchLabels": {"x": "y"}},
-                "template": {"metadata": {"labels": {"x": "y"}}},
+                "selector": {"matchLabels": {"app": "other"}},
+                "template": template("other", "other:1"),
             },
         }
         await harness.client.create(REPLICASETS, other)

@@ -6,8 +6,9 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, PODS, REPLICASETS, SECRETS, Kind
 from orchestrator.controllers.api.garbage_collector import GarbageCollector
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
-from orchestrator.store.protocol import Refusal
+from orchestrator.store.protocol import Changes, Refusal, WatchEnded
 from tests.controllers.harness import ControllerHarness, replicaset
+from tests.controllers.test_volumes import volume
 
 
 async def create_owned(
@@ -24,7 +25,8 @@ async def create_owned(
         for owner in owners
     ]
     metadata = {"name": name, "namespace": "default", "ownerReferences": references}
-    return await harness.client.create(kind, {"apiVersion": "v1", "kind": kind.kind, "metadata": metadata})
+    content = volume(name) if kind == PERSISTENTVOLUMES else {}
+    return await harness.client.create(kind, content | {"apiVersion": "v1", "kind": kind.kind, "metadata": metadata})
 
 
 async def list_names(harness: ControllerHarness, kind: Kind = CONFIGMAPS) -> list[str]:
@@ -107,14 +109,29 @@ async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
 
 
 async def test_an_owner_recreated_during_an_interrupted_watch_is_absent() -> None:
+    interrupted = False
+
+    def make_interruptible(informer):
+        receive = informer.receive
+
+        async def receive_or_end_watch(message):
+            if interrupted and isinstance(message, Changes):
+                message = WatchEnded(message.watch, message.tag, Refusal.STOPPED, "the store stops")
+            return await receive(message)
+
+        informer.receive = receive_or_end_watch
+        return informer
+
     async with ControllerHarness.start() as harness:
+        harness.informers = harness.create_informers(make_interruptible)
         await harness.start_controller(GarbageCollector)
         await create_owned(harness, "child", await create_owned(harness, "owner"))
         await harness.settle()
-        harness.fake_api.end_watches(Refusal.STOPPED)
+        interrupted = True
         await harness.client.delete(CONFIGMAPS, "owner", "default", propagation="Background")
         await create_owned(harness, "owner")
-        harness.fake_api.forget_history()
+        await harness.compact()
+        interrupted = False
         await harness.settle(10.0)
         assert await list_names(harness) == ["owner"]
 
@@ -136,11 +153,13 @@ async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_
         owner = await create_owned(harness, "owner")
         reference = {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner["metadata"]["uid"]}
         secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "lost", "ownerReferences": [reference]}}
-        await harness.client.create(SECRETS, secret, "team")
+        await harness.client.create(SECRETS, secret, "kube-public")
         await harness.settle()
-        assert await harness.objects(SECRETS, "team") == []
+        assert await harness.objects(SECRETS, "kube-public") == []
         assert await list_names(harness) == ["owner"]
-        assert [event["reason"] for event in await harness.objects(EVENTS, "team")] == ["OwnerRefInvalidNamespace"]
+        assert [event["reason"] for event in await harness.objects(EVENTS, "kube-public")] == [
+            "OwnerRefInvalidNamespace"
+        ]
 
 
 async def test_a_cycle_of_blocking_owners_is_deleted() -> None:

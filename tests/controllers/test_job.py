@@ -23,7 +23,12 @@ def job(**spec: Any) -> Object:
         "apiVersion": "batch/v1",
         "kind": "Job",
         "metadata": {"name": "web", "namespace": "default"},
-        "spec": {"selector": {"matchLabels": {"app": "web"}}, "template": template("web", "web:1"), **spec},
+        "spec": {
+            "manualSelector": True,
+            "selector": {"matchLabels": {"app": "web"}},
+            "template": template("web", "web:1", restartPolicy="Never"),
+            **spec,
+        },
     }
 
 
@@ -43,7 +48,7 @@ async def finish_pods(harness: ControllerHarness, phase: str, pods: list[Object]
 
 
 async def hold_pod(harness: ControllerHarness, pod: Object) -> None:
-    """Keep the pod after its deletion, because the fake API server has no grace period."""
+    """Keep the pod after its deletion, because a pod without a node has no grace period."""
     change = {"metadata": {"finalizers": [*pod["metadata"]["finalizers"], HOLD_FINALIZER]}}
     await harness.client.patch(PODS, pod["metadata"]["name"], "default", change)
 
@@ -377,7 +382,9 @@ async def test_the_backoff_begins_when_the_last_sidecar_has_ended() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
         manifest = job()
-        manifest["spec"]["template"]["spec"]["initContainers"] = [{"name": "proxy", "restartPolicy": "Always"}]
+        manifest["spec"]["template"]["spec"]["initContainers"] = [
+            {"name": "proxy", "image": "proxy:1", "restartPolicy": "Always"}
+        ]
         await harness.client.create(JOBS, manifest)
         await harness.settle(60.0)
         main, sidecar = (

@@ -50,14 +50,6 @@ async def test_the_root_certificate_is_published_and_corrected() -> None:
         assert (await harness.client.get(CONFIGMAPS, "kube-root-ca.crt", "team"))["data"] == {"ca.crt": "PEM"}
 
 
-async def delete_namespace(harness: ControllerHarness, name: str) -> None:
-    """Do what the API server does at a delete: set the deletion timestamp, since ``spec.finalizers`` is not empty."""
-    obj = await harness.client.get(NAMESPACES, name)
-    obj["metadata"]["finalizers"] = ["kubernetes"]
-    await harness.client.update(NAMESPACES, obj)
-    await harness.client.delete(NAMESPACES, name)
-
-
 @pytest.mark.slow
 async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
     async with ControllerHarness.start() as harness:
@@ -68,7 +60,7 @@ async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
         await harness.client.create(
             SECRETS, {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "kept"}}, "team"
         )
-        await delete_namespace(harness, "team")
+        await harness.client.delete(NAMESPACES, "team")
         await harness.settle()
         assert len(await harness.objects(SECRETS, "team")) == 1
         conditions = (await harness.client.get(NAMESPACES, "team"))["status"]["conditions"]
@@ -78,7 +70,7 @@ async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
         await harness.client.patch(PODS, "held", "team", {"metadata": {"finalizers": None}})
         await harness.settle(10.0)
         assert await harness.objects(SECRETS, "team") == []
-        assert (await harness.client.get(NAMESPACES, "team"))["spec"]["finalizers"] == []
+        assert (await harness.get("namespaces", "team"))["reason"] == "NotFound"
 
 
 async def test_the_events_of_a_deleted_namespace_are_deleted() -> None:
@@ -89,7 +81,7 @@ async def test_the_events_of_a_deleted_namespace_are_deleted() -> None:
         regarding = {"kind": "Pod", "name": "web", "namespace": "team"}
         event = {"metadata": {"name": "web.1"}, "involvedObject": regarding, "reason": "Started", "type": "Normal"}
         await harness.client.create(EVENTS, {"apiVersion": "v1", "kind": "Event", **event}, "team")
-        await delete_namespace(harness, "team")
+        await harness.client.delete(NAMESPACES, "team")
         await harness.settle()
         assert await harness.objects(EVENTS, "team") == []
 

@@ -23,6 +23,8 @@ from tests.controllers.views import view
 
 NOT_READY = "node.kubernetes.io/not-ready"
 UNREACHABLE = "node.kubernetes.io/unreachable"
+REPAIR_TAINT = {"key": "repair", "effect": "NoExecute"}
+REPAIR_TOLERATION = REPAIR_TAINT | {"operator": "Exists", "tolerationSeconds": 60}
 
 
 def node(name: str) -> Object:
@@ -145,9 +147,7 @@ async def test_pods_are_evicted_when_their_toleration_runs_out() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(NODES, node("one"))
         await create_ready_pod(harness, "now", "one")
-        await create_ready_pod(
-            harness, "later", "one", tolerations=[{"key": NOT_READY, "operator": "Exists", "tolerationSeconds": 60}]
-        )
+        await create_ready_pod(harness, "later", "one", tolerations=[REPAIR_TOLERATION | {"key": NOT_READY}])
         await create_ready_pod(harness, "never", "one", tolerations=[{"operator": "Exists"}])
         await harness.start_controller(TaintEvictionController)
         await harness.settle()
@@ -163,9 +163,7 @@ async def test_pods_are_evicted_when_their_toleration_runs_out() -> None:
 async def test_removing_a_taint_cancels_the_eviction() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(NODES, node("one"))
-        await create_ready_pod(
-            harness, "later", "one", tolerations=[{"key": NOT_READY, "operator": "Exists", "tolerationSeconds": 60}]
-        )
+        await create_ready_pod(harness, "later", "one", tolerations=[REPAIR_TOLERATION | {"key": NOT_READY}])
         await harness.start_controller(TaintEvictionController)
         taint = {"key": NOT_READY, "effect": "NoExecute", "timeAdded": rfc3339(harness.system.clock.time())}
         await harness.client.patch(NODES, "one", "", {"spec": {"taints": [taint]}})
@@ -190,7 +188,7 @@ async def test_pods_of_a_removed_node_are_deleted_after_the_quarantine() -> None
     async with ControllerHarness.start() as harness:
         await harness.client.create(NODES, node("one"))
         await create_ready_pod(harness, "stays", "one")
-        await create_ready_pod(harness, "orphan", "gone")
+        await create_ready_pod(harness, "orphan", "gone", terminationGracePeriodSeconds=30)
         await harness.start_controller(PodGarbageCollector)
         await harness.settle(30.0)
         assert len(await harness.objects(PODS)) == 2
@@ -201,10 +199,6 @@ async def test_pods_of_a_removed_node_are_deleted_after_the_quarantine() -> None
 def test_only_the_oldest_finished_pods_are_surplus() -> None:
     pods = [view({"metadata": {"name": f"p{n}", "creationTimestamp": rfc3339(100 + n)}, "spec": {}}) for n in (3, 1, 2)]
     assert [pod.name for pod in select_surplus_pods(pods, limit=1)] == ["p1", "p2"]
-
-
-REPAIR_TAINT = {"key": "repair", "effect": "NoExecute"}
-REPAIR_TOLERATION = {"key": "repair", "operator": "Exists", "tolerationSeconds": 60}
 
 
 @pytest.mark.parametrize("taint", [REPAIR_TAINT, REPAIR_TAINT | {"timeAdded": "2020-01-01T00:00:00Z"}])
@@ -223,7 +217,7 @@ async def test_a_toleration_counts_from_the_arrival_of_the_pod_on_the_tainted_no
 async def test_a_pod_is_evicted_when_its_unlimited_toleration_becomes_limited() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(NODES, node("one") | {"spec": {"taints": [REPAIR_TAINT]}})
-        await create_ready_pod(harness, "web", "one", tolerations=[{"key": "repair", "operator": "Exists"}])
+        await create_ready_pod(harness, "web", "one", tolerations=[REPAIR_TAINT | {"operator": "Exists"}])
         await harness.start_controller(TaintEvictionController)
         await harness.settle(100.0)
         await harness.client.patch(PODS, "web", "default", {"spec": {"tolerations": [REPAIR_TOLERATION]}})
@@ -319,10 +313,10 @@ async def test_a_node_gets_the_deprecated_labels_of_its_platform() -> None:
 async def test_a_stale_cache_of_leases_does_not_make_a_node_unknown() -> None:
     async with ControllerHarness.start() as harness:
         harness.informers = harness.create_informers(lambda informer: delay_informer(informer, 500.0))
-        await harness.client.create(NODES, node("a"))
+        created = await harness.client.create(NODES, node("a"))
         await harness.start_controller(NodeLifecycleController)
         await advance_with_heartbeats(harness, 120, "a")
-        assert (await harness.client.get(NODES, "a"))["status"] == node("a")["status"]
+        assert (await harness.client.get(NODES, "a"))["status"] == created["status"]
 
 
 @pytest.mark.parametrize(("ready", "is_deleted"), [("True", False), ("Unknown", True)])
@@ -342,7 +336,7 @@ async def test_a_deleted_pod_without_a_node_fails_while_a_finalizer_keeps_it() -
         await harness.client.create(PODS, pod)
         await harness.client.delete(PODS, "p", "default")
         await harness.settle()
-        assert (await harness.client.get(PODS, "p", "default"))["status"] == {"phase": "Failed"}
+        assert (await harness.client.get(PODS, "p", "default"))["status"]["phase"] == "Failed"
 
 
 def test_evicted_pods_are_surplus_before_older_pods() -> None:

@@ -46,7 +46,7 @@ async def create_legacy_volume(harness, base=BASE):
     manifest = volume("pvc-1", hostPath=source, persistentVolumeReclaimPolicy="Delete")
     manifest["metadata"]["annotations"] = {PROVISIONED_BY: LOCAL_PROVISIONER}
     await harness.client.create(PERSISTENTVOLUMES, manifest)
-    await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="pvc-1"))
+    await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeName="pvc-1", storageClassName=""))
     await harness.settle()
 
 
@@ -194,9 +194,9 @@ async def restore_unused_claim(harness, *, has_volume):
     """Start from a state that knows no directory of a claim. Returns the name that the directory would have."""
     created = await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(storageClassName="standard"))
     if has_volume:
-        await start_provisioner(harness, Machine("a"), Machine("b"))
+        provisioner = await start_provisioner(harness, Machine("a"), Machine("b"))
         await harness.settle()
-        await harness.system.stop_actor(harness.system.ref("provisioner"))
+        await harness.system.stop_actor(provisioner)
         for name in ("a", "b"):
             await harness.client.delete(NODES, name)
     await harness.client.create(PODS, pod_with_claim(nodeName="n1"))

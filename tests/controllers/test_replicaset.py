@@ -7,7 +7,7 @@ from typing import Any
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import EVENTS, PODS, REPLICASETS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.protocol import Identity, Request, Response, Verb
+from orchestrator.client.protocol import Request, Response, Verb
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
 
@@ -28,7 +28,7 @@ async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
         await harness.start_controller(ReplicaSetController)
         await harness.client.create(REPLICASETS, replicaset(replicas=1000))
         await harness.settle(3.0)
-        assert harness.fake_api.requests["create pods"] == 1000
+        assert harness.requests["create pods"] == 1000
         assert len(await harness.objects(PODS)) == 1000
 
 
@@ -113,7 +113,7 @@ async def test_a_killed_controller_creates_no_surplus_pods() -> None:
             await harness.settle(0.05)
             harness.system.kill(ref.path)
         await harness.settle(30.0)
-        assert harness.fake_api.requests["create pods"] == 700
+        assert harness.requests["create pods"] == 700
 
 
 class ScalingTransport(MailboxTransport):
@@ -137,10 +137,8 @@ class ScalingTransport(MailboxTransport):
 
 async def test_a_scale_up_during_a_status_write_is_not_slowed_down_like_a_retry() -> None:
     async with ControllerHarness.start() as harness:
-        assert isinstance(harness.client.transport, MailboxTransport)
-        transport = ScalingTransport(harness.client.transport.server, Identity("test"))
-        harness.client = Client(transport)
-        await harness.start_controller(ReplicaSetController)
+        transport = ScalingTransport(harness.api, harness.identity)
+        await harness.system.spawn(ReplicaSetController, Client(transport), harness.informers)
         await harness.client.create(REPLICASETS, replicaset(replicas=3))
         await harness.settle()
         assert transport.bursts == [3, 8, 9]

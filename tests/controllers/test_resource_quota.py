@@ -16,6 +16,7 @@ from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Txn
 from orchestrator.store.store import Store
 from tests.apiserver.harness import ApiServerHarness, pod, request, start_api_server
+from tests.controllers.control_plane import ControlPlaneHarness
 from tests.controllers.harness import delay_informer
 
 
@@ -41,8 +42,10 @@ async def start_quota_controller(api, pod_lag_seconds=0.0):
     def delay_pods(informer):
         return delay_informer(informer, pod_lag_seconds if informer._cache.kind == PODS else 0.0)
 
+    await api.create("serviceaccounts", {"metadata": {"name": "default"}})
     informers = api.create_informers(delay_pods)
-    await api.system.spawn(child(lambda: ResourceQuotaController(api.client, informers)), name="quota")
+    client = api.create_controller_client(ResourceQuotaController)
+    await api.system.spawn(child(lambda: ResourceQuotaController(client, informers)), name="quota")
 
 
 async def create_quota(api, name="q", **hard):
@@ -58,8 +61,7 @@ async def test_a_slow_commit_does_not_free_its_quota() -> None:
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")
         slow_store = await system.spawn(SlowPodStore, store, name="slow-store")
-        api = ApiServerHarness(system, await system.spawn(ApiServer, slow_store, ServerConfig(), name="api"))
-        await api.create("serviceaccounts", {"metadata": {"name": "default"}})
+        api = ControlPlaneHarness(system, await system.spawn(ApiServer, slow_store, ServerConfig(), name="api"))
         await start_quota_controller(api)
         await create_quota(api, pods="1")
         slow_creation = asyncio.create_task(api.create("pods", pod("slow")))
@@ -69,7 +71,7 @@ async def test_a_slow_commit_does_not_free_its_quota() -> None:
 
 
 async def test_a_late_cache_does_not_free_a_quota() -> None:
-    async with start_api_server() as api:
+    async with ControlPlaneHarness.start() as api:
         await start_quota_controller(api, pod_lag_seconds=20)
         await create_quota(api, pods="1")
         await asyncio.sleep(60)
@@ -113,7 +115,7 @@ async def test_two_servers_fill_a_quota_exactly(resource, body) -> None:
 
 async def test_an_object_that_was_not_charged_is_counted_at_once() -> None:
     config = ServerConfig(admission=tuple(name for name in ServerConfig().admission if name != "ResourceQuota"))
-    async with start_api_server(config) as api:
+    async with ControlPlaneHarness.start(config) as api:
         await start_quota_controller(api)
         await create_quota(api, pods="1")
         await api.create("pods", pod())

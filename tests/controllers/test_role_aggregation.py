@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
 from orchestrator.controllers.accounts.role_aggregation import (
     CLUSTERROLES,
     RoleAggregationController,
@@ -22,14 +21,14 @@ def role(name: str, resource: str, labels: dict[str, str] | None = None) -> Obje
 
 
 async def list_aggregated_resources(harness: ControllerHarness) -> list[str]:
-    admin_role = await harness.client.get(CLUSTERROLES, "admin")
+    admin_role = await harness.client.get(CLUSTERROLES, "all")
     return [rule["resources"][0] for rule in admin_role["rules"]]
 
 
 async def test_an_aggregated_role_has_the_rules_of_all_selected_roles() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(RoleAggregationController)
-        await harness.client.create(CLUSTERROLES, {**role("admin", "secrets"), "aggregationRule": AGGREGATE})
+        await harness.client.create(CLUSTERROLES, {**role("all", "secrets"), "aggregationRule": AGGREGATE})
         await harness.client.create(CLUSTERROLES, role("b", "pods", {"to": "admin"}))
         await harness.client.create(CLUSTERROLES, role("a", "nodes", {"to": "admin"}))
         await harness.client.create(CLUSTERROLES, role("c", "events"))
@@ -43,7 +42,7 @@ async def test_an_aggregated_role_has_the_rules_of_all_selected_roles() -> None:
 async def test_a_role_that_loses_its_label_loses_its_rules_in_the_aggregate() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(RoleAggregationController)
-        await harness.client.create(CLUSTERROLES, {**role("admin", "secrets"), "aggregationRule": AGGREGATE})
+        await harness.client.create(CLUSTERROLES, {**role("all", "secrets"), "aggregationRule": AGGREGATE})
         await harness.client.create(CLUSTERROLES, role("b", "pods", {"to": "admin"}))
         await harness.settle()
         assert await list_aggregated_resources(harness) == ["pods"]
@@ -55,9 +54,8 @@ async def test_a_role_that_loses_its_label_loses_its_rules_in_the_aggregate() ->
 async def test_the_roles_view_and_edit_may_read_usage():
     async with ControllerHarness.start() as harness:
         await harness.start_controller(RoleAggregationController)
-        for default_role in build_roles_and_bindings():
-            if default_role["kind"] == "ClusterRole":
-                await harness.client.create(CLUSTERROLES, default_role)
+        for name in ("view", "edit"):
+            await harness.client.patch(CLUSTERROLES, name, "", {"rules": None})
         await harness.settle()
         for name in ("view", "edit"):
             rules = (await harness.client.get(CLUSTERROLES, name))["rules"]
@@ -67,6 +65,6 @@ async def test_the_roles_view_and_edit_may_read_usage():
 
 def test_rules_are_ordered_by_selector_and_then_by_role() -> None:
     selectors = [{"matchLabels": {"to": name}} for name in ("first", "second")]
-    aggregate = view({**role("admin", "secrets"), "aggregationRule": {"clusterRoleSelectors": selectors}})
+    aggregate = view({**role("all", "secrets"), "aggregationRule": {"clusterRoleSelectors": selectors}})
     roles = [view(role("a", "pods", {"to": "second"})), view(role("b", "services", {"to": "first"}))]
     assert [rule["resources"] for rule in collect_aggregated_rules(aggregate, roles)] == [["services"], ["pods"]]

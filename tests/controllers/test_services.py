@@ -91,7 +91,7 @@ async def test_a_burst_of_pods_causes_few_slice_writes() -> None:
         await harness.settle()
         await create_ready_pods(harness, 100)
         await harness.settle()
-        assert harness.fake_api.requests.get("update endpointslices", 0) <= 3
+        assert harness.requests["update endpointslices"] <= 3
         assert len(collect_addresses(await harness.objects(ENDPOINTSLICES))) == 100
 
 
@@ -136,7 +136,7 @@ async def test_named_target_ports_are_resolved_for_each_pod() -> None:
         await harness.start_controller(EndpointSliceController)
         await harness.client.create(SERVICES, service(ports=[{"name": "http", "port": 80, "targetPort": "web"}]))
         for name, number in (("one", 8080), ("two", 9090)):
-            containers = [{"name": "c", "ports": [{"name": "web", "containerPort": number}]}]
+            containers = [{"name": "c", "image": "web:1", "ports": [{"name": "web", "containerPort": number}]}]
             pod = await harness.client.create(PODS, bare_pod(name, {"app": "web"}, containers=containers))
             await harness.client.update_status(PODS, {**pod, "status": ready_status(0, number)})
         await harness.settle()
@@ -152,12 +152,12 @@ async def test_a_deleted_pod_is_removed_from_its_own_slice_only() -> None:
         await create_ready_pods(harness, 2)
         await create_ready_pods(harness, 1, app="other")
         await harness.settle()
-        before = harness.fake_api.requests.get("update endpointslices", 0)
+        before = harness.requests["update endpointslices"]
         await harness.client.delete(PODS, "web-0", "default")
         await harness.settle()
         slices = await harness.objects(ENDPOINTSLICES)
         assert len(collect_addresses(slices)) == 2
-        assert harness.fake_api.requests["update endpointslices"] == before + 1
+        assert harness.requests["update endpointslices"] == before + 1
 
 
 async def test_endpoints_list_ready_and_unready_addresses_separately() -> None:

@@ -27,7 +27,10 @@ def statefulset(replicas: int = 3, image: str = "web:1", **spec: Any) -> Object:
     }
 
 
-CLAIM = {"metadata": {"name": "data"}, "spec": {"accessModes": ["ReadWriteOnce"]}}
+CLAIM = {
+    "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+}
 
 
 async def list_pod_names(harness: ControllerHarness) -> list[str]:
@@ -329,12 +332,10 @@ async def test_a_name_taken_by_another_revision_counts_as_a_collision() -> None:
         (revision,) = await harness.objects(CONTROLLERREVISIONS)
         await harness.client.delete(STATEFULSETS, "web", "default")
         foreign = [{"apiVersion": "v1", "kind": "ConfigMap", "name": "x", "uid": "x", "controller": True}]
-        await harness.client.patch(
-            CONTROLLERREVISIONS,
-            revision["metadata"]["name"],
-            "default",
-            {"data": {"spec": {"template": None}}, "metadata": {"ownerReferences": foreign}},
-        )
+        metadata = {"name": revision["metadata"]["name"], "ownerReferences": foreign}
+        await harness.client.delete(CONTROLLERREVISIONS, metadata["name"], "default")
+        other = {"metadata": metadata, "data": {"spec": {}}, "revision": 1}
+        await harness.client.create(CONTROLLERREVISIONS, other, "default")
         await harness.client.create(STATEFULSETS, statefulset(1))
         await harness.settle()
         assert (await get_set_status(harness))["collisionCount"] == 1

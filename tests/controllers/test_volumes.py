@@ -263,7 +263,8 @@ async def test_a_volume_attributes_class_is_kept_until_no_claim_or_volume_names_
         for name in ("free", "used"):
             metadata = {"name": name, "finalizers": [ATTRIBUTES_FINALIZER]}
             await harness.client.create(
-                VOLUMEATTRIBUTESCLASSES, {"metadata": metadata, "driverName": "csi.example.com"}
+                VOLUMEATTRIBUTESCLASSES,
+                {"metadata": metadata, "driverName": "csi.example.com", "parameters": {"iops": "100"}},
             )
         await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeAttributesClassName="used"))
         await harness.client.create(PERSISTENTVOLUMES, volume("v", volumeAttributesClassName="used"))

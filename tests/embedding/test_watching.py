@@ -11,7 +11,7 @@ from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.embedding.watching import watch_changes
 from orchestrator.store.protocol import Refusal
-from tests.controllers.harness import ControllerHarness
+from tests.harness import InformerHarness
 
 ALL = WatchQuery(CONFIGMAPS)
 
@@ -21,7 +21,7 @@ def make_config_map(name: str) -> Object:
 
 
 async def test_an_iterator_that_lags_gets_each_change_once_and_the_watch_resumes_when_it_has_caught_up() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         changes = watch_changes(harness.system, harness.client, ALL, harness.fake_api.revision)
         await harness.client.create(CONFIGMAPS, make_config_map("c0"))
         names = [(await anext(changes)).object.metadata.name]
@@ -37,7 +37,7 @@ async def test_an_iterator_that_lags_gets_each_change_once_and_the_watch_resumes
 
 @pytest.mark.parametrize("reason", [Refusal.STOPPED, Refusal.COMPACTED])
 async def test_changes_that_are_no_longer_kept_are_an_error_and_not_skipped(reason: Refusal) -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         changes = watch_changes(harness.system, harness.client, ALL, harness.fake_api.revision)
         await harness.client.create(CONFIGMAPS, make_config_map("one"))
         await anext(changes)
@@ -50,7 +50,7 @@ async def test_changes_that_are_no_longer_kept_are_an_error_and_not_skipped(reas
 
 
 async def test_an_iterator_does_not_outwait_its_actor() -> None:
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         changes = watch_changes(harness.system, harness.client, ALL, harness.fake_api.revision)
         await harness.client.create(CONFIGMAPS, make_config_map("one"))
         await anext(changes)

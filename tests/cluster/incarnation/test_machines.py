@@ -11,14 +11,14 @@ from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, RESTORE
 from orchestrator.client.nodes.volumes import VolumeDirectory
 from orchestrator.cluster.incarnation.machines import AUDIT_SECONDS, NodeRecorder, VolumeAuditor
 from orchestrator.cluster.incarnation.record import read_incarnation_record, update_incarnation_record
-from tests.controllers.harness import ControllerHarness
 from tests.controllers.test_volumes import volume
 from tests.degradations import read_causes
+from tests.harness import InformerHarness
 
 
 @pytest.fixture
 async def harness():
-    async with ControllerHarness.start() as started:
+    async with InformerHarness.start() as started:
         yield started
 
 

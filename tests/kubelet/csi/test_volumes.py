@@ -40,9 +40,9 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.sources import VolumeSources
-from tests.controllers.harness import ControllerHarness
 from tests.csi.driver import NAME, TOPOLOGY, DirectoryDriver, fake_mount
 from tests.degradations import read_causes, run_in_actor
+from tests.harness import InformerHarness
 from tests.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
@@ -54,7 +54,7 @@ HANDLE = "volume-1"
 class CsiNodeHarness:
     """A node with a driver."""
 
-    def __init__(self, harness: ControllerHarness, folder: Path) -> None:
+    def __init__(self, harness: InformerHarness, folder: Path) -> None:
         self.client: Client = harness.client
         self.system = harness.system
         self.folder = folder
@@ -89,7 +89,7 @@ class CsiNodeHarness:
 @asynccontextmanager
 async def start_node(**driver: Any) -> AsyncIterator[CsiNodeHarness]:
     """Start a node with a registered driver. ``driver`` is the spec of the CSIDriver."""
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         with tempfile.TemporaryDirectory() as folder:
             node = CsiNodeHarness(harness, Path(folder))
             await harness.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": NODE}})

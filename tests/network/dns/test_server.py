@@ -15,7 +15,7 @@ from orchestrator.network.dns.server import (
     DnsServer,
     DnsStatus,
 )
-from tests.controllers.harness import ControllerHarness
+from tests.harness import InformerHarness
 from tests.http.limits.clients import ManualTime, RawClients, require_descriptors, run_until, settle
 
 pytestmark = pytest.mark.real_loop
@@ -25,7 +25,7 @@ QUERY = len(QUESTION).to_bytes(2, "big") + QUESTION
 
 @asynccontextmanager
 async def start_dns():
-    async with ControllerHarness.start() as harness:
+    async with InformerHarness.start() as harness:
         make_server = partial(DnsServer, harness.informers, domain="cluster.local", host="127.0.0.1", port=0)
         server = await harness.system.spawn(make_server)
         with RawClients((await server.ask(DnsStatus())).port) as clients:
