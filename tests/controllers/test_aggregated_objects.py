@@ -15,7 +15,7 @@ from orchestrator.client.protocol import Target, Verb
 from orchestrator.controllers.accounts.namespace import NamespaceController
 from orchestrator.controllers.api.aggregated_client import AggregatedClient
 from orchestrator.controllers.api.garbage_collector import GarbageCollector
-from tests.controllers.harness import ControllerHarness
+from tests.controllers.harness import ControllerHarness, delay_informer
 
 GROUP = "wardle.example.com"
 POLL = 35.0
@@ -66,9 +66,14 @@ async def start_with_flunders(controller: Any) -> AsyncIterator[tuple[Controller
     async with ControllerHarness.start() as harness:
         spec = {"group": GROUP, "version": "v1", "service": {"namespace": "default", "name": "wardle"}}
         spec |= {"groupPriorityMinimum": 100, "versionPriority": 100}
-        created = await harness.client.create(APISERVICES, {"metadata": {"name": f"v1.{GROUP}"}, "spec": spec})
+        await harness.client.create(APISERVICES, {"metadata": {"name": f"v1.{GROUP}"}, "spec": spec})
+        await harness.settle()
+        # No Service leads to ``server``, so the API server's next check resets this status. The cache does not follow.
         status = {"conditions": [{"type": "Available", "status": "True"}]}
-        await harness.client.update_status(APISERVICES, created | {"status": status})
+        await harness.client.patch(APISERVICES, f"v1.{GROUP}", "", {"status": status}, subresource="status")
+        harness.informers = harness.create_informers(
+            lambda informer: delay_informer(informer, 3600.0 if informer._cache.kind == APISERVICES else 0.0)
+        )
         await harness.start_controller(controller, send_aggregated=server)
         yield harness, server
 

@@ -174,9 +174,7 @@ async def test_the_progress_of_a_job_is_no_work_for_its_cronjob() -> None:
             await harness.settle(1.0)
         assert harness.actors[0].statistics().reconciled == before
         (job,) = await harness.objects(JOBS)
-        await harness.client.update_status(
-            JOBS, {**job, "status": {"conditions": [{"type": "Complete", "status": "True"}]}}
-        )
+        await harness.client.update_status(JOBS, {**job, "status": finished_job_status(harness.system.clock.time())})
         await harness.settle(1.0)
         assert "active" not in await get_cronjob_status(harness)
 
@@ -323,8 +321,8 @@ async def test_finished_and_missing_jobs_leave_the_active_list_with_an_event() -
         await harness.client.create(CRONJOBS, cronjob())
         await harness.settle(121.0)
         first, second = await harness.objects(JOBS)
-        await harness.client.delete(JOBS, second["metadata"]["name"], "default")
-        ended = {"conditions": [{"type": "Failed", "status": "True"}]}
+        await harness.client.delete(JOBS, second["metadata"]["name"], "default", propagation="Background")
+        ended = finished_job_status(harness.system.clock.time(), "Failed")
         await harness.client.update_status(JOBS, {**first, "status": ended})
         await harness.settle(1.0)
         status = await get_cronjob_status(harness)

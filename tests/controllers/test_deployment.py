@@ -196,8 +196,7 @@ async def test_a_hash_collision_is_counted_and_leads_to_another_name() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
         await harness.start_controller(DeploymentController)
-        paused = deployment(replicas=1, paused=True)
-        await harness.client.create(DEPLOYMENTS, paused)
+        paused = await harness.client.create(DEPLOYMENTS, deployment(replicas=1, paused=True))
         await harness.settle()
         from orchestrator.controllers.workloads.deployment_revisions import template_hash
 

@@ -12,7 +12,7 @@ from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.job import JobController
 from orchestrator.controllers.jobs.pod import TRACKING_FINALIZER
-from tests.controllers.harness import ControllerHarness, bare_pod, template
+from tests.controllers.harness import ControllerHarness, bare_pod, finished_job_status, template
 
 HOLD_FINALIZER = "example.com/hold"
 INDEX = "batch.kubernetes.io/job-completion-index"
@@ -47,8 +47,14 @@ async def finish_pods(harness: ControllerHarness, phase: str, pods: list[Object]
         await harness.client.update_status(PODS, {**pod, "status": pod_status})
 
 
+async def bind_pod(harness: ControllerHarness, pod: Object) -> None:
+    name = pod["metadata"]["name"]
+    binding = {"metadata": {"name": name}, "target": {"name": "n0"}}
+    await harness.client.create_sub(PODS, name, "default", "binding", binding)
+
+
 async def hold_pod(harness: ControllerHarness, pod: Object) -> None:
-    """Keep the pod after its deletion, because a pod without a node has no grace period."""
+    """Keep the pod after its grace period."""
     change = {"metadata": {"finalizers": [*pod["metadata"]["finalizers"], HOLD_FINALIZER]}}
     await harness.client.patch(PODS, pod["metadata"]["name"], "default", change)
 
@@ -214,10 +220,7 @@ async def test_a_failure_policy_fails_the_job_on_an_exit_code() -> None:
         )
         await harness.settle()
         first, second = await list_active_pods(harness)
-        await harness.client.create_sub(
-            PODS, second["metadata"]["name"], "default", "binding", {"target": {"name": "n0"}}
-        )
-        await hold_pod(harness, second)
+        await bind_pod(harness, second)
         await finish_pods(harness, "Failed", [first], 42)
         await harness.settle()
         assert await get_true_conditions(harness) == {"FailureTarget": "PodFailurePolicy"}
@@ -286,7 +289,7 @@ async def test_with_replacement_policy_failed_a_pod_is_replaced_after_its_end() 
         await harness.client.create(JOBS, job(completions=1, parallelism=1, podReplacementPolicy="Failed"))
         await harness.settle()
         (pod,) = await list_active_pods(harness)
-        await harness.client.create_sub(PODS, pod["metadata"]["name"], "default", "binding", {"target": {"name": "n0"}})
+        await bind_pod(harness, pod)
         await harness.client.delete(PODS, pod["metadata"]["name"], "default")
         await harness.settle(15.0)
         assert len(await harness.objects(PODS)) == 1
@@ -301,11 +304,11 @@ async def test_a_pod_deleted_by_its_kubelet_without_a_final_phase_counts_as_ende
         await harness.settle()
         (pod,) = await list_active_pods(harness)
         name = pod["metadata"]["name"]
-        await harness.client.create_sub(PODS, name, "default", "binding", {"target": {"name": "n0"}})
+        await bind_pod(harness, pod)
         await hold_pod(harness, pod)
         await harness.settle(10.0)
         assert await get_true_conditions(harness) == {"FailureTarget": "DeadlineExceeded"}
-        await harness.client.patch(PODS, name, "default", {"metadata": {"deletionGracePeriodSeconds": 0}})
+        await harness.client.delete(PODS, name, "default", grace_seconds=0)
         await harness.settle()
         assert (await get_true_conditions(harness))["Failed"] == "DeadlineExceeded"
         assert [pod["metadata"]["finalizers"] for pod in await harness.objects(PODS)] == [[HOLD_FINALIZER]]
@@ -402,9 +405,7 @@ async def test_the_backoff_begins_when_the_last_sidecar_has_ended() -> None:
 async def test_the_pods_of_a_finished_job_of_another_controller_keep_their_finalizer() -> None:
     async with ControllerHarness.start() as harness:
         owner = await harness.client.create(JOBS, job(managedBy="example.com/queue"))
-        await harness.client.update_status(
-            JOBS, {**owner, "status": {"conditions": [{"type": "Complete", "status": "True"}]}}
-        )
+        await harness.client.update_status(JOBS, {**owner, "status": finished_job_status(harness.system.clock.time())})
         reference = {"apiVersion": "batch/v1", "kind": "Job", "name": "web", "uid": owner["metadata"]["uid"]}
         pod = bare_pod("web-1", {"app": "web"})
         pod["metadata"] |= {"ownerReferences": [reference | {"controller": True}], "finalizers": [TRACKING_FINALIZER]}

@@ -267,7 +267,8 @@ async def test_a_volume_attributes_class_is_kept_until_no_claim_or_volume_names_
                 {"metadata": metadata, "driverName": "csi.example.com", "parameters": {"iops": "100"}},
             )
         await harness.client.create(PERSISTENTVOLUMECLAIMS, claim(volumeAttributesClassName="used"))
-        await harness.client.create(PERSISTENTVOLUMES, volume("v", volumeAttributesClassName="used"))
+        source = {"hostPath": None, "csi": {"driver": "csi.example.com", "volumeHandle": "v"}}
+        await harness.client.create(PERSISTENTVOLUMES, volume("v", volumeAttributesClassName="used", **source))
         await harness.settle()
         for name in ("free", "used"):
             await harness.client.delete(VOLUMEATTRIBUTESCLASSES, name)
