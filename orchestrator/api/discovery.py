@@ -12,33 +12,12 @@ import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 
+from orchestrator.api.lifecycle import load_apis
 from orchestrator.api.schema import PRERELEASE_APIS, Resource
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.version import NEWEST_MINOR
 
-GROUP_ORDER: Final = (
-    "apiregistration.k8s.io",
-    "apps",
-    "events.k8s.io",
-    "authentication.k8s.io",
-    "authorization.k8s.io",
-    "autoscaling",
-    "batch",
-    "certificates.k8s.io",
-    "networking.k8s.io",
-    "policy",
-    "rbac.authorization.k8s.io",
-    "storage.k8s.io",
-    "admissionregistration.k8s.io",
-    "apiextensions.k8s.io",
-    "scheduling.k8s.io",
-    "coordination.k8s.io",
-    "node.k8s.io",
-    "discovery.k8s.io",
-    "flowcontrol.apiserver.k8s.io",
-    "internal.apiserver.k8s.io",
-    "resource.k8s.io",
-    "storagemigration.k8s.io",
-)
+GROUP_ORDER: Final = load_apis(NEWEST_MINOR).groups
 """If several groups have a resource of the same name, clients take the first. Groups not listed here follow by name."""
 
 AGGREGATED_VERSION: Final = "apidiscovery.k8s.io/v2"

@@ -10,6 +10,7 @@ from orchestrator.api.features.gated_rules import apply_gates
 from orchestrator.api.features.gates import list_default_gates
 from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import Rules, spec_changed
+from orchestrator.version import DEFAULT_MINOR
 
 __all__ = ["Rules", "build_generic_rules", "find_rules"]
 
@@ -48,15 +49,15 @@ def _find_registered_rules(group: str, kind: str) -> Rules | None:
 
 
 @lru_cache(MAX_CACHED_RULES)
-def find_rules(group: str, kind: str, gates: frozenset[str] | None = None) -> Rules:
+def find_rules(group: str, kind: str, gates: frozenset[str] | None = None, minor: int = DEFAULT_MINOR) -> Rules:
     """The rules of a built-in kind, or generic ones if no module has any.
 
-    ``gates`` are the feature gates that are on; None means the defaults of the latest version.
+    ``gates`` are the feature gates that are on; None means the defaults of Kubernetes 1.``minor``.
     """
     registered = _find_registered_rules(group, kind)
     if registered is not None:
-        return apply_gates(registered, list_default_gates() if gates is None else gates)
-    for served in load_schema().resources:
+        return apply_gates(registered, list_default_gates(minor) if gates is None else gates, minor)
+    for served in load_schema(minor).resources:
         if (served.group, served.kind) == (group, kind):
             return build_generic_rules(
                 group, kind, namespaced=served.namespaced, has_status="status" in served.subresources

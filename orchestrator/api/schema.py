@@ -1,6 +1,6 @@
 """The schema of the Kubernetes API: resources, and the types by which objects are validated, merged and encoded.
 
-`load_schema()` reads `generated/schema.msgpack.gz` once. Each type is decoded at its first use.
+`load_schema()` reads the `schema.msgpack.gz` of a release once. Each type is decoded at its first use.
 `build_type_from_openapi` makes the types of custom resources in the same form, so that they are checked and merged by
 the same code.
 """
@@ -12,10 +12,13 @@ import gzip
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import cache
-from importlib.resources import files
-from typing import Any, Final, Literal, NamedTuple
+from typing import Any, Final, Literal
 
 import msgspec
+
+from orchestrator.api.generated import read_generated_file
+from orchestrator.api.lifecycle import load_apis
+from orchestrator.version import DEFAULT_MINOR, RELEASES, find_release_minor
 
 Kind = Literal[
     "object",
@@ -67,6 +70,7 @@ class Type:
 
     __slots__ = (
         "conforms",
+        "declaration",
         "embedded",
         "enum",
         "fields",
@@ -93,6 +97,8 @@ class Type:
         self.kind: Kind = kind
         self.name = name
         """The OpenAPI name (``io.k8s.api.core.v1.Pod``); empty for unnamed types."""
+        self.declaration = self
+        """A named type without the merge settings of the field that has it."""
         self.fields: dict[str, Field] = {}
         """The fields of an object by JSON name, in the order of the Go source. Embedded structs are flattened."""
         self.own_fields: tuple[Field, ...] = ()
@@ -247,7 +253,9 @@ class Resource:
     verbs: tuple[str, ...] = ()
     subresources: Mapping[str, Subresource] = field(default_factory=dict)
     gates: frozenset[str] | None = field(default=None, compare=False, repr=False, kw_only=True)
-    """The feature gates that are on at the server of this resource. None means the defaults of the latest version."""
+    """The feature gates that are on at the server of this resource. None means the defaults of its version."""
+    minor: int = field(default=DEFAULT_MINOR, compare=False, repr=False, kw_only=True)
+    """The server of this resource serves Kubernetes 1.``minor``."""
     api_version: str = field(init=False, compare=False, repr=False)
     """``v1`` or ``apps/v1``."""
 
@@ -271,34 +279,7 @@ METRICS_RESOURCES: Final = (
 """Metrics resources. They are computed for each request and never stored, and have no type in the schema."""
 
 
-class PrereleaseApi(NamedTuple):
-    """An alpha or beta version of a kind. Kubernetes serves it from 1.``first_minor`` to 1.``last_minor``."""
-
-    group: str
-    version: str
-    kind: str
-    first_minor: int
-    last_minor: int
-
-
-PRERELEASE_APIS: Final = (
-    PrereleaseApi("admissionregistration.k8s.io", "v1alpha1", "MutatingAdmissionPolicy", 32, 37),
-    PrereleaseApi("admissionregistration.k8s.io", "v1alpha1", "MutatingAdmissionPolicyBinding", 32, 37),
-    PrereleaseApi("admissionregistration.k8s.io", "v1beta1", "MutatingAdmissionPolicy", 34, 39),
-    PrereleaseApi("admissionregistration.k8s.io", "v1beta1", "MutatingAdmissionPolicyBinding", 34, 39),
-    PrereleaseApi("certificates.k8s.io", "v1alpha1", "ClusterTrustBundle", 26, 36),
-    PrereleaseApi("certificates.k8s.io", "v1beta1", "ClusterTrustBundle", 33, 39),
-    PrereleaseApi("networking.k8s.io", "v1beta1", "IPAddress", 31, 36),
-    PrereleaseApi("networking.k8s.io", "v1beta1", "ServiceCIDR", 31, 36),
-    PrereleaseApi("resource.k8s.io", "v1alpha3", "DeviceTaintRule", 33, 38),
-    PrereleaseApi("resource.k8s.io", "v1beta2", "DeviceClass", 33, 38),
-    PrereleaseApi("resource.k8s.io", "v1beta2", "DeviceTaintRule", 36, 41),
-    PrereleaseApi("resource.k8s.io", "v1beta2", "ResourceClaim", 33, 38),
-    PrereleaseApi("resource.k8s.io", "v1beta2", "ResourceClaimTemplate", 33, 38),
-    PrereleaseApi("resource.k8s.io", "v1beta2", "ResourceSlice", 33, 38),
-    PrereleaseApi("storage.k8s.io", "v1beta1", "VolumeAttributesClass", 31, 36),
-    PrereleaseApi("storagemigration.k8s.io", "v1beta1", "StorageVersionMigration", 35, 39),
-)
+PRERELEASE_APIS: Final = tuple({api[:3]: api for minor in RELEASES for api in load_apis(minor).prerelease}.values())
 """The versions that ``--runtime-config`` can turn on. Each has the fields and protobuf numbers of ``v1``, so it shares
 the type of ``v1`` and is stored as ``v1``."""
 
@@ -308,16 +289,17 @@ class Schema:
 
     def __init__(self, document: Mapping[str, Any]) -> None:
         self.kubernetes: str = document["kubernetes"]
+        self.minor = int(self.kubernetes.partition(".")[2])
         self._encoded_types: Mapping[str, bytes] = document["types"]
         self._kinds = {(group, version, kind): name for group, version, kind, name in document["kinds"]}
         self._kinds |= {
             (api.group, api.version, kind): self._kinds[api.group, "v1", kind]
-            for api in PRERELEASE_APIS
+            for api in load_apis(self.minor).prerelease
             for kind in (api.kind, f"{api.kind}List")
         }
         self._types: dict[str, Type] = {}
         self._scalars: dict[str, Type] = {}
-        self._set_resources(tuple(_decode_resource(record) for record in document["resources"]))
+        self._set_resources(tuple(_decode_resource(record, self.minor) for record in document["resources"]))
 
     def with_resources(self, resources: tuple[Resource, ...]) -> Schema:
         """A schema that has other resources and shares the types of this schema."""
@@ -369,6 +351,7 @@ class Schema:
             else:
                 resolved = Type(kind, name)
                 self._add_fields(resolved, content)
+            resolved.declaration = resolved
             resolved.enum = tuple(enum)
             resolved.gvks = tuple((group, version, kind) for group, version, kind in gvks)
             resolved.map_type = map_type
@@ -419,7 +402,7 @@ def _apply_markers(plain: Type, markers: Mapping[str, Any]) -> Type:
     return marked
 
 
-def _decode_resource(record: list[Any]) -> Resource:
+def _decode_resource(record: list[Any], minor: int) -> Resource:
     group, version, kind, plural, singular, namespaced, short_names, categories, verbs, subresources = record
     return Resource(
         group,
@@ -431,6 +414,7 @@ def _decode_resource(record: list[Any]) -> Resource:
         short_names=tuple(short_names),
         categories=tuple(categories),
         verbs=tuple(verbs),
+        minor=minor,
         subresources={
             name: Subresource(name, tuple(subresource_verbs), *gvk)
             for name, (subresource_verbs, *gvk) in sorted(subresources.items())
@@ -438,8 +422,11 @@ def _decode_resource(record: list[Any]) -> Resource:
     )
 
 
+def load_schema(minor: int = DEFAULT_MINOR) -> Schema:
+    """The built-in API of the release that serves Kubernetes 1.``minor``. It is read once and shared."""
+    return _read_schema(find_release_minor(minor))
+
+
 @cache
-def load_schema() -> Schema:
-    """The built-in API. It is read once and shared."""
-    packed = (files(__package__) / "generated" / "schema.msgpack.gz").read_bytes()
-    return Schema(msgspec.msgpack.decode(gzip.decompress(packed)))
+def _read_schema(minor: int) -> Schema:
+    return Schema(msgspec.msgpack.decode(gzip.decompress(read_generated_file("schema.msgpack.gz", minor))))

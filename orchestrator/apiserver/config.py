@@ -10,7 +10,7 @@ from orchestrator.api.features.selection import Features
 from orchestrator.apiserver.admission.pod_security.policy import NO_SETTINGS, PodSecuritySettings
 from orchestrator.apiserver.aggregation.front_proxy import FrontProxy
 from orchestrator.client.nodes.incarnation import Incarnation
-from orchestrator.version import KUBERNETES_VERSION
+from orchestrator.version import format_git_version
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.admission.static_manifests import StaticManifests
@@ -19,9 +19,6 @@ if TYPE_CHECKING:
     from orchestrator.apiserver.authentication.static_tokens import StaticTokenReader
     from orchestrator.apiserver.authorization.configuration import Authorizers
     from orchestrator.apiserver.webhook_service import WebhookService
-
-GIT_VERSION = KUBERNETES_VERSION
-"""The Kubernetes release whose API is served; clients compare major and minor with their own."""
 
 ADMISSION_ORDER = (
     "NamespaceLifecycle",
@@ -85,7 +82,6 @@ class ServerConfig:
     audiences: tuple[str, ...] = ("https://kubernetes.default.svc.cluster.local",)
     features: Features = field(default_factory=Features)
     """The emulated version of Kubernetes, the feature gates and the served resources."""
-    git_version: str = GIT_VERSION
     git_commit: str = "0000000000000000000000000000000000000000"
     build_date: str = "2026-01-01T00:00:00Z"
     read_identity: Callable[[], tuple[str, Incarnation | None]] = lambda: ("", None)
@@ -135,6 +131,11 @@ class ServerConfig:
 
     audit: AuditSettings | None = None
     """The settings of the audit log; None if nothing is recorded."""
+
+    @property
+    def git_version(self) -> str:
+        """The Kubernetes release whose API is served; clients compare major and minor with their own."""
+        return format_git_version(self.features.minor)
 
     @property
     def major(self) -> str:

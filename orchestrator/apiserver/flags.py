@@ -9,7 +9,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from orchestrator.api.features.selection import Features
+    from orchestrator.version import DEFAULT_MINOR
+from orchestrator.api.features.selection import Features
 
 
 class FlagError(ValueError):
@@ -124,7 +125,7 @@ def read_features(flags: Mapping[str, Any], *, apiserver_only: bool = True) -> F
     if not any(flags.get(flag) for flag in FEATURE_FLAGS):
         return Features()
     with _attribute_errors_to("emulated-version"):
-        minor = gates.parse_version(flags.get("emulated-version") or f"1.{gates.LATEST_MINOR}")
+        minor = gates.parse_version(flags.get("emulated-version") or f"1.{DEFAULT_MINOR}")
     with _attribute_errors_to("feature-gates"):
         switches = gates.parse_switches(flags.get("feature-gates", ""))
         enabled = gates.resolve_gates(minor, switches)
@@ -133,7 +134,7 @@ def read_features(flags: Mapping[str, Any], *, apiserver_only: bool = True) -> F
         api_switches = gates.parse_switches(flags.get("runtime-config", ""), bare_is_true=True)
         resources = apis.select_resources(minor, enabled, api_switches)
     warnings = support.list_gate_warnings(minor, enabled) if switches else []
-    if missing := apis.list_missing_apis(enabled, api_switches):
+    if missing := apis.list_missing_apis(minor, enabled, api_switches):
         warnings.append(f"Podium does not implement these APIs: {', '.join(missing)}")
     return Features(minor, enabled, resources, tuple(warnings))
 

@@ -28,7 +28,7 @@ IGNORE = "Ignore"
 def rules_of(resource: Resource) -> Rules:
     if isinstance(resource, CustomResource):
         return resource.rules
-    return find_rules(resource.group, resource.kind, resource.gates)
+    return find_rules(resource.group, resource.kind, resource.gates, resource.minor)
 
 
 def get_schema_type(kinds: ResourceCatalog, resource: Resource) -> Type:

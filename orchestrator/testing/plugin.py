@@ -22,8 +22,9 @@ import pytest
 from actors.testing.seed import parse_seed
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.private_files import write_private_file
+from orchestrator.version import DEFAULT_MINOR
 
-VERSION = "1.37"
+VERSION = f"1.{DEFAULT_MINOR}"
 """The version of Kubernetes that is served by default."""
 DEFAULT_NODES = 3
 DEFAULT_SEED = 1
@@ -31,7 +32,7 @@ FIXTURES = ("cluster", "kube_client", "kubeconfig")
 HTTPS_FIXTURES = ("kubeconfig", "shared_cluster", "shared_kubeconfig")
 """Fixtures that need a cluster with an HTTPS port."""
 MARKER_HELP = (
-    "cluster(nodes=3, clock='virtual', seed=None, serve=False, shared=False, version='1.37', cpu='', memory=''): "
+    f"cluster(nodes=3, clock='virtual', seed=None, serve=False, shared=False, version='{VERSION}', cpu='', memory=''): "
     "how the cluster of a test is made"
 )
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.api.features.apis import MISSING_APIS
 from orchestrator.api.features.support import load_support
+from orchestrator.api.lifecycle import load_apis
 from orchestrator.api.openapi.documents import build_openapi_v3
 from orchestrator.apiserver.flags import read_features
 from tests.oracle.podium import collect_responses, serve_podium
@@ -23,7 +23,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
 def test_every_gate_of_the_real_server_has_a_statement_of_support():
-    assert load_support().keys() == load_variant("1.37")["gates"].keys()
+    assert load_support().keys() >= load_variant("1.37")["gates"].keys()
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
@@ -39,8 +39,9 @@ def test_discovery_and_gated_requests_agree(variant, tmp_path):
         discovery, responses = read_discovery(server), send_gate_cases(server)
     assert discovery["version"] == recorded["version"]
     served = {path: entry for path, entry in discovery["resources"].items() if not path.startswith("metrics.k8s.io/")}
+    missing = load_apis(read_features(VARIANTS[variant]).minor).missing
     expected = {
-        path: entry for path, entry in recorded["resources"].items() if path.removesuffix("/status") not in MISSING_APIS
+        path: entry for path, entry in recorded["resources"].items() if path.removesuffix("/status") not in missing
     }
     assert served == expected
     known = load_known_differences(variant)

@@ -267,7 +267,7 @@ def test_a_seed_for_a_served_cluster_is_refused(tmp_path: Path) -> None:
 
 def test_an_unsupported_version_is_refused(tmp_path: Path) -> None:
     source = "import pytest\n@pytest.mark.cluster(version='1.20')\nasync def test_it(cluster): ...\n"
-    assert "expected a Kubernetes version from 1.34 to 1.37" in run_pytest_in(
+    assert "expected a Kubernetes version from 1.34 to 1.38" in run_pytest_in(
         tmp_path, source, "-p", "no:asyncio", code=1
     )
 

@@ -20,6 +20,7 @@ from orchestrator.api.schema import Field, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import QuantityError, canonical_quantity
 from orchestrator.apimachinery.quoting import shorten_quotation
+from orchestrator.version import DEFAULT_MINOR
 
 MAGIC: Final = b"k8s\x00"
 """The first bytes of every body."""
@@ -59,10 +60,10 @@ class _FieldDecoder:
 _MessagePlan = dict[int, _FieldDecoder]
 
 
-def decode(body: bytes) -> Object:
+def decode(body: bytes, minor: int = DEFAULT_MINOR) -> Object:
     """Decodes an object in its envelope, and sets kind and apiVersion. Raises `ProtobufError`."""
     try:
-        return _decode_envelope(body, 0, len(body), 0)
+        return _decode_envelope(body, 0, len(body), 0, minor)
     except IndexError:
         raise ProtobufError("unexpected EOF") from None
     except (UnicodeDecodeError, OverflowError, QuantityError, BodyParseError, struct.error) as error:
@@ -79,7 +80,7 @@ def decode_message(data: bytes, type: Type) -> Object:
         raise ProtobufError(f"proto: {error}") from None
 
 
-def _decode_envelope(data: bytes, start: int, end: int, depth: int) -> Object:
+def _decode_envelope(data: bytes, start: int, end: int, depth: int, minor: int = DEFAULT_MINOR) -> Object:
     if data[start : start + len(MAGIC)] != MAGIC:
         expected = " ".join(map(str, MAGIC))
         raise ProtobufError(f"provided data does not appear to be a protobuf message, expected prefix [{expected}]")
@@ -90,11 +91,11 @@ def _decode_envelope(data: bytes, start: int, end: int, depth: int) -> Object:
     if unknown.get("contentEncoding"):
         raise ProtobufError(f"content encoding {shorten_quotation(unknown['contentEncoding'])!r} is not supported")
     group, _, version = api_version.rpartition("/")
-    if not load_schema().has_type(group, version, kind):
+    if not load_schema(minor).has_type(group, version, kind):
         kind, api_version = shorten_quotation(kind), shorten_quotation(api_version)
         raise ProtobufError(f'no kind "{kind}" is registered for version "{api_version}"')
     content_fields = _decode_fields(
-        content, start, end, _build_message_plan(load_schema().type(group, version, kind)), depth
+        content, start, end, _build_message_plan(load_schema(minor).type(group, version, kind)), depth
     )
     return {"kind": kind, "apiVersion": api_version, **content_fields}
 

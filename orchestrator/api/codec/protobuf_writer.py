@@ -18,18 +18,19 @@ from orchestrator.api.codec.wire import encode_delimited_field, encode_string_fi
 from orchestrator.api.schema import Field, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.version import DEFAULT_MINOR
 
 _WIRES: Final = {"boolean": VARINT, "int32": VARINT, "int64": VARINT, "number": FIXED64}
 _NULLABLE: Final = frozenset({"bytes", "raw", "any"})
 """Kinds whose zero value in Go is nil: an absent value is not written, although the field is no pointer."""
 
 
-def encode(obj: Object) -> bytes:
+def encode(obj: Object, minor: int = DEFAULT_MINOR) -> bytes:
     """Encodes an object in its envelope. Raises KeyError if the schema does not have its kind."""
     api_version, kind = obj.get("apiVersion", ""), obj.get("kind", "")
     group, _, version = api_version.rpartition("/")
     meta = encode_string_field(1, api_version) + encode_string_field(2, kind)
-    raw = encode_message(obj, load_schema().type(group, version, kind))
+    raw = encode_message(obj, load_schema(minor).type(group, version, kind))
     return (
         MAGIC
         + encode_delimited_field(1, meta)

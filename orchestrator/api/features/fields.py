@@ -1,11 +1,19 @@
-"""The fields that feature gates guard. The API server drops such a field while its gate is off."""
+"""The fields that feature gates guard. The API server drops such a field while its gate is off.
+
+Most rows are generated from the markers in Kubernetes' types. ``UNMARKED_FIELDS`` has the others.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import cache
 from typing import Any, NamedTuple
 
+import orjson
+
+from orchestrator.api.generated import read_generated_file
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.version import DEFAULT_MINOR
 
 Location = tuple[str | int, ...]
 """The keys and list positions that lead to a value."""
@@ -27,12 +35,9 @@ EMBEDDED_SPECS = {
 """The types that several kinds contain, with their path in each kind."""
 
 CONTAINERS = "initContainers|containers|ephemeralContainers.*"
-_PROBES = f"{CONTAINERS}.livenessProbe|readinessProbe|startupProbe"
 _STATUSES = "status.initContainerStatuses|containerStatuses|ephemeralContainerStatuses.*"
-_PROJECTIONS = "volumes.*.projected.sources.*"
-_REQUESTS = ("devices.requests.*.exactly", "devices.requests.*.firstAvailable.*")
-_DEVICES = "spec.devices.*"
-_RESULTS = "status.allocation.devices.results.*"
+DEFAULTED_GATES = ("MaxUnavailableStatefulSet", "SELinuxMountReadWriteOncePod", "VolumeLimitScaling")
+"""The gates whose marked fields have a default."""
 
 
 class GatedField(NamedTuple):
@@ -63,77 +68,18 @@ def _find_mounts(obj: Object, volume_location: Location) -> Iterator[Location]:
                     yield (*spec_location, group, position, "volumeMounts", index)
 
 
-GATED_FIELDS = (
-    GatedField("AtomicWriteVolumeUserFields", POD_SPEC, "volumes.*.configMap|secret|downwardAPI|projected.defaultUser"),
-    GatedField("AtomicWriteVolumeUserFields", POD_SPEC, "volumes.*.configMap|secret|downwardAPI.items.*.user"),
-    GatedField("AtomicWriteVolumeUserFields", POD_SPEC, f"{_PROJECTIONS}.configMap|secret|downwardAPI.items.*.user"),
-    GatedField(
-        "AtomicWriteVolumeUserFields",
-        POD_SPEC,
-        f"{_PROJECTIONS}.serviceAccountToken|clusterTrustBundle|podCertificate.user",
-    ),
-    GatedField("ClusterTrustBundleProjection", POD_SPEC, f"{_PROJECTIONS}.clusterTrustBundle"),
-    GatedField("ContainerRestartRules", POD_SPEC, f"{CONTAINERS}.restartPolicyRules"),
+UNMARKED_FIELDS = (
     GatedField("ContainerRestartRules", POD_SPEC, "containers|ephemeralContainers.*.restartPolicy"),
     GatedField("ContainerRestartRules", POD_SPEC, "initContainers.*.restartPolicy", lambda policy: policy != "Always"),
     GatedField("ContainerStopSignals", POD_SPEC, f"{CONTAINERS}.lifecycle.stopSignal", drops_empty_parent=True),
-    GatedField("CoordinatedLeaderElection", "Lease", "spec.strategy|preferredHolder"),
-    GatedField("CRDObservedGenerationTracking", "CustomResourceDefinition", "status.observedGeneration"),
-    GatedField("CRDObservedGenerationTracking", "CustomResourceDefinition", "status.conditions.*.observedGeneration"),
     GatedField(
         "CrossNamespaceVolumeDataSource",
         "PersistentVolumeClaim",
         "spec.dataSourceRef",
         lambda reference: bool(reference.get("namespace")),
     ),
-    GatedField("CSIServiceAccountTokenSecrets", "CSIDriver", "spec.serviceAccountTokenInSecrets"),
-    GatedField("CSIVolumeHealth", "CSINode", "status.storageHealth"),
-    GatedField("CSIVolumeHealth", "PersistentVolumeClaim", "status.healthStatus"),
-    GatedField("CSIVolumeHealth", "Pod", "status.volumeHealth"),
     GatedField("DeploymentReplicaSetTerminatingReplicas", "Deployment", "status.terminatingReplicas"),
     GatedField("DeploymentReplicaSetTerminatingReplicas", "ReplicaSet", "status.terminatingReplicas"),
-    GatedField("DRAAdminAccess", CLAIM_SPEC, "devices.requests.*.exactly.adminAccess"),
-    GatedField("DRAAdminAccess", "ResourceClaim", f"{_RESULTS}.adminAccess"),
-    *(GatedField("DRAConsumableCapacity", CLAIM_SPEC, f"{request}.capacity") for request in _REQUESTS),
-    GatedField("DRAConsumableCapacity", CLAIM_SPEC, "devices.constraints.*.distinctAttribute"),
-    GatedField("DRAConsumableCapacity", "ResourceClaim", f"{_RESULTS}.shareID|consumedCapacity"),
-    GatedField("DRAConsumableCapacity", "ResourceClaim", "status.devices.*.shareID"),
-    GatedField("DRAConsumableCapacity", "ResourceSlice", f"{_DEVICES}.allowMultipleAllocations"),
-    GatedField("DRAConsumableCapacity", "ResourceSlice", f"{_DEVICES}.capacity.*.requestPolicy"),
-    *(GatedField("DRADerivedAttributes", CLAIM_SPEC, f"{request}.derivedAttributes") for request in _REQUESTS),
-    GatedField("DRADeviceBindingConditions", "ResourceClaim", f"{_RESULTS}.bindingConditions|bindingFailureConditions"),
-    GatedField("DRADeviceBindingConditions", "ResourceClaim", "status.allocation.allocationTimestamp"),
-    GatedField(
-        "DRADeviceBindingConditions",
-        "ResourceSlice",
-        f"{_DEVICES}.bindingConditions|bindingFailureConditions|bindsToNode",
-    ),
-    GatedField("DRADeviceCompatibilityGroups", "ResourceSlice", f"{_DEVICES}.consumesCounters.*.compatibilityGroups"),
-    *(GatedField("DRADeviceTaints", CLAIM_SPEC, f"{request}.tolerations") for request in _REQUESTS),
-    GatedField("DRADeviceTaints", "ResourceSlice", f"{_DEVICES}.taints"),
-    GatedField("DRAExtendedResource", "DeviceClass", "spec.extendedResourceName"),
-    GatedField("DRAExtendedResource", "Pod", "status.extendedResourceClaimStatus"),
-    GatedField("DRAListTypeAttributes", "ResourceSlice", f"{_DEVICES}.attributes.*.bools|ints|strings|versions"),
-    GatedField("DRANodeAllocatableResources", "Pod", "status.nodeAllocatableResourceClaimStatuses"),
-    GatedField("DRANodeAllocatableResources", "ResourceSlice", f"{_DEVICES}.nodeAllocatableResources"),
-    GatedField("DRAOptionalNodeOperations", "ResourceClaim", f"{_RESULTS}.skipNodeOperations"),
-    GatedField("DRAOptionalNodeOperations", "ResourceSlice", "spec.skipNodeOperations"),
-    GatedField("DRAPartitionableDevices", "ResourceSlice", "spec.sharedCounters|perDeviceNodeSelection"),
-    GatedField(
-        "DRAPartitionableDevices", "ResourceSlice", f"{_DEVICES}.consumesCounters|nodeName|nodeSelector|allNodes"
-    ),
-    GatedField("DRAPartitionableDevicesType", "ResourceSlice", "spec.partitionTypeAttribute"),
-    GatedField("DRAPrioritizedList", CLAIM_SPEC, "devices.requests.*.firstAvailable"),
-    GatedField("DRAResourceClaimDeviceStatus", "ResourceClaim", "status.devices"),
-    GatedField("EmptyDirVolumeMode", POD_SPEC, "volumes.*.emptyDir.mode"),
-    GatedField("EnvFiles", POD_SPEC, f"{CONTAINERS}.env.*.valueFrom.fileKeyRef"),
-    GatedField("EvictionRequestAPI", POD_SPEC, "evictionResponders"),
-    GatedField("GenericWorkload", POD_SPEC, "schedulingGroup"),
-    GatedField("GRPCContainerProbeTLS", POD_SPEC, f"{_PROBES}.grpc.mode"),
-    GatedField("H2CContainerProbe", POD_SPEC, f"{_PROBES}.httpGet.protocol"),
-    GatedField("H2CContainerProbe", POD_SPEC, f"{CONTAINERS}.lifecycle.postStart|preStop.httpGet.protocol"),
-    GatedField("HostnameOverride", POD_SPEC, "hostnameOverride"),
-    GatedField("HPAConfigurableTolerance", "HorizontalPodAutoscaler", "spec.behavior.scaleUp|scaleDown.tolerance"),
     GatedField(
         "ImageVolume",
         POD_SPEC,
@@ -143,30 +89,20 @@ GATED_FIELDS = (
         find_dependents=_find_mounts,
     ),
     GatedField("ImageVolumeWithDigest", "Pod", f"{_STATUSES}.volumeMounts.*.volumeStatus"),
-    GatedField("InPlacePodLevelResourcesVerticalScaling", "Pod", "status.resources|allocatedResources"),
-    GatedField("InPlacePodVerticalScaling", POD_SPEC, f"{CONTAINERS}.resizePolicy"),
-    GatedField("InPlacePodVerticalScalingSchedulerPreemption", "Node", "spec.podPreemptionPolicy"),
     GatedField("JobManagedBy", "Job", "spec.managedBy"),
-    GatedField("KubeletInUserNamespace", "Node", "status.nodeInfo.runningInUserNamespace"),
     GatedField("MatchLabelKeysInPodTopologySpread", POD_SPEC, "topologySpreadConstraints.*.matchLabelKeys"),
-    GatedField(
-        "MaxUnavailableStatefulSet", "StatefulSet", "spec.updateStrategy.rollingUpdate.maxUnavailable", has_default=True
-    ),
-    GatedField("MutableCSINodeAllocatableCount", "CSIDriver", "spec.nodeAllocatableUpdatePeriodSeconds"),
-    GatedField("MutableCSINodeAllocatableCount", "VolumeAttachment", "status.attachError|detachError.errorCode"),
-    GatedField("NodeDeclaredFeatures", "Node", "status.declaredFeatures"),
-    GatedField("PodCertificateRequest", POD_SPEC, f"{_PROJECTIONS}.podCertificate"),
-    GatedField("PodLevelResources", POD_SPEC, "resources"),
-    GatedField("ResourceHealthStatus", "Pod", f"{_STATUSES}.allocatedResourcesStatus"),
-    GatedField("ResourceHealthStatusMessage", "Pod", f"{_STATUSES}.allocatedResourcesStatus.*.resources.*.message"),
-    GatedField("SELinuxChangePolicy", POD_SPEC, "securityContext.seLinuxChangePolicy"),
-    GatedField("SELinuxMountReadWriteOncePod", "CSIDriver", "spec.seLinuxMount", has_default=True),
+    GatedField("PodCertificateRequest", POD_SPEC, "volumes.*.projected.sources.*.podCertificate"),
     GatedField("UserNamespacesSupport", POD_SPEC, "hostUsers"),
-    GatedField("VolumeBindMountOptions", POD_SPEC, f"{CONTAINERS}.volumeMounts.*.bindMountOptions"),
-    GatedField("VolumeLimitScaling", "CSIDriver", "spec.preventPodSchedulingIfMissing", has_default=True),
-    GatedField("WorkloadWithJob", "CronJob", "spec.jobTemplate.spec.scheduling"),
-    GatedField("WorkloadWithJob", "Job", "spec.scheduling"),
 )
+"""The fields that kube-apiserver drops although they have no marker, or only for some values."""
+
+
+@cache
+def list_gated_fields(minor: int = DEFAULT_MINOR) -> tuple[GatedField, ...]:
+    """The gated fields of the release that serves Kubernetes 1.``minor``."""
+    rows = orjson.loads(read_generated_file("gated_fields.json", minor))
+    marked = (GatedField(gate, holder, path, has_default=gate in DEFAULTED_GATES) for gate, holder, path in rows)
+    return (*marked, *UNMARKED_FIELDS)
 
 
 def locate_in_kind(holder: str, path: str, kind: str) -> str | None:

@@ -8,22 +8,22 @@ from functools import partial
 from typing import Any
 
 from orchestrator.api.features.dropping import DisabledFields, remove_matches
-from orchestrator.api.features.fields import EMBEDDED_SPECS, GATED_FIELDS, POD_SPEC, locate_in_kind
+from orchestrator.api.features.fields import EMBEDDED_SPECS, POD_SPEC, list_gated_fields, locate_in_kind
 from orchestrator.api.features.restrictions import REPLACED_RULES, RESTRICTIONS, Restriction
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path
 
 
-def apply_gates(rules: Rules, gates: frozenset[str]) -> Rules:
-    """The rules of a kind on a server whose enabled gates are ``gates``."""
+def apply_gates(rules: Rules, gates: frozenset[str], minor: int) -> Rules:
+    """The rules of a kind on a server of Kubernetes 1.``minor`` whose enabled gates are ``gates``."""
     changes: dict[str, Any] = {}
     for gate, kind, replacements in REPLACED_RULES:
         if kind == rules.kind and gate not in gates:
             changes |= replacements
     fields = [
         field._replace(path=path)
-        for field in GATED_FIELDS
+        for field in list_gated_fields(minor)
         if field.gate not in gates and (path := locate_in_kind(field.holder, field.path, rules.kind))
     ]
     if fields:

@@ -1,16 +1,16 @@
-"""The feature gates of Kubernetes with their defaults in each version, read from ``generated/feature_gates.json``."""
+"""The feature gates of Kubernetes with their defaults in each version, read from ``feature_gates.json``."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
 from functools import cache
-from importlib.resources import files
 
 import msgspec
 
-OLDEST_MINOR = 34
-LATEST_MINOR = 37
+from orchestrator.api.generated import read_generated_file
+from orchestrator.version import DEFAULT_MINOR, NEWEST_MINOR, OLDEST_MINOR, RELEASES, find_release_minor
+
 GROUP_SWITCHES = {"AllAlpha": "Alpha", "AllBeta": "Beta"}
 """The names that set all gates of one maturity, except the gates that are set by their own names."""
 _BOOLEANS = {"1": True, "t": True, "true": True, "0": False, "f": False, "false": False}
@@ -36,25 +36,30 @@ class FeatureGate(msgspec.Struct, frozen=True, array_like=True):
 
 
 @cache
-def load_gates() -> Mapping[str, FeatureGate]:
-    text = (files("orchestrator.api") / "generated" / "feature_gates.json").read_bytes()
-    return msgspec.json.decode(text, type=dict[str, FeatureGate])
+def load_release_gates(minor: int) -> Mapping[str, FeatureGate]:
+    """The gates that can be set in a version: those of the release that serves it."""
+    return msgspec.json.decode(read_generated_file("feature_gates.json", minor), type=dict[str, FeatureGate])
 
 
 @cache
-def list_default_gates(minor: int = LATEST_MINOR) -> frozenset[str]:
-    """The gates that are on by default in a version."""
-    defaults = {
-        name: stage.default for name, gate in load_gates().items() for stage in gate.stages if stage.minor <= minor
-    }
-    return frozenset([name for name, default in defaults.items() if default])
+def load_gates() -> Mapping[str, FeatureGate]:
+    """The gates of all releases, in alphabetical order."""
+    gates = {name: gate for minor in RELEASES for name, gate in load_release_gates(minor).items()}
+    return {name: gates[name] for name in sorted(gates, key=str.lower)}
+
+
+@cache
+def list_default_gates(minor: int = DEFAULT_MINOR) -> frozenset[str]:
+    """The gates that are on by default in a version. A gate that Kubernetes has removed keeps its last default."""
+    gates = {**load_release_gates(DEFAULT_MINOR), **load_release_gates(minor)}
+    return frozenset([name for name, gate in gates.items() if (stage := gate.find_stage(minor)) and stage.default])
 
 
 def parse_version(text: str) -> int:
     """The minor number of a version such as ``1.35``, ``v1.35.2`` or ``kube=1.35``. Raises ``ValueError``."""
     match = re.fullmatch(r"(?:kube=)?v?1\.([0-9]{1,3})(?:\.[0-9]+)?", text.strip())
-    if match is None or not OLDEST_MINOR <= int(match[1]) <= LATEST_MINOR:
-        raise ValueError(f"expected a Kubernetes version from 1.{OLDEST_MINOR} to 1.{LATEST_MINOR}, found {text!r}")
+    if match is None or not OLDEST_MINOR <= int(match[1]) <= NEWEST_MINOR:
+        raise ValueError(f"expected a Kubernetes version from 1.{OLDEST_MINOR} to 1.{NEWEST_MINOR}, found {text!r}")
     return int(match[1])
 
 
@@ -78,21 +83,22 @@ def resolve_gates(minor: int, switches: Mapping[str, bool]) -> frozenset[str]:
     for name in switches:
         if name not in GROUP_SWITCHES:
             _check_switch(minor, name, enabled=switches[name])
+    gates = load_release_gates(minor)
     enabled = frozenset(
         name
-        for name, gate in load_gates().items()
+        for name, gate in gates.items()
         if (stage := gate.find_stage(minor)) and switches.get(name, by_maturity.get(stage.maturity, stage.default))
     )
     for name in sorted(enabled):
-        if missing := [required for required in load_gates()[name].requires if required not in enabled]:
+        if missing := [required for required in gates[name].requires if required not in enabled]:
             raise ValueError(f"the feature gate {name} is on, but needs {' and '.join(missing)}, which is off")
-    return enabled
+    return enabled | (list_default_gates(minor) - gates.keys())
 
 
 def _check_switch(minor: int, name: str, *, enabled: bool) -> None:
-    gate = load_gates().get(name)
+    gate = load_release_gates(minor).get(name)
     if gate is None:
-        raise ValueError(f"Kubernetes 1.{LATEST_MINOR} has no feature gate {name!r}")
+        raise ValueError(f"Kubernetes 1.{find_release_minor(minor)} has no feature gate {name!r}")
     stage = gate.find_stage(minor)
     if stage is None:
         raise ValueError(f"the feature gate {name} does not exist before Kubernetes 1.{gate.stages[0].minor}")

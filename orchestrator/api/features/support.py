@@ -10,13 +10,14 @@ from functools import cache
 from importlib.resources import files
 
 from orchestrator.api.features.apis import GATED_PLUGINS, GATED_RESOURCES
-from orchestrator.api.features.fields import GATED_FIELDS
+from orchestrator.api.features.fields import list_gated_fields
 from orchestrator.api.features.gates import GROUP_SWITCHES, list_default_gates
 from orchestrator.api.features.restrictions import REPLACED_RULES, RESTRICTIONS
+from orchestrator.version import RELEASES
 
 SWITCHED_GATES = frozenset(
     (
-        *(row.gate for row in GATED_FIELDS),
+        *(row.gate for minor in RELEASES for row in list_gated_fields(minor)),
         *(row.gate for row in RESTRICTIONS),
         *(gate for gate, _, _ in REPLACED_RULES),
         *GATED_RESOURCES.values(),

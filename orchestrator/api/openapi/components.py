@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, Final, Literal
 
-from orchestrator.api.schema import Resource, Type, load_schema
+from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery.encoded import Object
 
 Dialect = Literal[2, 3]
@@ -100,7 +100,7 @@ def build_components(roots: Iterable[Type], dialect: Dialect) -> dict[str, Objec
         if type.items is not None:
             pending.append(type.items)
         elif _is_component(type) and type.name not in schemas:
-            schemas[type.name] = _build_component(load_schema().get_named_type(type.name), dialect)
+            schemas[type.name] = _build_component(type.declaration, dialect)
             if type.kind == "object":
                 pending += [field.type for field in type.fields.values()]
     return {name: schemas[name] for name in sorted(schemas)}
@@ -257,9 +257,7 @@ def _build_extensions(type: Type) -> Object:
         extensions["x-kubernetes-list-type"] = type.list_type
     if type.list_map_keys:
         extensions["x-kubernetes-list-map-keys"] = list(type.list_map_keys)
-    if type.map_type and not (
-        _is_component(type) and load_schema().get_named_type(type.name).map_type == type.map_type
-    ):
+    if type.map_type and not (_is_component(type) and type.declaration.map_type == type.map_type):
         extensions["x-kubernetes-map-type"] = type.map_type
     if type.merge_key:
         extensions["x-kubernetes-patch-merge-key"] = type.merge_key

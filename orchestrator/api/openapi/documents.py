@@ -29,8 +29,9 @@ from orchestrator.api.openapi.paths import (
     build_resource_paths,
     convert_path_to_v2,
 )
-from orchestrator.api.schema import PRERELEASE_APIS, Resource, Type, load_schema
+from orchestrator.api.schema import PRERELEASE_APIS, Resource, Schema, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.version import DEFAULT_MINOR
 
 GroupVersionKind = tuple[str, str, str]
 """Group, version and kind."""
@@ -66,7 +67,8 @@ def compute_fingerprint(
     resources: Iterable[Resource], custom: Mapping[GroupVersionKind, Object | str | None] = NO_CUSTOM
 ) -> str:
     """A hash of everything that determines the document of these resources."""
-    digest = hashlib.sha256(load_schema().kubernetes.encode())
+    resources = list(resources)
+    digest = hashlib.sha256(_find_schema(resources).kubernetes.encode())
     for resource in sorted(resources, key=lambda resource: (resource.group, resource.version, resource.plural)):
         digest.update(repr(resource).encode())
         digest.update(
@@ -89,7 +91,7 @@ def build_openapi_v3(path: str, resources: Iterable[Resource], custom: CustomSch
                 del operation["parameters"]  # Kubernetes leaves out empty lists
     return {
         "openapi": "3.0.0",
-        "info": _build_info(),
+        "info": _build_info(served),
         "paths": path_items,
         "components": {"schemas": _build_schemas(served, custom, 3), "securitySchemes": _build_security_schemes()},
     }
@@ -105,7 +107,7 @@ def build_openapi_v2(resources: Iterable[Resource], custom: CustomSchemas = NO_C
         path_items |= build_resource_paths(resource, custom=_get_group_version_kind(resource) in custom)
     return {
         "swagger": "2.0",
-        "info": _build_info(),
+        "info": _build_info(served),
         "paths": {path: convert_path_to_v2(path_items[path]) for path in sorted(path_items)},
         "definitions": _build_schemas(served, custom, 2),
         "securityDefinitions": _build_security_schemes(),
@@ -118,7 +120,7 @@ def _get_group_version_kind(resource: Resource) -> tuple[str, str, str]:
 
 
 def _build_schemas(served: list[Resource], custom: CustomSchemas, dialect: Dialect) -> Object:
-    roots: list[Type] = [load_schema().get_named_type(name) for name in _META]
+    roots: list[Type] = [_find_schema(served).get_named_type(name) for name in _META]
     custom_schemas: Object = {}
     for resource in served:
         if _get_group_version_kind(resource) in custom:
@@ -136,13 +138,13 @@ def _build_schemas(served: list[Resource], custom: CustomSchemas, dialect: Diale
 def _add_prerelease_kinds(schemas: Object, resource: Resource) -> None:
     """An alpha or beta version shares the types of ``v1``, which clients find by their group, version and kind."""
     for kind in (resource.kind, resource.list_kind):
-        name = load_schema().type(resource.group, resource.version, kind).name
+        name = load_schema(resource.minor).type(resource.group, resource.version, kind).name
         added = {"group": resource.group, "version": resource.version, "kind": kind}
         schemas[name] = schemas[name] | {_KINDS_EXTENSION: [*schemas[name][_KINDS_EXTENSION], added]}
 
 
 def _list_resource_types(resource: Resource) -> list[Type]:
-    api_schema = load_schema()
+    api_schema = load_schema(resource.minor)
     kinds = [resource.kind, resource.list_kind, "WatchEvent"]
     present = [kind for kind in kinds if api_schema.has_type(resource.group, resource.version, kind)]
     return [api_schema.type(resource.group, resource.version, kind) for kind in present]
@@ -150,15 +152,19 @@ def _list_resource_types(resource: Resource) -> list[Type]:
 
 def _list_subresource_types(resource: Resource) -> list[Type]:
     """The types of subresource bodies. Connection options are left out, since they are query parameters."""
-    api_schema = load_schema()
+    api_schema = load_schema(resource.minor)
     kinds = [
         (subresource.group, subresource.version, subresource.kind) for subresource in resource.subresources.values()
     ]
     return [api_schema.type(*kind) for kind in kinds if api_schema.has_type(*kind) and not kind[2].endswith("Options")]
 
 
-def _build_info() -> Object:
-    return {"title": "Kubernetes", "version": f"v{load_schema().kubernetes}.0"}
+def _find_schema(resources: Iterable[Resource]) -> Schema:
+    return load_schema(max((resource.minor for resource in resources), default=DEFAULT_MINOR))
+
+
+def _build_info(served: list[Resource]) -> Object:
+    return {"title": "Kubernetes", "version": f"v{_find_schema(served).kubernetes}.0"}
 
 
 def _build_security_schemes() -> Object:

@@ -208,13 +208,13 @@ class _PathBuilder:
     def _get_schema_name(self, target: Resource | Subresource) -> str:
         if self.custom and target.group == self.resource.group:
             return format_custom_schema_name(target.group, target.version, target.kind)
-        return load_schema().type(target.group, target.version, target.kind).name
+        return load_schema(self.resource.minor).type(target.group, target.version, target.kind).name
 
     def _get_list_schema_name(self) -> str:
         resource = self.resource
         if self.custom:
             return format_custom_schema_name(resource.group, resource.version, resource.list_kind)
-        return load_schema().type(resource.group, resource.version, resource.list_kind).name
+        return load_schema(resource.minor).type(resource.group, resource.version, resource.list_kind).name
 
 
 def convert_path_to_v2(item: Object) -> Object:

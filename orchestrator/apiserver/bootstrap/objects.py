@@ -19,7 +19,7 @@ def build_bootstrap_objects(config: ServerConfig, client_ca: str = "") -> list[O
     """All bootstrap objects, namespaces first. ``client_ca``: the CA for client certificates, as PEM."""
     return [
         *(build_namespace(name) for name in NAMESPACES),
-        *build_roles_and_bindings(),
+        *build_roles_and_bindings(config.features),
         *build_priority_classes(),
         *build_api_service(config),
         build_auth_config_map(build_auth_config_data(client_ca, config.front_proxy)),

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import orjson
 
+from orchestrator.api.features.gated_roles import select_gated_items
+from orchestrator.api.features.selection import Features
+from orchestrator.api.generated import read_generated_file
 from orchestrator.apimachinery.encoded import Object
 
 RBAC = "rbac.authorization.k8s.io"
 AUTO_UPDATE = "rbac.authorization.kubernetes.io/autoupdate"
 """Unless this annotation is "false", each start of the server completes a default role or binding."""
-KUBERNETES_ROLES = Path(__file__).with_name("default_roles.json")
-"""Written by ``tools/generate_roles.py``."""
 METRICS_READER: Object = {
     "kind": "ClusterRole",
     "name": "podium:metrics-reader",
@@ -24,9 +24,11 @@ METRICS_READER: Object = {
 """On Kubernetes, metrics-server installs such a role."""
 
 
-def build_roles_and_bindings() -> list[Object]:
+def build_roles_and_bindings(features: Features | None = None) -> list[Object]:
     """Aggregated roles have their complete rules, so that they work without the aggregation controller."""
-    objects = [_build_rbac_object(**facts) for facts in (*orjson.loads(KUBERNETES_ROLES.read_bytes()), METRICS_READER)]
+    features = features or Features()
+    defaults = orjson.loads(read_generated_file("default_roles.json", features.minor))
+    objects = [_build_rbac_object(**facts) for facts in (*select_gated_items(defaults, features.gates), METRICS_READER)]
     for obj in objects:
         if "aggregationRule" in obj:
             obj["rules"] = list(_iter_aggregated_rules(obj, objects))

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.api.custom.definition import CustomResource
-from orchestrator.api.features.gates import LATEST_MINOR
 from orchestrator.api.schema import PRERELEASE_APIS, Resource
+from orchestrator.version import find_release_minor
 
 DEPRECATED = {
     ("", "endpoints"): "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
@@ -30,6 +30,6 @@ def find_removal_minor(resource: Resource) -> int | None:
 def _get_prerelease_warning(resource: Resource) -> str:
     """Kubernetes deprecates an alpha or beta version three releases before it removes the version."""
     removed = find_removal_minor(resource)
-    if removed is None or (deprecated := removed - 3) > LATEST_MINOR:
+    if removed is None or (deprecated := removed - 3) > find_release_minor(resource.minor):
         return ""
     return f"{resource.api_version} {resource.kind} is deprecated in v1.{deprecated}+, unavailable in v1.{removed}+"

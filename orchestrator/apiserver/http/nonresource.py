@@ -12,7 +12,6 @@ from actors import ActorError
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.apiserver.config import GIT_VERSION
 from orchestrator.apiserver.exposition import encode_metrics
 from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
@@ -104,7 +103,7 @@ async def serve_component_status(started_at: float, exchange: Exchange) -> web.R
     status: Object = {
         "startTime": rfc3339(started_at),
         "uptimeSeconds": max(0, int(exchange.server.actor.context.clock.time() - started_at)),
-        "binaryVersion": GIT_VERSION.removeprefix("v"),
+        "binaryVersion": config.git_version.removeprefix("v"),
         "emulationVersion": f"1.{config.features.minor}",
         "paths": DIAGNOSTIC_PATHS,
     }

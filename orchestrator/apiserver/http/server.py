@@ -402,7 +402,7 @@ class HttpServer(Actor):
             reason = f"includeObject: Invalid value: {quote(include)}: must be 'Metadata', 'Object', 'None', or empty"
             raise errors.bad_request(f"Unable to convert to Table as requested: {reason}")
         compressed = "gzip" in headers.get("Accept-Encoding", "")
-        return ResponseFormat(media, indented, compressed, include)
+        return ResponseFormat(media, indented, compressed, include, self._config.features.minor)
 
     async def _decode_request(self, exchange: Exchange, verb: Verb, path: ResourcePath, resource: Resource) -> Request:
         """The API request of an HTTP request. Raises ``WriteRefused`` without reading the body."""
@@ -423,7 +423,7 @@ class HttpServer(Actor):
             else:
                 content_type = request.headers.get("Content-Type", "")
                 body = await self._offloader.run(
-                    body_to_msgpack, raw, content_type, body_kind(request.method, path, resource)
+                    body_to_msgpack, raw, content_type, body_kind(request.method, path, resource), resource.minor
                 )
         encoded, problems, order = body
         if request.method == "DELETE" and not encoded and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):

@@ -143,5 +143,5 @@ async def send_watch_error(
 def _wrap_for_format(stream: Stream, encoder: WatchEventEncoder) -> Stream:
     """Returns a stream that takes lines of JSON and writes them in the response format of ``encoder``."""
     if encoder.view.media.type == PROTOBUF:
-        return ProtobufFrameWriter(stream, encoder.offloader)
+        return ProtobufFrameWriter(stream, encoder.offloader, encoder.view.minor)
     return SlicingStream(stream)

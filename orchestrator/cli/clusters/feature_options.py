@@ -6,6 +6,8 @@ import argparse
 from collections.abc import Mapping
 from typing import Any
 
+from orchestrator.version import DEFAULT_MINOR, NEWEST_MINOR, OLDEST_MINOR
+
 FLAGS_BY_OPTION = {
     "kubernetes_version": "emulated-version",
     "feature_gates": "feature-gates",
@@ -16,7 +18,9 @@ FLAGS_BY_OPTION = {
 
 def add_feature_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--kubernetes-version", metavar="1.N", help="emulate the API of Kubernetes 1.34, 1.35, 1.36 or 1.37 (default)"
+        "--kubernetes-version",
+        metavar="1.N",
+        help=f"serve the API of Kubernetes 1.{OLDEST_MINOR} to 1.{NEWEST_MINOR} (default: 1.{DEFAULT_MINOR})",
     )
     parser.add_argument(
         "--feature-gates", action="append", metavar="NAME=BOOL,...", help="turn feature gates of Kubernetes on or off"

@@ -13,11 +13,11 @@ from collections.abc import Callable, Mapping
 import argcomplete
 from argcomplete.completers import ChoicesCompleter, DirectoriesCompleter, FilesCompleter
 
-from orchestrator.api.features.gates import LATEST_MINOR, OLDEST_MINOR
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.commands import Command
 from orchestrator.cli.completion import names
 from orchestrator.cli.show.output import OUTPUT_COMPLETIONS
+from orchestrator.version import NEWEST_MINOR, OLDEST_MINOR
 
 SHELLS = ("bash", "zsh", "fish")
 
@@ -72,7 +72,7 @@ def _choose_completer(action: argparse.Action) -> object:
     if destination == "output" and action.metavar == "FORM":
         return ChoicesCompleter(OUTPUT_COMPLETIONS)
     if destination == "kubernetes_version":
-        return ChoicesCompleter([f"1.{minor}" for minor in range(OLDEST_MINOR, LATEST_MINOR + 1)])
+        return ChoicesCompleter([f"1.{minor}" for minor in range(OLDEST_MINOR, NEWEST_MINOR + 1)])
     if action.metavar == "DIR" or destination == "data_dir":
         return DirectoriesCompleter()
     is_path = getattr(action.type, "__name__", "") == "Path" or action.metavar in ("FILE", "PATH")

@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 from orchestrator.kubelet.pods.pod import HttpGet
 from orchestrator.kubelet.probes.prober import ProbeResult
+from orchestrator.version import DEFAULT_MINOR
 
 if TYPE_CHECKING:
     import aiohttp
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 MAX_BODY_BYTES = 10 * 1024
 MAX_REDIRECTS = 10
 REDIRECT_CODES = (301, 302, 303, 307, 308)
-USER_AGENT = "kube-probe/1.37"
+USER_AGENT = f"kube-probe/1.{DEFAULT_MINOR}"
 URL_CHARACTERS = "%/?=&:@!$'()*+,;[]"
 """These characters of a path and query are sent as they are written."""
 

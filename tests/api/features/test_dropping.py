@@ -7,10 +7,11 @@ from copy import deepcopy
 import pytest
 
 from orchestrator.api.features.dropping import DisabledFields
-from orchestrator.api.features.fields import GATED_FIELDS, GatedField, locate_in_kind
+from orchestrator.api.features.fields import GatedField, list_gated_fields, locate_in_kind
 from orchestrator.api.features.gates import list_default_gates
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
+from orchestrator.version import RELEASES
 
 FIELDS = DisabledFields(
     [
@@ -29,17 +30,18 @@ def has_path(value_type, segments):
     return all(key in fields and has_path(fields[key].type, segments[1:]) for key in segments[0].split("|"))
 
 
-@pytest.mark.parametrize("field", GATED_FIELDS, ids=lambda field: field.gate)
-def test_every_gated_field_exists_in_the_schema(field):
-    schema = load_schema()
-    paths = {
-        resource.kind: (resource, path)  # For a kind with several versions, the last version is the stored one.
-        for resource in schema.resources
-        if (path := locate_in_kind(field.holder, field.path, resource.kind))
-    }
-    assert paths
-    for resource, path in paths.values():
-        assert has_path(schema.type(resource.group, resource.version, resource.kind), path.split(".")), path
+@pytest.mark.parametrize("minor", RELEASES)
+def test_every_gated_field_exists_in_the_schema(minor):
+    schema = load_schema(minor)
+    for field in list_gated_fields(minor):
+        paths = {
+            resource.kind: (resource, path)  # For a kind with several versions, the last version is the stored one.
+            for resource in schema.resources
+            if (path := locate_in_kind(field.holder, field.path, resource.kind))
+        }
+        assert paths, field
+        for resource, path in paths.values():
+            assert has_path(schema.type(resource.group, resource.version, resource.kind), path.split(".")), path
 
 
 def test_dropping_does_not_change_values_that_are_shared():

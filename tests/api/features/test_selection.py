@@ -21,7 +21,7 @@ def test_every_gate_has_a_statement_of_support():
 @pytest.mark.parametrize(
     ("flags", "message"),
     [
-        ({"emulated-version": "1.33"}, "expected a Kubernetes version from 1.34 to 1.37, found '1.33'"),
+        ({"emulated-version": "1.33"}, "expected a Kubernetes version from 1.34 to 1.38, found '1.33'"),
         ({"emulated-version": "latest"}, "expected a Kubernetes version"),
         ({"feature-gates": "Nonsense=true"}, "has no feature gate 'Nonsense'"),
         ({"feature-gates": "EnvFiles"}, "expected NAME=true or NAME=false, found 'EnvFiles'"),

@@ -14,6 +14,7 @@ from pathlib import Path
 from orchestrator.api.openapi.components import Dialect, add_description
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.version import RELEASES
 
 API_REFERENCE = "https://kubernetes.io/docs/reference/kubernetes-api/"
 WRAP_COLUMNS = 78
@@ -25,7 +26,7 @@ _FIELD = re.compile(r"\n +\* \*\*(\w+)\*\* ``.*?`` - ?(?:\*\(optional\)\* ?)?")
 
 def describe_built_in_types(schemas: dict[str, Object], dialect: Dialect) -> None:
     """Add descriptions to the schemas of a document. A type or field without a text gets a link to the reference."""
-    for name in filter(load_schema().has_named_type, schemas):
+    for name in [name for name in schemas if any(load_schema(minor).has_named_type(name) for minor in RELEASES)]:
         *_, group, version, type_name = name.split(".")
         texts = _load_descriptions(f"{group}_{version}").get(type_name, {})
         link = f"See {type_name} in the API reference: {API_REFERENCE}"

@@ -13,13 +13,13 @@ from aiohttp import web
 
 from orchestrator.api import discovery
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.api.features.gates import OLDEST_MINOR
 from orchestrator.api.openapi import protobuf
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.exposition import MetricFamily, encode_metrics
 from orchestrator.apiserver.http.encoding.negotiation import parse_accept
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
+from orchestrator.version import OLDEST_MINOR
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
 METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"

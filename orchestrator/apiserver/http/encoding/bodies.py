@@ -17,6 +17,7 @@ from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.go_types import TYPE_META, go_type_name
 from orchestrator.apiserver.http.encoding.negotiation import ACCEPTED_BODIES, JSON, PROTOBUF, YAML, parse_media_type
 from orchestrator.client.protocol import PatchType
+from orchestrator.version import DEFAULT_MINOR
 
 MAX_BODY_BYTES = MAX_BYTES
 MICROSECONDS_PER_BYTE = {JSON: 0.5, PROTOBUF: 1.0}
@@ -52,7 +53,7 @@ class EncodedBody(NamedTuple):
     error_order: tuple[str, ...] = ()
 
 
-def body_to_msgpack(body: bytes, content_type: str, resource_kind: str) -> EncodedBody:
+def body_to_msgpack(body: bytes, content_type: str, resource_kind: str, minor: int = DEFAULT_MINOR) -> EncodedBody:
     """Converts a request body to MessagePack. Raises BadRequest or UnsupportedMediaType."""
     kind = parse_media_type(content_type).type if content_type else JSON
     if not body and resource_kind == "":
@@ -60,7 +61,7 @@ def body_to_msgpack(body: bytes, content_type: str, resource_kind: str) -> Encod
     if kind not in ACCEPTED_BODIES and kind not in ("text/yaml", "application/x-yaml"):
         raise errors.unsupported_media_type(ACCEPTED_BODIES)
     try:
-        parsed = _parse_body(body, kind)
+        parsed = _parse_body(body, kind, minor)
     except (BodyParseError, ProtobufError) as error:
         raise unrecognized_body_error(body, kind, resource_kind, str(error)) from error
     if resource_kind and not isinstance(parsed.value, dict):
@@ -108,7 +109,7 @@ def malformed_patch_error(kind: PatchType, reason: str) -> errors.StatusError:
     return errors.bad_request(f"error decoding patch: {GO_MESSAGES.get(reason.partition(': line')[0], reason)}")
 
 
-def _parse_body(body: bytes, kind: str) -> ParsedBody:
+def _parse_body(body: bytes, kind: str, minor: int = DEFAULT_MINOR) -> ParsedBody:
     """Raises the parser's error for a malformed body, and ``StatusError`` for a body beyond the limits."""
     try:
         if kind == YAML and (parsed_as_json := _parse_yaml_as_json(body)) is not None:
@@ -116,7 +117,7 @@ def _parse_body(body: bytes, kind: str) -> ParsedBody:
         charge_work(len(body) * MICROSECONDS_PER_BYTE.get(kind, YAML_MICROSECONDS_PER_BYTE))
         if kind == JSON:
             return jsontext.parse_strict(body)
-        parsed = ParsedBody(protobuf.decode(body), []) if kind == PROTOBUF else _parse_yaml(body)
+        parsed = ParsedBody(protobuf.decode(body, minor), []) if kind == PROTOBUF else _parse_yaml(body)
         check_document(parsed.value)
     except LimitError as error:
         raise errors.beyond_limit(error) from error

@@ -12,6 +12,7 @@ from orchestrator.api.codec import protobuf_writer
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
+from orchestrator.version import DEFAULT_MINOR
 
 YAML_MICROSECONDS_PER_BYTE = 2.0
 PROTOBUF_MICROSECONDS_PER_BYTE = 1.0
@@ -33,9 +34,9 @@ def json_to_yaml(body: bytes | SlicedList) -> bytes:
     return b"".join(pieces) or b"{}\n"
 
 
-def json_to_protobuf(body: bytes | SlicedList) -> bytes:
+def json_to_protobuf(body: bytes | SlicedList, minor: int = DEFAULT_MINOR) -> bytes:
     charge_work(_count_bytes(body) * PROTOBUF_MICROSECONDS_PER_BYTE)
-    return protobuf_writer.encode(_decode_lazily(body))
+    return protobuf_writer.encode(_decode_lazily(body), minor)
 
 
 def indent_json(body: bytes | SlicedList) -> bytes:

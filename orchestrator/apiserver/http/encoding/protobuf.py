@@ -15,6 +15,7 @@ from orchestrator.apiserver.http.encoding.conversion import PROTOBUF_MICROSECOND
 from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, MediaType
 from orchestrator.apiserver.http.limits.slow_readers import Stream
 from orchestrator.apiserver.offloading import Offloader
+from orchestrator.version import DEFAULT_MINOR
 
 WATCH_TYPE = f"{PROTOBUF};stream=watch"
 
@@ -24,29 +25,30 @@ def has_protobuf(resource: Resource, media: MediaType) -> bool:
     if media.as_kind:
         return True
     kinds = [resource.kind, *([resource.list_kind] if "list" in resource.verbs else [])]
-    return all(load_schema().has_type(resource.group, resource.version, kind) for kind in kinds)
+    return all(load_schema(resource.minor).has_type(resource.group, resource.version, kind) for kind in kinds)
 
 
-def encode_watch_frame(line: bytes) -> bytes:
+def encode_watch_frame(line: bytes, minor: int = DEFAULT_MINOR) -> bytes:
     """The frame of a watch event: its size in four bytes, then a ``WatchEvent`` with the object in an envelope."""
     event = orjson.loads(line)
     message = encode_string_field(1, event["type"]) + encode_delimited_field(
-        2, encode_delimited_field(1, protobuf_writer.encode(event["object"]))
+        2, encode_delimited_field(1, protobuf_writer.encode(event["object"], minor))
     )
     return struct.pack(">I", len(message)) + message
 
 
-def _encode_watch_frames(lines: bytes) -> bytes:
+def _encode_watch_frames(lines: bytes, minor: int) -> bytes:
     charge_work(len(lines) * PROTOBUF_MICROSECONDS_PER_BYTE)
-    return b"".join(map(encode_watch_frame, lines.splitlines()))
+    return b"".join(encode_watch_frame(line, minor) for line in lines.splitlines())
 
 
 class ProtobufFrameWriter:
     """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
 
-    def __init__(self, stream: Stream, offloader: Offloader) -> None:
+    def __init__(self, stream: Stream, offloader: Offloader, minor: int) -> None:
+        self._minor = minor
         self._offloader = offloader
         self._stream = stream
 
     async def write(self, lines: bytes, /) -> None:
-        await self._stream.write(await self._offloader.run(_encode_watch_frames, lines))
+        await self._stream.write(await self._offloader.run(_encode_watch_frames, lines, self._minor))

@@ -23,6 +23,7 @@ from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.http.encoding.tables import build_list_metadata, build_partial_metadata, build_table
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response
+from orchestrator.version import DEFAULT_MINOR
 
 GZIP_FROM_BYTES = 128 * 1024
 """Smaller responses are not compressed (upstream's limit)."""
@@ -45,6 +46,8 @@ class ResponseFormat(msgspec.Struct, frozen=True):
     pretty: bool = False
     gzip: bool = False
     include: str = "Metadata"
+    minor: int = DEFAULT_MINOR
+    """The version of Kubernetes whose protobuf messages are written."""
 
 
 async def build_http_response(
@@ -110,7 +113,7 @@ def _convert_body_format(body: bytes | SlicedList, view: ResponseFormat) -> tupl
     if view.media.type == YAML:
         return YAML, json_to_yaml(body)
     if view.media.type == PROTOBUF:
-        return PROTOBUF, json_to_protobuf(body)
+        return PROTOBUF, json_to_protobuf(body, view.minor)
     if view.pretty:
         return JSON, indent_json(body)
     return JSON, body.encode_json() if isinstance(body, SlicedList) else body

@@ -1,7 +1,7 @@
 """The structure of Kubernetes' Go types: fields, JSON names, protobuf numbers, pointers and markers, read from source.
 
 Parses only the part of Go that API type files use: type declarations, struct tags, marker comments and the constants
-of enumerations. `generate_schema.py` combines the result with the OpenAPI definitions.
+of enumerations. `schema.py` combines the result with the OpenAPI definitions.
 """
 
 from __future__ import annotations
@@ -45,8 +45,14 @@ class GoType:
 
 def openapi_name(package: str) -> str:
     """The OpenAPI name of a Go package: ``k8s.io/api/core/v1`` becomes ``io.k8s.api.core.v1``."""
-    domain, _, rest = package.partition("/")
+    # The types of this module have kept the names from the module that they were moved out of.
+    domain, _, rest = package.replace("/apiextensions-api/", "/apiextensions-apiserver/").partition("/")
     return ".".join([*reversed(domain.split(".")), *rest.split("/")]) if rest else domain
+
+
+def strip_containers(text: str) -> str:
+    """A type without the pointers, lists and maps around it."""
+    return re.sub(r"^(\*|\[\]|map\[\])+", "", text)
 
 
 def read_package(folder: Path, package: str) -> dict[str, GoType]:

@@ -1,70 +1,19 @@
-"""Write `orchestrator/api/generated/schema.msgpack.gz`: the description of Kubernetes' API that the API server uses.
+"""The description of a release's types and resources that ``api.schema`` reads.
 
-The description has three sources: the published OpenAPI definitions (PyPI `kubernetes-validate`: required, list types,
-formats), `lightkube-models` (served resources, verbs, subresources) and the Go modules (protobuf numbers, pointers,
-omitempty, defaults, enumerations). No documentation text is copied. Equal sources give equal bytes.
-
-Usage: python tools/generate_schema.py [output]
+The OpenAPI definitions give required fields and list types. The Go source gives protobuf numbers, pointers, omitempty,
+defaults and enumerations. No documentation text is copied.
 """
 
 from __future__ import annotations
 
-import gzip
 import json
-import re
-import subprocess
-import sys
-from importlib.metadata import distribution
-from pathlib import Path
 from typing import Any
 
 import msgspec
-from go_types import GoField, GoType, openapi_name, read_package
-from served_resources import GROUP_VERSIONS, read_lightkube
 
-KUBERNETES = "1.37"
-MODULE_VERSION = "v0.37.2"
-OUTPUT = Path(__file__).parent.parent / "orchestrator" / "api" / "generated" / "schema.msgpack.gz"
-
-PACKAGES = {
-    "k8s.io/api": [
-        "admission/v1",
-        "admissionregistration/v1",
-        "apidiscovery/v2",
-        "apiserverinternal/v1alpha1",
-        "apps/v1",
-        "authentication/v1",
-        "authorization/v1",
-        "autoscaling/v1",
-        "autoscaling/v2",
-        "batch/v1",
-        "certificates/v1",
-        "coordination/v1",
-        "core/v1",
-        "discovery/v1",
-        "events/v1",
-        "flowcontrol/v1",
-        "networking/v1",
-        "node/v1",
-        "policy/v1",
-        "rbac/v1",
-        "resource/v1",
-        "scheduling/v1",
-        "scheduling/v1alpha3",
-        "storage/v1",
-        "storagemigration/v1",
-    ],
-    "k8s.io/apimachinery": [
-        "pkg/api/resource",
-        "pkg/apis/meta/v1",
-        "pkg/runtime",
-        "pkg/types",
-        "pkg/util/intstr",
-        "pkg/version",
-    ],
-    "k8s.io/apiextensions-apiserver": ["pkg/apis/apiextensions/v1"],
-    "k8s.io/kube-aggregator": ["pkg/apis/apiregistration/v1"],
-}
+from tools.kubernetes.discovery import list_resources
+from tools.kubernetes.go_types import GoField, GoType, strip_containers
+from tools.kubernetes.source import Source
 
 META = "io.k8s.apimachinery.pkg.apis.meta.v1."
 EXTENSIONS = "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1."
@@ -105,59 +54,28 @@ SCALARS = {"string", "bool", "int32", "int64", "int", "uint8", "float64", "[]byt
 NUMERIC = {"int": "int64", "uint8": "int32", "float64": "number", "bool": "boolean"}
 
 
-def main(arguments: list[str]) -> None:
-    output = Path(arguments[0]) if arguments else OUTPUT
-    definitions = read_definitions()
-    go_types = read_go_types()
-    resources = read_lightkube(installed_path("lightkube-models", "lightkube/resources"))
-    kinds = read_kinds(definitions)
+def describe_schema(source: Source) -> dict[str, Any]:
+    go_types, kinds = source.go_types, read_kinds(source)
     names = find_reachable_types(go_types, sorted(kinds.values()))
-    types = {name: describe_type(go_types[name], definitions.get(name, {}), go_types) for name in names}
-    document = {
-        "kubernetes": KUBERNETES,
-        "resources": [list(resource.values()) for resource in resources],
+    types = {name: describe_type(go_types[name], source.definitions.get(name, {})) for name in names}
+    return {
+        "kubernetes": f"1.{source.minor}",
+        "resources": list_resources(source),
         "kinds": sorted([*kind, name] for kind, name in kinds.items()),
         "types": {name: msgspec.msgpack.encode(types[name]) for name in names},
     }
-    output.parent.mkdir(parents=True, exist_ok=True)
-    output.write_bytes(gzip.compress(msgspec.msgpack.encode(document), compresslevel=9, mtime=0))
-    print(
-        f"{output}: {len(resources)} resources, {len(kinds)} kinds, {len(types)} types, {output.stat().st_size} bytes"
-    )
 
 
-def installed_path(package: str, path: str) -> Path:
-    return Path(str(distribution(package).locate_file(path)))
-
-
-def read_definitions() -> dict[str, Any]:
-    folder = "kubernetes_validate/kubernetes-json-schema/v1.37.0-local/_definitions.json"
-    definitions: dict[str, Any] = json.loads(installed_path("kubernetes-validate", folder).read_bytes())["$defs"]
-    return definitions
-
-
-def read_go_types() -> dict[str, GoType]:
-    types: dict[str, GoType] = {}
-    for module, packages in PACKAGES.items():
-        command = ["go", "mod", "download", "-json", f"{module}@{MODULE_VERSION}"]
-        # Runs outside of any Go module, so that no go.mod affects the result.
-        output = subprocess.run(command, cwd="/", check=True, capture_output=True, text=True).stdout
-        folder = Path(json.loads(output)["Dir"])
-        for package in packages:
-            types |= read_package(folder / package, f"{module}/{package}")
-    return types
-
-
-def read_kinds(definitions: dict[str, Any]) -> dict[tuple[str, str, str], str]:
+def read_kinds(source: Source) -> dict[tuple[str, str, str], str]:
     """Type names by group, version and kind, for the served kinds and the meta types of every served group."""
-    served = {openapi_name(f"{module}/{package}") for module, packages in PACKAGES.items() for package in packages}
-    groups = GROUP_VERSIONS | {("meta.k8s.io", "v1"), ("admission.k8s.io", "v1")}
-    kinds = {}
-    for name, definition in definitions.items():
-        if name.rpartition(".")[0] in served:
-            for entry in definition.get("x-kubernetes-group-version-kind", []):
-                if (entry["group"], entry["version"]) in groups:
-                    kinds[(entry["group"], entry["version"], entry["kind"])] = name
+    groups = {(group, version) for group, version, *_ in list_resources(source)}
+    groups |= {("meta.k8s.io", "v1"), ("admission.k8s.io", "v1")}
+    kinds = {
+        (entry["group"], entry["version"], entry["kind"]): name
+        for name, definition in source.definitions.items()
+        for entry in definition.get("x-kubernetes-group-version-kind", [])
+        if (entry["group"], entry["version"]) in groups
+    }
     return kinds | {kind: name for name, extra in EXTRA_KINDS.items() for kind in extra}
 
 
@@ -172,7 +90,7 @@ def find_reachable_types(go_types: dict[str, GoType], roots: list[str]) -> list[
             visited.add(name)
             declared = go_types[name]
             texts = [declared.underlying, *(entry.type for entry in declared.fields)]
-            leaves = [leaf_of(text) for text in texts if not is_opaque(name)]
+            leaves = [strip_containers(text) for text in texts if not is_opaque(name)]
             waiting += [leaf for leaf in leaves if leaf.startswith("io.k8s.")]
     return sorted(visited)
 
@@ -180,10 +98,6 @@ def find_reachable_types(go_types: dict[str, GoType], roots: list[str]) -> list[
 def is_opaque(name: str) -> bool:
     """Whether the fields of the type are not part of the API, because in JSON it is a single value."""
     return name in SPECIAL and not SPECIAL[name].startswith("schema_or_")
-
-
-def leaf_of(text: str) -> str:
-    return re.sub(r"^(\*|\[\]|map\[\])+", "", text)
 
 
 def compact_type(text: str) -> str:
@@ -202,7 +116,7 @@ def compact_type(text: str) -> str:
     return f"@{text}"
 
 
-def describe_type(declared: GoType, definition: dict[str, Any], go_types: dict[str, GoType]) -> list[Any]:
+def describe_type(declared: GoType, definition: dict[str, Any]) -> list[Any]:
     """[kind, fields or shape, enum, group-version-kinds, map type] of one type."""
     kinds = definition.get("x-kubernetes-group-version-kind", [])
     gvks = [[kind["group"], kind["version"], kind["kind"]] for kind in kinds]
@@ -255,7 +169,3 @@ def default_value(text: str) -> Any:
 
 def first_marker(markers: dict[str, list[str]], *names: str) -> str:
     return next((markers[name][0] for name in names if name in markers), "")
-
-
-if __name__ == "__main__":
-    main(sys.argv[1:])
