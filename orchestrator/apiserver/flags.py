@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.version import DEFAULT_MINOR
+
 if TYPE_CHECKING:
-    from orchestrator.version import DEFAULT_MINOR
-from orchestrator.api.features.selection import Features
+    from orchestrator.api.features.selection import Features
 
 
 class FlagError(ValueError):
