@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-access differential differential-compare schema roles cri docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-access differential differential-compare kubernetes cri docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -119,17 +119,14 @@ RECORD := $(BIN)/python -m tests.differential.record --binaries "$(KUBE_BINARIES
 differential: $(DEV) ## record 100 scenarios of a real control plane for the tests: KUBE_BINARIES=directory ETCD=path FIRST=N
 	@$(RECORD) --first $(or $(FIRST),0) tests/differential/recordings/from-$(or $(FIRST),0).jsonl.xz
 
-differential-compare: $(DEV) ## play new scenarios on a real control plane and on Podium: KUBE_BINARIES=directory ETCD=path FIRST=N SEEDS=N
+differential-compare: $(DEV) ## play new scenarios on a real control plane and on Podium: KUBE_BINARIES=directory ETCD=path FIRST=N SEEDS=N VERSION=1.N
 	@$(RECORD) --first $(or $(FIRST),2000) --seeds $(or $(SEEDS),100) .cache/differential.jsonl.xz
-	@$(BIN)/python -m tests.differential.explore .cache/differential.jsonl.xz
+	@$(BIN)/python -m tests.differential.explore .cache/differential.jsonl.xz --version "$(VERSION)"
 
 ##@ Generated files
 
-schema: $(DEV) ## regenerate the schema of the Kubernetes API
-	@$(BIN)/python tools/generate_schema.py
-
-roles: $(DEV) ## regenerate Kubernetes' default roles and bindings; needs Go
-	@$(BIN)/python -m tools.generate_roles
+kubernetes: $(DEV) ## regenerate the data of Kubernetes, or adopt a release and print the work list: VERSION=1.N.N; needs Go
+	@$(BIN)/python -m tools.kubernetes $(VERSION) $(ARGS)
 
 PROTOC := $(VENV)/protoc
 CRI := orchestrator/kubelet/runtime/cri/api.proto orchestrator/kubelet/devices/api.proto \

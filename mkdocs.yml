@@ -121,6 +121,7 @@ nav:
   - Development:
       - development/documentation.md
       - development/add-a-controller.md
+      - development/kubernetes-releases.md
       - development/simulations.md
       - Design decisions:
           - designs/0001-interfaces.md

@@ -67,9 +67,9 @@ def format_value(value: object, is_object: bool) -> str:
     return "absent" if value is ... else "present" if is_object else repr(value)[:MAX_VALUE_CHARACTERS]
 
 
-async def compare_recording(recording: Recording) -> Comparison:
+async def compare_recording(recording: Recording, version: str = "") -> Comparison:
     comparison = Comparison(recording.scenario.seed)
-    states = await play_on_podium(recording.scenario, recording.began)
+    states = await play_on_podium(recording.scenario, recording.began, version)
     for number, (expected, actual) in enumerate(zip(recording.iterate_states(), states, strict=True)):
         observation = describe_observation(recording.scenario, number)
         for difference in list_state_differences(expected, actual):

@@ -18,6 +18,7 @@ def main() -> int:
     parser.add_argument("recordings", type=Path, nargs="?", default=RECORDINGS, help="a file or a folder")
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument("--seeds", type=int, default=sys.maxsize)
+    parser.add_argument("--version", default="", help="the Kubernetes version of the recordings")
     options = parser.parse_args()
     prepare_process()
     agreeing = identical = differing = 0
@@ -25,7 +26,7 @@ def main() -> int:
     for recording in read_recordings(options.recordings):
         if not options.first <= recording.scenario.seed < options.first + options.seeds:
             continue
-        comparison = run(compare_recording(recording))
+        comparison = run(compare_recording(recording, options.version))
         known.update(comparison.known)
         if comparison.unlisted:
             print(comparison, flush=True)

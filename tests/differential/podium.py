@@ -54,7 +54,8 @@ class PodiumPlane:
             await self.client.apply(LEASES, lease)
 
 
-async def play_on_podium(scenario: Scenario, began: float) -> list[State]:
-    async with Cluster(nodes=0, clock="virtual", begin=datetime.fromtimestamp(began, UTC)) as cluster:
+async def play_on_podium(scenario: Scenario, began: float, version: str = "") -> list[State]:
+    begin = datetime.fromtimestamp(began, UTC)
+    async with Cluster(nodes=0, clock="virtual", begin=begin, version=version) as cluster:
         await cluster.system.stop_actor(cluster.system.ref("fleet"))  # This actor would start a kubelet for each node.
         return [state async for state in Player(scenario, PodiumPlane(cluster, scenario.namespace), began).play()]

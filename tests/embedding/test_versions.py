@@ -127,5 +127,5 @@ async def test_a_cluster_runs_without_optional_groups():
 
 
 def test_an_unknown_version_names_the_argument():
-    with pytest.raises(ConfigError, match=r"version: expected a Kubernetes version from 1\.34 to 1\.37"):
+    with pytest.raises(ConfigError, match=r"version: expected a Kubernetes version from 1\.34 to 1\.38"):
         Cluster(version="1.20")

@@ -36,13 +36,13 @@ def write_files(minor: int, files: dict[str, bytes]) -> list[Path]:
     """Write the files whose content differs, and return their paths."""
     folder = GENERATED / f"1.{minor}"
     folder.mkdir(exist_ok=True)
-    changed = [folder / name for name, content in files.items() if not _has_content(folder / name, content)]
+    changed = [folder / name for name, content in files.items() if not has_content(folder / name, content)]
     for path in changed:
         path.write_bytes(files[path.name])
     return changed
 
 
-def _has_content(path: Path, content: bytes) -> bool:
+def has_content(path: Path, content: bytes) -> bool:
     if path.exists() and path.suffix == ".gz":  # Versions of zlib compress differently.
         return gzip.decompress(path.read_bytes()) == gzip.decompress(content)
     return path.exists() and path.read_bytes() == content
