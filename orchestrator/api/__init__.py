@@ -8,10 +8,11 @@ module must be listed in ``rules.py``, or in ``groups/core/rules.py``. Kinds wit
 
 In reading order:
 
-- ``schema``: resources and types, read from ``generated/``
+- ``schema``, ``lifecycle``: resources and types, and the versions that have them, read from ``generated/``
 - ``strategy``, ``rules``: what the rules of a kind consist of, and where they are found
 - ``features/``: emulated versions, feature gates and optional APIs, and how they change those rules
 - ``groups/``: the rules of each API group; ``pod/``: those of pod specs, which many kinds contain
+- ``releases/``: the rules that the newest release of Kubernetes has changed
 - ``table_cells``, ``kind_warnings``, ``status_conditions``: parts that the rules of several kinds share
 - ``codec/``: request and response bodies in JSON, YAML and protobuf, decoded as Go does it
 - ``files/``: manifests and settings files as users write them, with errors by line and cause

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 from importlib import import_module
+from importlib.util import find_spec
 
 from orchestrator.api.codec.zeros import build_zero_status
 from orchestrator.api.features.gated_rules import apply_gates
@@ -56,13 +57,21 @@ def find_rules(group: str, kind: str, gates: frozenset[str] | None = None, minor
     """
     registered = _find_registered_rules(group, kind)
     if registered is not None:
-        return apply_gates(registered, list_default_gates(minor) if gates is None else gates, minor)
+        gates = list_default_gates(minor) if gates is None else gates
+        return _apply_release(apply_gates(registered, gates, minor), gates, minor)
     for served in load_schema(minor).resources:
         if (served.group, served.kind) == (group, kind):
             return build_generic_rules(
                 group, kind, namespaced=served.namespaced, has_status="status" in served.subresources
             )
     return build_generic_rules(group, kind)
+
+
+def _apply_release(rules: Rules, gates: frozenset[str], minor: int) -> Rules:
+    module = f"orchestrator.api.releases.v1_{minor}"
+    if minor > DEFAULT_MINOR and find_spec(module):
+        rules = import_module(module).revise_rules(rules, gates)
+    return rules
 
 
 def build_generic_rules(

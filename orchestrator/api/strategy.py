@@ -144,6 +144,8 @@ class Rules:
     """Whether a change of disabled fields increments the generation, although the fields are then dropped."""
     check_disabled_features: Callable[[Object, Object | None, str], list[FieldError]] | None = None
     """Validates that a write to the object or to a subresource needs no disabled gate. Set by ``api.features``."""
+    revise_errors: Callable[[list[FieldError], Object, Object | None], list[FieldError]] | None = None
+    """Turns the errors of a write, given its new and old object, into those of a later release."""
     on_create: Callable[[Object], None] = no_op
     """Called at the end of ``prepare_create``, after the status was reset."""
     on_update: Callable[[Object, Object], None] = no_op_update

@@ -111,6 +111,24 @@ async def test_stored_objects_keep_their_features_in_an_earlier_version(tmp_path
 
 @pytest.mark.slow
 @pytest.mark.real_loop
+async def test_pods_can_be_updated_after_a_change_to_the_newest_version_and_back(tmp_path):
+    manifest = """
+        apiVersion: v1
+        kind: Pod
+        metadata: {name: %s}
+        spec: {containers: [{name: c, image: "app:%s", readinessProbe: {httpGet: {port: 80}}}]}
+    """
+    protocols = []
+    for image, (version, names) in enumerate([("1.37", "a"), ("1.38", "ab"), ("1.37", "ab")]):
+        async with Cluster(data_dir=tmp_path, version=version) as cluster:
+            for name in names:
+                (pod,) = await cluster.apply(manifest % (name, image))
+                protocols.append(pod["spec"]["containers"][0]["readinessProbe"]["httpGet"].get("protocol"))
+    assert protocols == [None, None, "HTTP1", None, "HTTP1"]
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
 async def test_an_object_of_a_beta_api_is_kept_by_an_upgrade(tmp_path):
     beta = {"feature_gates": "DRADeviceTaintRules=true", "runtime_config": {"resource.k8s.io/v1beta2": True}}
     async with Cluster(data_dir=tmp_path, version="1.36", **beta) as cluster:

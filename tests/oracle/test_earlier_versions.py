@@ -1,4 +1,4 @@
-"""In each earlier version, Podium answers all cases as a real kube-apiserver that emulates the version did."""
+"""In each version but the default, Podium answers all cases as a real kube-apiserver that serves the version did."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import pytest
 
 from tests.oracle.groups import GROUPS
 from tests.oracle.test_versions import find_unlisted_differences
-from tests.oracle.versions import EARLIER_VERSIONS
+from tests.oracle.versions import OTHER_VERSIONS
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
-@pytest.mark.parametrize("version", EARLIER_VERSIONS)
+@pytest.mark.parametrize("version", OTHER_VERSIONS)
 def test_podium_answers_as_an_earlier_kubernetes(version, tmp_path):
     assert find_unlisted_differences(version, list(GROUPS), tmp_path) == {}

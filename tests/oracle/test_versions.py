@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from orchestrator.api.features.gates import load_release_gates
 from orchestrator.api.features.support import load_support
 from orchestrator.api.lifecycle import load_apis
 from orchestrator.api.openapi.documents import build_openapi_v3
@@ -11,11 +12,13 @@ from orchestrator.apiserver.flags import read_features
 from tests.oracle.podium import collect_responses, serve_podium
 from tests.oracle.test_oracle import KNOWN_DIFFERENCES, expected_response, load_recorded
 from tests.oracle.versions import (
-    EARLIER_VERSIONS,
+    OTHER_VERSIONS,
     VARIANTS,
+    VERSIONS,
     load_known_differences,
     load_variant,
     read_discovery,
+    read_roles,
     send_gate_cases,
 )
 
@@ -23,20 +26,25 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
 def test_every_gate_of_the_real_server_has_a_statement_of_support():
-    assert load_support().keys() >= load_variant("1.37")["gates"].keys()
+    assert load_support().keys() == {gate for version in VERSIONS for gate in load_variant(version)["gates"]}
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_the_same_gates_are_on(variant):
     recorded = load_variant(variant)["gates"]
-    assert read_features(VARIANTS[variant]).gates == {name for name, enabled in recorded.items() if enabled}
+    features = read_features(VARIANTS[variant])
+    assert features.gates & load_release_gates(features.minor).keys() == {
+        name for name, enabled in recorded.items() if enabled
+    }
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
 def test_discovery_and_gated_requests_agree(variant, tmp_path):
     recorded = load_variant(variant)
     with serve_podium(tmp_path, flags=VARIANTS[variant]) as server:
-        discovery, responses = read_discovery(server), send_gate_cases(server)
+        discovery, roles, responses = read_discovery(server), read_roles(server), send_gate_cases(server, variant)
+    if variant in VERSIONS:
+        assert {key: role for key, role in roles.items() if "/podium:" not in key} == recorded["roles"]
     assert discovery["version"] == recorded["version"]
     served = {path: entry for path, entry in discovery["resources"].items() if not path.startswith("metrics.k8s.io/")}
     missing = load_apis(read_features(VARIANTS[variant]).minor).missing
@@ -63,7 +71,7 @@ def find_unlisted_differences(version, groups, directory):
     return differences
 
 
-@pytest.mark.parametrize("version", EARLIER_VERSIONS)
+@pytest.mark.parametrize("version", OTHER_VERSIONS)
 def test_the_groups_of_cases_that_depend_on_the_version_agree(version, tmp_path):
     changed = load_variant(version)["changed"]
     groups = [group for group in changed if {f"{group}: {name}" for name in changed[group]} - KNOWN_DIFFERENCES]

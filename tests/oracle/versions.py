@@ -1,7 +1,8 @@
 """Record a real kube-apiserver under other versions, gates and flags: ``make oracle-versions``.
 
-For each variant, ``facts/versions/`` has the enabled gates, discovery and the responses to ``gate_cases``. For an
-earlier version it also has those responses to the other cases that differ from the responses of the latest version.
+For each variant, ``facts/versions/`` has the enabled gates, discovery and the responses to ``gate_cases``. For each
+version it also has the default roles, and those responses to the other cases that differ from the default version.
+The newest version is recorded from the kube-apiserver of its own release, so it must be named in the arguments.
 """
 
 from __future__ import annotations
@@ -13,12 +14,16 @@ import re
 from fnmatch import fnmatch
 from typing import Any
 
+from orchestrator.version import DEFAULT_MINOR, NEWEST_MINOR, OLDEST_MINOR
 from tests.oracle.cases import HERE, Case, setup
 from tests.oracle.gate_cases import gate_cases
 from tests.oracle.groups import GROUPS
 from tests.oracle.record import FACTS, ApiServerClient, run_kubernetes
+from tests.oracle.release_cases import release_cases
 
-EARLIER_VERSIONS = ("1.34", "1.35", "1.36")
+VERSIONS = tuple(f"1.{minor}" for minor in range(OLDEST_MINOR, NEWEST_MINOR + 1))
+OTHER_VERSIONS = tuple(version for version in VERSIONS if version != f"1.{DEFAULT_MINOR}")
+LATER_VERSIONS = VERSIONS[DEFAULT_MINOR - OLDEST_MINOR + 1 :]
 EVERYTHING = {"feature-gates": "AllAlpha=true,AllBeta=true,StorageVersionAPI=false", "runtime-config": "api/all=true"}
 """With StorageVersionAPI, kube-apiserver often fails to start on a busy machine."""
 PLUGINS = (
@@ -26,7 +31,7 @@ PLUGINS = (
     "NamespaceExists,OwnerReferencesPermissionEnforcement,PodNodeSelector"
 )
 VARIANTS: dict[str, dict[str, str]] = {
-    **{version: {"emulated-version": version} for version in (*EARLIER_VERSIONS, "1.37")},
+    **{version: {"emulated-version": version} for version in VERSIONS},
     # kube-apiserver 1.37 does not start as 1.34 with either of these two gates.
     "1.34-everything": {
         **EVERYTHING,
@@ -60,10 +65,24 @@ def read_gates(server: ApiServerClient) -> dict[str, bool]:
     return {name: value == "1" for name, value in rows if name not in ("AllAlpha", "AllBeta")}
 
 
-def send_gate_cases(server: ApiServerClient) -> dict[str, Any]:
+def read_roles(server: ApiServerClient) -> dict[str, Any]:
+    """The default roles and bindings by kind, namespace and name, without the rules that aggregation collects."""
+    roles = {}
+    for plural in ("clusterroles", "clusterrolebindings", "roles", "rolebindings"):
+        path = f"/apis/rbac.authorization.k8s.io/v1/{plural}"
+        for obj in json.loads(server.exchange("GET", path, None, server.authorization)[2])["items"]:
+            metadata = obj["metadata"]
+            fields = ("aggregationRule",) if "aggregationRule" in obj else ("rules", "roleRef", "subjects")
+            content = {"labels": metadata.get("labels"), **{field: obj[field] for field in fields if obj.get(field)}}
+            roles[f"{plural}/{metadata.get('namespace', '')}/{metadata['name']}"] = content
+    return roles
+
+
+def send_gate_cases(server: ApiServerClient, variant: str) -> dict[str, Any]:
     for case in setup():
         server.send(case)
-    return {case.name: server.send(case) for case in gate_cases()}
+    cases = (*gate_cases(), *(release_cases() if variant in LATER_VERSIONS else ()))
+    return {case.name: server.send(case) for case in cases}
 
 
 def record_changed_responses(server: ApiServerClient) -> dict[str, dict[str, Any]]:
@@ -92,14 +111,16 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--apiserver", required=True)
     parser.add_argument("--etcd", required=True)
-    parser.add_argument("variants", nargs="*", default=list(VARIANTS))
+    parser.add_argument("variants", nargs="*", default=[name for name in VARIANTS if name not in LATER_VERSIONS])
     options = parser.parse_args()
     (FACTS / "versions").mkdir(exist_ok=True)
     for name in options.variants:
         flags = [f"--{flag}={value}" for flag, value in VARIANTS[name].items()]
         with run_kubernetes(options.apiserver, options.etcd, flags) as server:
-            facts = {"gates": read_gates(server), **read_discovery(server), "responses": send_gate_cases(server)}
-        if name in EARLIER_VERSIONS:
+            facts = {"gates": read_gates(server), **read_discovery(server), "responses": send_gate_cases(server, name)}
+            if name in VERSIONS:
+                facts["roles"] = read_roles(server)
+        if name in OTHER_VERSIONS:
             with run_kubernetes(options.apiserver, options.etcd, flags) as server:
                 facts["changed"] = record_changed_responses(server)
         text = json.dumps(facts, indent=1, sort_keys=True)

@@ -90,7 +90,9 @@ def test_a_release_that_leaves_a_gap_is_refused(release, message):
 
 def test_the_work_list_names_new_changed_and_removed_gates():
     off, on = [[[40, "Alpha", False, False]], []], [[[40, "Alpha", False, False], [41, "Beta", True, False]], []]
-    assert compare_gates({"Same": on, "Promoted": off, "Gone": on}, {"Same": on, "Promoted": on, "A": on, "B": off}) == {
+    assert compare_gates(
+        {"Same": on, "Promoted": off, "Gone": on}, {"Same": on, "Promoted": on, "A": on, "B": off}
+    ) == {
         "New gates, on by default": ["A"],
         "New gates, off by default": ["B"],
         "Changed defaults": ["Promoted: on"],

@@ -108,7 +108,9 @@ def _format_changed_files(old: Source, new: Source) -> Iterator[str]:
     before, after = _locate_ported_files(old, ports), _locate_ported_files(new, ports)
     lines_by_port = defaultdict(list)
     for path in sorted(before | after):
-        old_text, new_text = (files[path].read_text(encoding="utf-8") if path in files else "" for files in (before, after))
+        old_text, new_text = (
+            files[path].read_text(encoding="utf-8") if path in files else "" for files in (before, after)
+        )
         if old_text != new_text and any(counts := count_changed_lines(old_text, new_text)):
             lines_by_port[find_port(path, ports)].append(f"    {path} +{counts[0]} -{counts[1]}")
     for port, lines in sorted(lines_by_port.items()):

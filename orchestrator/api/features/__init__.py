@@ -11,6 +11,7 @@ In reading order:
 - ``selection``: the record ``Features``
 - ``fields``: the fields that each gate guards; ``dropping``: the removal of such fields from an object
 - ``restrictions``: the validation that applies while a gate is off
+- ``probe_protocol``: a default that only a gate adds
 - ``gated_rules``: the rules of a kind for a set of enabled gates
 - ``gated_roles``: the default roles for a set of enabled gates
 - ``declared``: the features that nodes declare, and the pods that require them

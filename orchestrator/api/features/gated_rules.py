@@ -9,6 +9,7 @@ from typing import Any
 
 from orchestrator.api.features.dropping import DisabledFields, remove_matches
 from orchestrator.api.features.fields import EMBEDDED_SPECS, POD_SPEC, list_gated_fields, locate_in_kind
+from orchestrator.api.features.probe_protocol import add_protocol_default
 from orchestrator.api.features.restrictions import REPLACED_RULES, RESTRICTIONS, Restriction
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
@@ -33,7 +34,8 @@ def apply_gates(rules: Rules, gates: frozenset[str], minor: int) -> Rules:
     holders = (rules.kind, POD_SPEC) if rules.kind in EMBEDDED_SPECS[POD_SPEC] else (rules.kind,)
     if restrictions := [row for row in RESTRICTIONS if row.gate not in gates and row.holder in holders]:
         changes["check_disabled_features"] = partial(_check_restrictions, restrictions, rules.kind)
-    return replace(rules, **changes) if changes else rules
+    rules = replace(rules, **changes) if changes else rules
+    return add_protocol_default(rules) if rules.kind == "Pod" and "H2CContainerProbe" in gates else rules
 
 
 def _set_enabled_defaults(set_defaults: Callable[[Object], None], disabled: DisabledFields, obj: Object) -> None:

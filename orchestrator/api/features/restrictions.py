@@ -100,6 +100,12 @@ def _forbid_pod_level_resize(new: Object, old: Object) -> Iterator[FieldError]:
         yield forbidden("[]", text)
 
 
+def _validate_stateful_set_without_recreate(obj: Object) -> list[FieldError]:
+    from orchestrator.api.groups.apps.stateful_set import validate_stateful_set  # deferred until the kind is used
+
+    return validate_stateful_set(obj, allows_recreate=False)
+
+
 RESTRICTIONS = (
     Restriction("HPAScaleToZero", "HorizontalPodAutoscaler", _forbid_zero_replicas),
     Restriction("InPlacePodLevelResourcesVerticalScaling", "Pod", check_resize=_forbid_pod_level_resize),
@@ -115,6 +121,7 @@ REPLACED_RULES: tuple[tuple[str, str, dict[str, Any]], ...] = (
     ("HPAGeneration", "HorizontalPodAutoscaler", {"bumps_generation": None}),
     ("PodLevelResourcesFixDefaulting", "Pod", {"on_update": no_op_update}),
     ("RelaxedServiceNameValidation", "Service", {"name_rule": check_dns_1035_label}),
+    ("StatefulSetRecreateStrategy", "StatefulSet", {"check": _validate_stateful_set_without_recreate}),
     *(
         ("ManifestBasedAdmissionControlConfig", f"{phase}{kind}", {"check_new": no_errors})
         for phase in ("Mutating", "Validating")

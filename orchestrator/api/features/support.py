@@ -28,6 +28,7 @@ SWITCHED_GATES = frozenset(
         "ComponentFlagz",  # read by ``apiserver.http.nonresource``
         "ComponentStatusz",  # read by ``apiserver.http.nonresource``
         "ConstrainedImpersonation",  # read by ``apiserver.http.identity``
+        "PodLevelResourcesFixInitContainerLimits",  # read by ``api.releases``
         "WatchListCompression",  # read by ``apiserver.http.watch_stream``
     )
 )

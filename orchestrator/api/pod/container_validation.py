@@ -36,6 +36,8 @@ _SCHEMES = ("HTTP", "HTTPS")
 _HANDLERS = ("exec", "httpGet", "tcpSocket", "grpc", "sleep")
 _PROBES = ("livenessProbe", "readinessProbe", "startupProbe")
 _NUMBERS = ("initialDelaySeconds", "timeoutSeconds", "periodSeconds", "successThreshold", "failureThreshold")
+_GRPC_MODES = ("Plaintext", "TLS")
+_HTTP_PROTOCOLS = ("HTTP1", "HTTP2")
 _PROPAGATIONS = ("Bidirectional", "HostToContainer", "None")
 _RECURSIVE = ("Disabled", "Enabled", "IfPossible")
 _NEGATIVE = "must be greater than or equal to 0"
@@ -316,6 +318,8 @@ def _validate_handler(handler: Object, grace: int | None, path: Path, errors: li
     elif kinds[0] == "grpc":
         port = content.get("port") or 0
         errors.extend(invalid(action_path.child("port"), port, text) for text in check_port_number(port))
+        if content.get("mode") not in (None, *_GRPC_MODES):
+            errors.append(not_supported(action_path.child("mode"), content["mode"], _GRPC_MODES))
     elif kinds[0] == "sleep" and grace is not None and not 0 <= (content.get("seconds") or 0) <= grace:
         text = f"must be non-negative and less than terminationGracePeriodSeconds ({grace})"
         errors.append(invalid(action_path, content["seconds"], text))
@@ -330,6 +334,13 @@ def _validate_http_get(action: Object, path: Path, errors: list[FieldError]) -> 
     for header in action.get("httpHeaders") or ():
         name = header.get("name") or ""
         errors.extend(invalid(path.child("httpHeaders"), name, text) for text in check_header_name(name))
+    protocol = action.get("protocol")
+    if protocol not in (None, *_HTTP_PROTOCOLS):
+        errors.append(not_supported(path.child("protocol"), protocol, _HTTP_PROTOCOLS))
+    elif protocol == "HTTP2" and action.get("scheme") != "HTTP":
+        errors.append(invalid(path.child("protocol"), protocol, "is only supported with HTTP (H2C)"))
+    elif protocol == "HTTP2" and action.get("host"):
+        errors.append(invalid(path.child("host"), action["host"], 'must be empty when `protocol` is "HTTP2"'))
 
 
 def validate_port_number_or_name(port: Any, path: Path) -> list[FieldError]:

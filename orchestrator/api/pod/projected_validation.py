@@ -10,7 +10,7 @@ from orchestrator.api.groups.certificates import (
     MIN_POD_SECONDS,
     validate_signer_name,
 )
-from orchestrator.api.pod.volume_files import validate_file_items, validate_required_file_path
+from orchestrator.api.pod.volume_files import validate_file_items, validate_file_owner, validate_required_file_path
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.selectors import validate_label_selector
@@ -22,12 +22,13 @@ KUBERNETES_DOMAIN = "kubernetes.io"
 
 
 def validate_projected(volume: Object, path: Path) -> list[FieldError]:
-    errors: list[FieldError] = []
+    errors = validate_file_owner(volume, "defaultUser", path)
     written: set[str] = set()
     for position, source in enumerate(volume.get("sources") or ()):
         place = path.child("sources").index(position)
         for kind, body in source.items():
             errors.extend(_validate_projection_source(kind, body, path, place.child(kind)))
+            errors.extend(validate_file_owner(body, "user", place.child(kind)))
             for target in _iter_target_paths(kind, body):
                 if target in written:
                     reported_value = body.get("name") if kind in ("secret", "configMap") else target

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.pod.field_references import validate_field_reference, validate_resource_reference
+from orchestrator.api.pod.security_validation import MAX_ID
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
 
@@ -36,6 +37,13 @@ def validate_mode(parent: Object, field: str, path: Path) -> list[FieldError]:
     return [invalid(path.child(field), mode, "must be a number between 0 and 0777 (octal), both inclusive")]
 
 
+def validate_file_owner(parent: Object, field: str, path: Path) -> list[FieldError]:
+    user = parent.get(field)
+    if user is None or 0 <= user <= MAX_ID:
+        return []
+    return [invalid(path.child(field), user, f"must be between 0 and {MAX_ID}, inclusive")]
+
+
 def validate_file_items(kind: str, source: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     for position, item in enumerate(source.get("items") or ()):
@@ -54,7 +62,8 @@ def validate_required_file_path(target: str | None, path: Path) -> list[FieldErr
 
 
 def _validate_path_and_mode(item: Object, path: Path) -> list[FieldError]:
-    return validate_required_file_path(item.get("path"), path.child("path")) + validate_mode(item, "mode", path)
+    errors = validate_required_file_path(item.get("path"), path.child("path"))
+    return errors + validate_mode(item, "mode", path) + validate_file_owner(item, "user", path)
 
 
 def _validate_downward_api_file(item: Object, path: Path) -> list[FieldError]:

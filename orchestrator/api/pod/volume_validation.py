@@ -5,7 +5,12 @@ from __future__ import annotations
 from orchestrator.api.groups.core.persistent_sources import validate_inline_source
 from orchestrator.api.pod.claim_templates import check_ephemeral_template
 from orchestrator.api.pod.projected_validation import validate_projected
-from orchestrator.api.pod.volume_files import validate_file_items, validate_mode, validate_no_backsteps
+from orchestrator.api.pod.volume_files import (
+    validate_file_items,
+    validate_file_owner,
+    validate_mode,
+    validate_no_backsteps,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -30,6 +35,7 @@ _PERSISTENT_SOURCES = frozenset(
 )
 """The sources that have the same rules as in a PersistentVolume."""
 MAX_DRIVER = 63
+MAX_DIRECTORY_MODE = 0o1777
 _PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 SOURCES = (
     *("emptyDir", "hostPath", "gitRepo", "gcePersistentDisk", "awsElasticBlockStore", "secret", "nfs", "iscsi"),
@@ -95,6 +101,8 @@ def _validate_empty_dir(source: Object, path: Path, errors: list[FieldError]) ->
             errors.append(forbidden(path.child("sizeLimit"), "SizeLimit field must be a valid resource quantity"))
     except QuantityError as error:
         errors.append(invalid(path.child("sizeLimit"), size, str(error)))
+    if not 0 <= (mode := source.get("mode") or 0) <= MAX_DIRECTORY_MODE:
+        errors.append(invalid(path.child("mode"), mode, "must be a number between 0 and 01777 (octal), both inclusive"))
 
 
 def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:
@@ -132,6 +140,7 @@ def _validate_file_source(kind: str, source: Object, path: Path, errors: list[Fi
     if kind == "secret" and not source.get("secretName"):
         errors.append(required(path.child("secretName")))
     errors.extend(validate_mode(source, "defaultMode", path))
+    errors.extend(validate_file_owner(source, "defaultUser", path))
     errors.extend(validate_file_items(kind, source, path))
 
 

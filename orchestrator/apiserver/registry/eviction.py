@@ -11,6 +11,7 @@ from functools import partial
 import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.releases import reports_evicted_revision
 from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part, encode_part
 from orchestrator.apimachinery.meta import rfc3339
@@ -71,7 +72,11 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
         response = await submit(_build_delete_call(call, options, pod if is_provisional else None), EVICTED)
         if response.code != 409 or not is_provisional:
             break
-    return response if response.code >= 400 else body_response(CREATED, 201)
+    if response.code >= 400:
+        return response
+    revision = response.object.revision if response.object is not None else response.revision
+    metadata = {"resourceVersion": str(revision)} if revision and reports_evicted_revision(call.resource.minor) else {}
+    return body_response(CREATED | {"metadata": metadata}, 201)
 
 
 def _build_delete_call(call: Call, options: Options, unchanged_pod: Object | None) -> Call:

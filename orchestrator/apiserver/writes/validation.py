@@ -21,6 +21,8 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
     assert write.new is not None
     field_errors = _collect_field_errors(write, write.new, write.old)
     rules = rules_of(write.plan.validated_resource)
+    if rules.revise_errors is not None:
+        field_errors = rules.revise_errors(field_errors, write.new, write.old)
     if rules.check_disabled_features is not None and not field_errors:
         field_errors = rules.check_disabled_features(write.new, write.old, write.call.subresource)
     if field_errors or earlier_errors:

@@ -82,13 +82,13 @@ def _validate_claim_templates(obj: Object) -> list[FieldError]:
     ]
 
 
-def validate_stateful_set(obj: Object) -> list[FieldError]:
+def validate_stateful_set(obj: Object, *, allows_recreate: bool = True) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     if spec.get("podManagementPolicy") not in ("OrderedReady", "Parallel"):
         text = "must be 'OrderedReady' or 'Parallel'"
         errors.append(invalid(_SPEC.child("podManagementPolicy"), spec.get("podManagementPolicy"), text))
-    errors.extend(_validate_update_strategy(spec.get("updateStrategy") or {}, _SPEC.child("updateStrategy")))
+    errors.extend(_validate_update_strategy(spec.get("updateStrategy") or {}, allows_recreate=allows_recreate))
     retention = spec.get("persistentVolumeClaimRetentionPolicy") or {}
     for key in ("whenDeleted", "whenScaled"):
         if retention.get(key) not in ("Retain", "Delete"):
@@ -105,13 +105,15 @@ def validate_stateful_set(obj: Object) -> list[FieldError]:
     return errors
 
 
-def _validate_update_strategy(strategy: Object, path: Path) -> list[FieldError]:
+def _validate_update_strategy(strategy: Object, *, allows_recreate: bool) -> list[FieldError]:
+    path = _SPEC.child("updateStrategy")
     kind, rolling, rolling_path = strategy.get("type"), strategy.get("rollingUpdate"), path.child("rollingUpdate")
-    if kind not in ("OnDelete", "RollingUpdate"):
-        return [invalid(path, strategy, "must be 'RollingUpdate' or 'OnDelete'")]
+    if kind not in ("OnDelete", "RollingUpdate") and not (allows_recreate and kind == "Recreate"):
+        choices = "'RollingUpdate', 'OnDelete', or 'Recreate'" if allows_recreate else "'RollingUpdate' or 'OnDelete'"
+        return [invalid(path, strategy, f"must be {choices}")]
     if rolling is None:
         return []
-    if kind == "OnDelete":
+    if kind != "RollingUpdate":
         return [invalid(rolling_path, rolling, "only allowed for updateStrategy 'RollingUpdate'")]
     errors = validate_non_negative(rolling, rolling_path, "partition")
     unavailable = rolling.get("maxUnavailable")

@@ -26,6 +26,7 @@ from orchestrator.apimachinery.field import (
     duplicate,
     enumerate_repeats,
     invalid,
+    not_supported,
     required,
     too_long,
     too_many,
@@ -35,7 +36,8 @@ from orchestrator.apimachinery.names import check_dns_subdomain, check_label_key
 
 MAX_DEVICES = 128
 MAX_ADVANCED = 64
-"""The maximum number of devices in a slice in which any device has taints or consumes counters."""
+"""The maximum number of devices in a slice in which any device has taints or lists, or consumes counters."""
+MAX_ATTRIBUTE_VALUES = 48
 MAX_ATTRIBUTES = 32
 MAX_VALUE = 64
 MAX_TAINTS = 16
@@ -55,6 +57,8 @@ _NOT_OF_DEVICE = (
     "if `perDeviceNodeSelection` is set to true in the ResourceSlice spec"
 )
 _VALUES = ("bool", "int", "string", "version")
+_LISTS = ("bools", "ints", "strings", "versions")
+_SKIPPABLE_OPERATIONS = ("*", "NodePrepareResources", "NodeUnprepareResources")
 _NUMBER, _WORD = r"(0|[1-9]\d*)", r"(0|[1-9]\d*|\d*[a-zA-Z-][0-9a-zA-Z-]*)"
 _is_version = re.compile(
     rf"{_NUMBER}\.{_NUMBER}\.{_NUMBER}(-{_WORD}(\.{_WORD})*)?(\+[0-9a-zA-Z-]+(\.[0-9a-zA-Z-]+)*)?", re.ASCII
@@ -74,9 +78,7 @@ def validate_resource_slice(obj: Object) -> list[FieldError]:
     devices, counters = spec.get("devices"), spec.get("sharedCounters")
     if devices is not None and counters is not None:
         errors.append(invalid(_SPEC, "", "only one of `sharedCounters` or `devices` is allowed"))
-    advanced = any(
-        validate_device.get("taints") or validate_device.get("consumesCounters") for validate_device in devices or ()
-    )
+    advanced = any(map(_is_advanced_device, devices or ()))
     device = partial(_validate_device, bool(spec.get("perDeviceNodeSelection")))
     errors.extend(
         _validate_keyed_list(devices, MAX_ADVANCED if advanced else MAX_DEVICES, _SPEC.child("devices"), device, "name")
@@ -86,7 +88,24 @@ def validate_resource_slice(obj: Object) -> list[FieldError]:
             counters, MAX_COUNTER_SETS, _SPEC.child("sharedCounters"), partial(_validate_counter_set, "name"), "name"
         )
     )
-    return errors
+    return errors + list(_validate_skipped_operations(spec.get("skipNodeOperations") or []))
+
+
+def _is_advanced_device(device: Object) -> bool:
+    has_lists = any(value.get(key) for value in (device.get("attributes") or {}).values() for key in _LISTS)
+    return bool(has_lists or device.get("taints") or device.get("consumesCounters"))
+
+
+def _validate_skipped_operations(operations: list[str]) -> Iterator[FieldError]:
+    path = _SPEC.child("skipNodeOperations")
+    if "NodePrepareResources" in operations and not {"*", "NodeUnprepareResources"} & set(operations):
+        text = "NodePrepareResources cannot be skipped unless NodeUnprepareResources is also skipped"
+        yield invalid(path, operations, text)
+    for position, operation, is_repeat in enumerate_repeats(operations):
+        if is_repeat:
+            yield duplicate(path.index(position), operation)
+        if operation not in _SKIPPABLE_OPERATIONS:
+            yield not_supported(path.index(position), operation, _SKIPPABLE_OPERATIONS)
 
 
 def validate_slice_update(new: Object, old: Object) -> list[FieldError]:
@@ -153,6 +172,10 @@ def _validate_device(per_device_selection: bool, device: Object, path: Path) -> 
     if (total := len(attributes) + len(capacity)) > MAX_ATTRIBUTES:
         text = f"the total number of attributes and capacities must not exceed {MAX_ATTRIBUTES}"
         errors.append(invalid(path, total, text))
+    total = sum(sum(len(value.get(key) or ()) for key in _LISTS) or 1 for value in attributes.values())
+    if total > MAX_ATTRIBUTE_VALUES:
+        text = f"the total number of attribute values must not exceed {MAX_ATTRIBUTE_VALUES}"
+        errors.append(invalid(path, total, text))
     for name, value in attributes.items():
         place = path.child("attributes")
         errors.extend(validate_qualified_name(name, place) + list(_validate_attribute(value, place.key(name))))
@@ -184,15 +207,17 @@ def _validate_device_node_selection(per_device_selection: bool, device: Object, 
 
 
 def _validate_attribute(value: Object, path: Path) -> Iterator[FieldError]:
-    set_fields = [key for key in _VALUES if value.get(key) is not None]
+    set_fields = [key for key in (*_VALUES, *_LISTS) if value.get(key) is not None]
     for key in ("string", "version"):
-        text = value.get(key)
-        if text is None:
-            continue
-        if key == "version" and not _is_version(text):
-            yield invalid(path.child(key), text, "must be a string compatible with semver.org spec 2.0.0")
-        if len(text) > MAX_VALUE:
-            yield too_long(path.child(key), MAX_VALUE)
+        texts = [(text, path.child(f"{key}s").index(index)) for index, text in enumerate(value.get(f"{key}s") or ())]
+        for text, place in [(value[key], path.child(key)), *texts] if key in set_fields else texts:
+            if key == "version" and not _is_version(text):
+                yield invalid(place, text, "must be a string compatible with semver.org spec 2.0.0")
+            if len(text) > MAX_VALUE:
+                yield too_long(place, MAX_VALUE)
+    yield from (
+        invalid(path.child(key), [], "must not be empty if specified") for key in _LISTS if value.get(key) == []
+    )
     if len(set_fields) != 1:
         yield invalid(path, value if set_fields else "", "exactly one value must be specified")
 
