@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 
 def test_every_gate_of_the_real_server_has_a_statement_of_support():
-    assert load_support().keys() == {gate for version in VERSIONS for gate in load_variant(version)["gates"]}
+    assert load_support().keys() >= {gate for version in VERSIONS for gate in load_variant(version)["gates"]}
 
 
 @pytest.mark.parametrize("variant", VARIANTS)

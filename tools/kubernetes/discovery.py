@@ -14,6 +14,8 @@ STORAGE_VERSIONS = ("internal.apiserver.k8s.io", "v1alpha1")
 """The only prerelease version with types of its own that Podium serves."""
 UNSERVED_VERSIONS = (("resource.k8s.io", "v1beta1"), ("storage.k8s.io", "v1alpha1"))
 """Versions of which Podium serves nothing: most kinds of the first differ from ``v1``, and the second has no routes."""
+UNSERVED_SUBRESOURCES = ("pods/dynamic",)
+"""The published documents list these, because they were made with all feature gates on."""
 
 _LIFECYCLE = re.compile(r"^func \(in \*(\w+)\) APILifecycle(Introduced|Removed)\(\).*\n\treturn 1, (\d+)", re.MULTILINE)
 _GROUP_NAME = re.compile(r'GroupName\s*=\s*"([\w.]*)"')
@@ -98,7 +100,7 @@ def _describe_resource(group: str, version: str, entry: dict[str, Any], entries:
             other["kind"],
         ]
         for other in entries
-        if other["name"].startswith(f"{entry['name']}/")
+        if other["name"].startswith(f"{entry['name']}/") and other["name"] not in UNSERVED_SUBRESOURCES
     }
     names = [entry["kind"], entry["name"], entry["singularName"]]
     aliases = [entry.get("shortNames", []), entry.get("categories", [])]

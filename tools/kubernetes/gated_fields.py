@@ -23,6 +23,8 @@ IGNORED_MARKERS = {
     "CrossNamespaceVolumeDataSource": "",
     "ImageVolume": "",
     "ImageVolumeWithDigest": "",
+    # kube-apiserver refuses the field instead of dropping it.
+    "NetworkIsolatedPods": "",
     # These markers do not decide whether the field is kept.
     "CSIVolumeHealth": r"volumeClaimTemplates",
     "DRADeviceTaints": r"^status\.",

@@ -49,8 +49,10 @@ _ANNOTATIONS = Path("metadata", "annotations")
 
 def revise_rules(rules: Rules, gates: frozenset[str]) -> Rules:
     checks = list(_ADDED_CHECKS.get(rules.kind, ()))
-    if rules.kind in EMBEDDED_SPECS[POD_SPEC] and "PodLevelResourcesFixInitContainerLimits" in gates:
-        checks.append(partial(_check_init_container_limits, rules.kind))
+    if rules.kind in EMBEDDED_SPECS[POD_SPEC]:
+        checks.append(partial(_forbid_pod_network, rules.kind))
+        if "PodLevelResourcesFixInitContainerLimits" in gates:
+            checks.append(partial(_check_init_container_limits, rules.kind))
     if rules.kind in EMBEDDED_SPECS[CLAIM_SPEC]:
         checks.append(partial(_check_requested_capacities, rules.kind))
     warn = _warn_empty_device_selector if rules.kind == "DeviceTaintRule" else rules.warn
@@ -97,6 +99,12 @@ def _locate(obj: Object, keys: str) -> tuple[Object, Path]:
     for key in keys.split("."):
         obj = obj.get(key) or {}
     return obj, Path(*keys.split("."))
+
+
+def _forbid_pod_network(kind: str, obj: Object) -> Iterator[FieldError]:
+    spec, path = _locate(obj, EMBEDDED_SPECS[POD_SPEC][kind])
+    if spec.get("podNetwork") is not None:
+        yield forbidden(path.child("podNetwork"), "the NetworkIsolatedPods feature gate is disabled")
 
 
 def _check_init_container_limits(kind: str, obj: Object) -> Iterator[FieldError]:
