@@ -191,7 +191,9 @@ class ApiServer(Actor):
         self._definition_changed = asyncio.Event()
         self._mirror.add_listener("apiextensions.k8s.io", "customresourcedefinitions", self._on_definition_changed)
         self._nodes_feed = NodeRelationsWatcher(storage, self.context.ref)
-        self._authorizer = authorizer = Authorizer(rbac, enabled=config.authorize, feed=self._nodes_feed)
+        self._authorizer = authorizer = Authorizer(
+            rbac, enabled=config.authorize, feed=self._nodes_feed, gates=config.features.gates
+        )
         self._outbound = OutboundClient(self.context.clock)
         if config.authorizers is not None:
             self._install_authorizers(config.authorizers)

@@ -79,6 +79,17 @@ async def list_allocated_devices(cluster: Cluster) -> list[tuple[str, str, str]]
     ]
 
 
+async def test_devices_are_allocated_in_a_version_whose_roles_lack_the_rules_of_later_gates() -> None:
+    async with Cluster(nodes=3, clock="virtual", seed=1, version="1.34") as cluster:
+        role = await cluster.get(f"clusterrole/{SCHEDULER}")
+        assert not any("resourceclaims/binding" in rule["resources"] for rule in role["rules"])
+        objects = (device_class(), template(), resource_slice("node-2", gpus(1)), pod("first", templates=ONE))
+        await apply_and_advance(cluster, *objects)
+        assert await get_running_pod_nodes(cluster) == {"first": "node-2"}
+        await delete_and_advance(cluster, "pod/first")
+        assert await list_claims(cluster) == []
+
+
 async def test_a_pod_gets_a_claim_from_its_template_and_the_next_pod_gets_its_device(c: Cluster) -> None:
     await apply_and_advance(c, resource_slice("node-2", gpus(1)), pod("first", templates=ONE))
     (generated_claim,) = await list_claims(c)

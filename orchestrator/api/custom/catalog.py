@@ -143,7 +143,11 @@ class ResourceCatalog:
     def _add_definition(self, name: str, definition: Object) -> None:
         self._remove_definition(name)
         built_in = self._schema.list_plurals(definition["spec"]["group"])
-        resources = [resource for resource in build_served_resources(definition) if resource.plural not in built_in]
+        resources = [
+            resource
+            for resource in build_served_resources(definition, self._schema.minor)
+            if resource.plural not in built_in
+        ]
         self._definitions[name] = (definition, resources)
         for resource in resources:
             self._by_plural[resource.group, resource.version, resource.plural] = resource

@@ -10,6 +10,7 @@ from orchestrator.api.discovery import version_sort_key
 from orchestrator.api.schema import Resource, Subresource, Type
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.version import DEFAULT_MINOR
 
 CUSTOM_PATCH_TYPES = ("application/json-patch+json", "application/merge-patch+json", "application/apply-patch+yaml")
 """Media types of patches for custom resources. A strategic merge needs metadata that only built-in kinds have."""
@@ -105,7 +106,7 @@ class CustomResource(Resource):
         return obj
 
 
-def build_served_resources(definition: Object) -> list[CustomResource]:
+def build_served_resources(definition: Object, minor: int = DEFAULT_MINOR) -> list[CustomResource]:
     """The served versions of a definition. Raises KeyError or TypeError if the definition was not validated.
 
     While a definition without served versions is being deleted, its storage version is served, so that its objects can
@@ -115,7 +116,7 @@ def build_served_resources(definition: Object) -> list[CustomResource]:
     storage = next(entry["name"] for entry in spec["versions"] if entry.get("storage"))
     versions: dict[str, CustomResource] = {}
     for version in spec["versions"]:
-        versions[version["name"]] = _build_resource(definition, version, storage, versions)
+        versions[version["name"]] = _build_resource(definition, version, storage, versions, minor)
     served = {entry["name"] for entry in spec["versions"] if entry.get("served")}
     if not served and metadata.get("deletionTimestamp"):
         served = {storage}
@@ -124,7 +125,7 @@ def build_served_resources(definition: Object) -> list[CustomResource]:
 
 
 def _build_resource(
-    definition: Object, version: Object, storage: str, versions: dict[str, CustomResource]
+    definition: Object, version: Object, storage: str, versions: dict[str, CustomResource], minor: int
 ) -> CustomResource:
     spec = definition["spec"]
     group, names = spec["group"], accepted_names(definition)
@@ -149,6 +150,7 @@ def _build_resource(
         short_names=tuple(names.get("shortNames") or ()),
         categories=tuple(names.get("categories") or ()),
         verbs=VERBS,
+        minor=minor,
         subresources=served_subresources,
         compiled=CompiledSchema(definition, version, selectable),
         storage=storage,

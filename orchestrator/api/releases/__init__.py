@@ -5,6 +5,6 @@ of a kind into those of Kubernetes 1.N. When that version becomes the default, i
 """
 
 
-def reports_evicted_revision(minor: int) -> bool:
-    """Whether the response to an eviction has the ``resourceVersion`` of the deleted pod."""
+def reports_deleted_revision(minor: int) -> bool:
+    """Whether the Status for a deletion or an eviction has the ``resourceVersion`` of the deleted object."""
     return minor >= 38

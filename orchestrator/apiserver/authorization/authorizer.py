@@ -12,7 +12,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.field_selectors import parse_field_selector
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import SelectorError
-from orchestrator.apiserver.authorization.components import is_allowed_for_controller
+from orchestrator.apiserver.authorization.components import collect_gated_permissions, is_allowed_for_controller
 from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
 from orchestrator.apiserver.authorization.nodes.rules import authorize_node_request, is_allowed_for_all_nodes
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RbacAuthorizer, RequestAttributes
@@ -39,8 +39,11 @@ class Authorizer:
     objects.
     """
 
-    def __init__(self, rbac: RbacAuthorizer, *, enabled: bool, feed: NodeRelationsWatcher | None = None) -> None:
+    def __init__(
+        self, rbac: RbacAuthorizer, *, enabled: bool, feed: NodeRelationsWatcher | None = None, gates: frozenset[str]
+    ) -> None:
         self.rbac = rbac
+        self._gated_permissions = collect_gated_permissions(gates)
         self.enabled = enabled
         self._feed = feed
         self.chain: AuthorizerChain | None = None
@@ -59,7 +62,13 @@ class Authorizer:
         if NODES in identity.groups and self.decide_as_node_authorizer(identity, attributes) is not None:
             return ""
         reason = self.rbac.allows(identity, attributes)
-        return "" if reason is None and is_allowed_for_controller(self.rbac, identity, attributes) else reason
+        return "" if reason is None and self._is_allowed_for_component(identity, attributes) else reason
+
+    def _is_allowed_for_component(self, identity: Identity, attributes: RequestAttributes) -> bool:
+        rules = () if identity.remote else self._gated_permissions.get(identity.user, ())
+        return any(rule.allows(attributes) for rule in rules) or is_allowed_for_controller(
+            self.rbac, identity, attributes
+        )
 
     def _is_removed_node(self, identity: Identity) -> bool:
         """Whether ``identity`` is a node that somebody has deleted. Neither RBAC nor a webhook allows it anything
@@ -175,7 +184,7 @@ class Authorizer:
             return True
         if not self.enabled or self.rbac.allows_any_name(identity, attributes):
             return True
-        return is_allowed_for_controller(self.rbac, identity, attributes)
+        return self._is_allowed_for_component(identity, attributes)
 
     def may_grant_anything(self, identity: Identity) -> bool:
         """Whether ``identity`` may grant any permission."""

@@ -8,15 +8,21 @@ from __future__ import annotations
 
 from functools import cache
 
+import orjson
 from msgspec.structs import replace
 
+from orchestrator.api.features.gated_roles import select_gated_items
+from orchestrator.api.features.gates import list_default_gates
+from orchestrator.api.generated import read_generated_file
 from orchestrator.apiserver.authorization.rbac import PolicyRule, RbacAuthorizer, RequestAttributes
 from orchestrator.client.protocol import Identity
+from orchestrator.version import DEFAULT_MINOR
 
 RuleRow = tuple[str, str, str]
 """A rule: verbs, API groups ("" is the core group) and resources, each separated by spaces."""
 
 ACCOUNT_PREFIX = "system:serviceaccount:kube-system:"
+ROLE_PREFIX = "system:controller:"
 READ = "get list watch"
 EVENTS = ("create patch update", " events.k8s.io", "events")
 GATEWAY = "gateway.networking.k8s.io"
@@ -94,6 +100,26 @@ def is_allowed_for_controller(rbac: RbacAuthorizer, identity: Identity, attribut
         return True
     rows = EXTRA_PERMISSIONS.get(identity.user.removeprefix(ACCOUNT_PREFIX), ())
     return any(parse_rule_row(row).allows(attributes) for row in rows)
+
+
+def collect_gated_permissions(gates: frozenset[str]) -> dict[str, list[PolicyRule]]:
+    """By user, the rules that the default roles of controllers and scheduler lack because gates are off.
+
+    Podium's own components work as in the default version whatever the gates are, so they still need these rules.
+    """
+    if gates >= list_default_gates():
+        return {}
+    roles = orjson.loads(read_generated_file("default_roles.json", DEFAULT_MINOR))
+    granted = {role["name"]: role["rules"] for role in select_gated_items(roles, gates) if "rules" in role}
+    return {
+        role["name"].replace(ROLE_PREFIX, ACCOUNT_PREFIX): [
+            PolicyRule.from_object(rule | {"verbs": [*rule["verbs"], "patch"]} if "update" in rule["verbs"] else rule)
+            for rule in role["rules"]
+            if rule not in granted.get(role["name"], ())
+        ]
+        for role in select_gated_items(roles, list_default_gates())
+        if "rules" in role and role["name"].startswith((ROLE_PREFIX, "system:kube-scheduler"))
+    }
 
 
 @cache

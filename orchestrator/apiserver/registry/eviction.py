@@ -11,7 +11,7 @@ from functools import partial
 import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.api.releases import reports_evicted_revision
+from orchestrator.api.releases import reports_deleted_revision
 from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part, encode_part
 from orchestrator.apimachinery.meta import rfc3339
@@ -75,7 +75,7 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
     if response.code >= 400:
         return response
     revision = response.object.revision if response.object is not None else response.revision
-    metadata = {"resourceVersion": str(revision)} if revision and reports_evicted_revision(call.resource.minor) else {}
+    metadata = {"resourceVersion": str(revision)} if revision and reports_deleted_revision(call.resource.minor) else {}
     return body_response(CREATED | {"metadata": metadata}, 201)
 
 
