@@ -5,6 +5,11 @@ of a kind into those of Kubernetes 1.N. When that version becomes the default, i
 """
 
 
-def reports_deleted_revision(minor: int) -> bool:
-    """Whether the Status for a deletion or an eviction has the ``resourceVersion`` of the deleted object."""
+def reports_revision_in_status(minor: int) -> bool:
+    """Whether the Status for a deletion, an eviction or a binding has the ``resourceVersion`` of the write."""
+    return minor >= 38
+
+
+def sends_status_for_unknown_paths(minor: int) -> bool:
+    """Whether the 404 for a path that has no handler is a Status instead of plain text."""
     return minor >= 38

@@ -13,6 +13,7 @@ from orchestrator.api.pod.update_validation import MUTABLE_FIELDS_MESSAGE
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
+    IMMUTABLE,
     FieldError,
     Path,
     duplicate,
@@ -44,6 +45,8 @@ MAX_PREEMPTION_OWNERS = 20
 _SEMVER = "must be a string compatible with semver.org spec 2.0.0"
 _SEMVER_WITH_LIMIT = f"{_SEMVER}, with at most 18 digits in numbers"
 _has_long_number = re.compile(r"[^+]*?(?:^|\.|^[\d.]+-)\d{19,}(?:$|[.+-])").match
+_EMPTY_CONTAINER = " (in container '')"
+"""The CEL library of this release leaves it out of its messages."""
 _ANNOTATIONS = Path("metadata", "annotations")
 
 
@@ -71,7 +74,7 @@ def _revise_errors(
     if old is not None:
         after, before = (obj["metadata"].get("annotations") or {} for obj in (new, old))
         errors += [
-            invalid(_ANNOTATIONS.key(key), after.get(key, ""), "field is immutable")
+            invalid(_ANNOTATIONS.key(key), after.get(key, ""), IMMUTABLE)
             for key in IMMUTABLE_ANNOTATIONS.get(kind, ())
             if after.get(key) != before.get(key)
         ]
@@ -84,7 +87,15 @@ def _reword_error(error: FieldError, obj: Object) -> FieldError:
         return forbidden(error.field, MUTABLE_FIELDS_MESSAGE + MORE_MUTABLE_FIELDS + changes)
     if error.detail == _SEMVER:
         return invalid(error.field, error.bad_value, _SEMVER_WITH_LIMIT)
+    if _EMPTY_CONTAINER in error.detail:
+        return FieldError(error.type, error.field, error.bad_value, error.detail.replace(_EMPTY_CONTAINER, ""))
     match obj.get("kind"), error.field:
+        case (_, "metadata.uid") | ("Secret", "type") | ("RoleBinding" | "ClusterRoleBinding", "roleRef") if (
+            error.detail == IMMUTABLE
+        ):
+            return invalid(error.field, None, IMMUTABLE)
+        case "PriorityClass", "value" if error.detail == "may not be changed in an update.":
+            return invalid(error.field, obj.get("value") or 0, IMMUTABLE)
         case "CSIDriver", "spec.attachedRequired":
             return invalid("spec.attachRequired", error.bad_value, error.detail)
         case "CSIStorageCapacity", "storageClassName" if not obj.get("storageClassName"):

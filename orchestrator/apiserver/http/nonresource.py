@@ -9,6 +9,7 @@ import orjson
 from aiohttp import web
 
 from actors import ActorError
+from orchestrator.api.releases import sends_status_for_unknown_paths
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
@@ -99,7 +100,7 @@ async def serve_component_status(started_at: float, exchange: Exchange) -> web.R
     """Serve ``/statusz`` as text, or as JSON if the caller accepts the kind ``Statusz``."""
     config = exchange.server.config
     if "ComponentStatusz" not in config.features.gates:
-        return make_not_found_response()
+        return make_not_found_response(exchange)
     status: Object = {
         "startTime": rfc3339(started_at),
         "uptimeSeconds": max(0, int(exchange.server.actor.context.clock.time() - started_at)),
@@ -115,7 +116,7 @@ async def serve_flags(exchange: Exchange) -> web.Response:
     """Serve ``/flagz``: the flags of kube-apiserver that were given, and those that other settings stand for."""
     config = exchange.server.config
     if "ComponentFlagz" not in config.features.gates:
-        return make_not_found_response()
+        return make_not_found_response(exchange)
     settings = {
         "advertise-address": config.advertise_address,
         "api-audiences": ",".join(config.audiences),
@@ -174,7 +175,7 @@ class ApiDocuments:
             return response
         document = await self._build_document(exchange.server, request.path, request.headers.get("Accept", ""))
         if document is None:
-            return make_not_found_response()
+            return make_not_found_response(exchange)
         return await exchange.server.offloader.run(_respond_with_document, request, document)
 
     async def _build_document(self, server: ServerState, path: str, accept: str) -> Document | None:
@@ -198,8 +199,12 @@ class ApiDocuments:
         return await self._descriptions.get_merged_document(json_document, accept, definitions.apis.values())
 
 
-def make_not_found_response() -> web.Response:
-    """404 for an unknown path, in plain text like Go's HTTP server."""
+def make_not_found_response(exchange: Exchange) -> web.Response:
+    """404 for an unknown path, with the text of Go's HTTP server."""
+    if sends_status_for_unknown_paths(exchange.server.config.features.minor):
+        status = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure"}
+        details = {"message": "404 page not found", "reason": "NotFound", "code": 404}
+        return web.Response(status=404, body=orjson.dumps(status | details), content_type=JSON)
     return web.Response(status=404, text="404 page not found\n")
 
 

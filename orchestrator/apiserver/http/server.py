@@ -339,7 +339,7 @@ class HttpServer(Actor):
         await authorize_request(exchange, path)
         if any(served.group == path.target.group for served in self._definitions.catalog.served):
             raise errors.no_such_route()
-        return make_not_found_response()
+        return make_not_found_response(exchange)
 
     async def _perform_request(
         self, exchange: Exchange, api_request: Request, resource: Resource, view: ResponseFormat, moment: str | None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.releases import reports_revision_in_status
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode_part
 from orchestrator.apimachinery.meta import rfc3339
@@ -55,8 +56,14 @@ def bind_pod(write: Write, kinds: ResourceCatalog) -> None:
     write.change = Change(current.key, diff_parts(encoded, current), current.mod_revision, fields)
 
 
+def build_created_status(call: Call, revision: int) -> Object:
+    if revision and reports_revision_in_status(call.resource.minor):
+        return CREATED | {"metadata": {"resourceVersion": str(revision)}}
+    return CREATED
+
+
 def build_created_response(write: Write, encoded: EncodedObject) -> Response:
-    return body_response(CREATED, 201, write.call.warnings)
+    return body_response(build_created_status(write.call, encoded.revision), 201, write.call.warnings)
 
 
 def binding_key(call: Call) -> str:

@@ -11,7 +11,6 @@ from functools import partial
 import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog
-from orchestrator.api.releases import reports_deleted_revision
 from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part, encode_part
 from orchestrator.apimachinery.meta import rfc3339
@@ -19,7 +18,7 @@ from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import list_prefix
 from orchestrator.apiserver.objects import decode_typed_body
-from orchestrator.apiserver.registry.binding import CREATED
+from orchestrator.apiserver.registry.binding import build_created_status
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.delete import check_preconditions, plan_deletion
 from orchestrator.apiserver.writes.delete_options import merge_body_options
@@ -75,8 +74,7 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
     if response.code >= 400:
         return response
     revision = response.object.revision if response.object is not None else response.revision
-    metadata = {"resourceVersion": str(revision)} if revision and reports_deleted_revision(call.resource.minor) else {}
-    return body_response(CREATED | {"metadata": metadata}, 201)
+    return body_response(build_created_status(call, revision), 201)
 
 
 def _build_delete_call(call: Call, options: Options, unchanged_pod: Object | None) -> Call:

@@ -7,7 +7,7 @@ import msgspec
 from orchestrator.api.custom.catalog import ResourceCatalog, is_established
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.groups.scheduling import SYSTEM_CLASSES
-from orchestrator.api.releases import reports_deleted_revision
+from orchestrator.api.releases import reports_revision_in_status
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apimachinery.meta import parse_time, rfc3339
@@ -182,7 +182,7 @@ def build_delete_response(write: Write, encoded: EncodedObject) -> Response | No
         return None
     resource, metadata = call.resource, obj["metadata"]
     status = errors.success(resource.group, resource.plural, metadata["name"], metadata.get("uid", ""))
-    if reports_deleted_revision(resource.minor):
+    if reports_revision_in_status(resource.minor):
         status["metadata"] = {"resourceVersion": str(encoded.revision)}
     return body_response(status, 200, call.warnings)
 
