@@ -73,8 +73,8 @@ def find_unlisted_differences(version, groups, directory):
 
 @pytest.mark.parametrize("version", OTHER_VERSIONS)
 def test_the_groups_of_cases_that_depend_on_the_version_agree(version, tmp_path):
-    changed = load_variant(version)["changed"]
-    groups = [group for group in changed if {f"{group}: {name}" for name in changed[group]} - KNOWN_DIFFERENCES]
+    changed, known = load_variant(version)["changed"], KNOWN_DIFFERENCES | load_known_differences(version)
+    groups = [group for group in changed if {f"{group}: {name}" for name in changed[group]} - known]
     assert "kinds" in groups
     assert find_unlisted_differences(version, groups, tmp_path) == {}
 
