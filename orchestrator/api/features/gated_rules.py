@@ -8,22 +8,23 @@ from functools import partial
 from typing import Any
 
 from orchestrator.api.features.dropping import DisabledFields, remove_matches
-from orchestrator.api.features.fields import EMBEDDED_SPECS, GATED_FIELDS, POD_SPEC, locate_in_kind
+from orchestrator.api.features.fields import EMBEDDED_SPECS, POD_SPEC, list_gated_fields, locate_in_kind
+from orchestrator.api.features.probe_protocol import add_protocol_default
 from orchestrator.api.features.restrictions import REPLACED_RULES, RESTRICTIONS, Restriction
 from orchestrator.api.strategy import Rules
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path
 
 
-def apply_gates(rules: Rules, gates: frozenset[str]) -> Rules:
-    """The rules of a kind on a server whose enabled gates are ``gates``."""
+def apply_gates(rules: Rules, gates: frozenset[str], minor: int) -> Rules:
+    """The rules of a kind on a server of Kubernetes 1.``minor`` whose enabled gates are ``gates``."""
     changes: dict[str, Any] = {}
     for gate, kind, replacements in REPLACED_RULES:
         if kind == rules.kind and gate not in gates:
             changes |= replacements
     fields = [
         field._replace(path=path)
-        for field in GATED_FIELDS
+        for field in list_gated_fields(minor)
         if field.gate not in gates and (path := locate_in_kind(field.holder, field.path, rules.kind))
     ]
     if fields:
@@ -33,7 +34,8 @@ def apply_gates(rules: Rules, gates: frozenset[str]) -> Rules:
     holders = (rules.kind, POD_SPEC) if rules.kind in EMBEDDED_SPECS[POD_SPEC] else (rules.kind,)
     if restrictions := [row for row in RESTRICTIONS if row.gate not in gates and row.holder in holders]:
         changes["check_disabled_features"] = partial(_check_restrictions, restrictions, rules.kind)
-    return replace(rules, **changes) if changes else rules
+    rules = replace(rules, **changes) if changes else rules
+    return add_protocol_default(rules) if rules.kind == "Pod" and "H2CContainerProbe" in gates else rules
 
 
 def _set_enabled_defaults(set_defaults: Callable[[Object], None], disabled: DisabledFields, obj: Object) -> None:

@@ -18,7 +18,7 @@ from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import list_prefix
 from orchestrator.apiserver.objects import decode_typed_body
-from orchestrator.apiserver.registry.binding import CREATED
+from orchestrator.apiserver.registry.binding import build_created_status
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.delete import check_preconditions, plan_deletion
 from orchestrator.apiserver.writes.delete_options import merge_body_options
@@ -71,7 +71,10 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
         response = await submit(_build_delete_call(call, options, pod if is_provisional else None), EVICTED)
         if response.code != 409 or not is_provisional:
             break
-    return response if response.code >= 400 else body_response(CREATED, 201)
+    if response.code >= 400:
+        return response
+    revision = response.object.revision if response.object is not None else response.revision
+    return body_response(build_created_status(call, revision), 201)
 
 
 def _build_delete_call(call: Call, options: Options, unchanged_pod: Object | None) -> Call:
