@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-access differential differential-compare schema roles cri docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-access differential differential-compare schema roles cri docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -110,6 +110,9 @@ oracle-versions: $(DEV) ## record a real kube-apiserver under other versions and
 
 oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N VERSION=1.N
 	@$(BIN)/python -m tests.oracle.generated.compare .cache/oracle-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --requests $(or $(REQUESTS),5000) --version "$(VERSION)"
+
+oracle-sequences: $(DEV) ## compare sequences of writes with a real kube-apiserver: KUBE_APISERVER=path ETCD=path SEED=N SEQUENCES=N VERSION=1.N
+	@$(BIN)/python -m tests.oracle.sequences.compare .cache/sequences-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --sequences $(or $(SEQUENCES),1000) --version "$(VERSION)"
 
 oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
 	@$(BIN)/python -m tests.oracle.access.compare --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)

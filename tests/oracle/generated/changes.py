@@ -9,6 +9,7 @@ from random import Random
 from typing import Any, Final
 
 from orchestrator.api.schema import Type
+from orchestrator.apimachinery.copying import deep_copy
 from tests.oracle.generated.values import mistaken_value, plausible_value
 
 Object = dict[str, Any]
@@ -56,7 +57,7 @@ def value_at(obj: Any, steps: tuple[Step, ...]) -> Any:
 
 def with_value(obj: Object, steps: tuple[Step, ...], value: Any) -> Object:
     """A copy with ``value`` there; without the field if it is ``MISSING``."""
-    changed = copy.deepcopy(obj)
+    changed = deep_copy(obj)
     owner = value_at(changed, steps[:-1])
     if value is MISSING:
         if not isinstance(owner, dict) or steps[-1] in owner:

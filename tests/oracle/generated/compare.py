@@ -197,9 +197,9 @@ def _without_items(response: dict[str, Any]) -> dict[str, Any]:
     return {**response, "body": {**body, "items": []}} if isinstance(body, dict) and "items" in body else response
 
 
-def load_known_differences() -> list[re.Pattern[str]]:
+def load_known_differences(path: Path = KNOWN_DIFFERENCES) -> list[re.Pattern[str]]:
     """The differences that remain, as patterns for the name of a request and one line of its differences."""
-    lines = (line.strip() for line in KNOWN_DIFFERENCES.read_text().splitlines())
+    lines = (line.strip() for line in path.read_text().splitlines())
     return [re.compile(line) for line in lines if line and not line.startswith("#")]
 
 

@@ -111,9 +111,15 @@ def copy_with_unique_name(sample: Object, number: int) -> Object:
 class Episode:
     """Generates the requests about one object. It keeps the object as it was sent, not as the server stored it."""
 
-    def __init__(self, sample: Object, number: int, random: Random) -> None:
+    def __init__(
+        self,
+        sample: Object,
+        number: int,
+        random: Random,
+        resolve: Callable[[Object], tuple[Resource, Type]] = resolve_kind,
+    ) -> None:
         self.object = copy_with_unique_name(sample, number)
-        self.resource, self.type = resolve_kind(sample)
+        self.resource, self.type = resolve(sample)
         self.number, self.random = number, random
         self.collection_path = collection(
             self.resource, LIMITED_NAMESPACE if self.resource.kind in LIMITING else NAMESPACE
@@ -262,17 +268,21 @@ class Episode:
 
 
 def setup() -> Iterator[Case]:
-    """Requests that prepare the server, in addition to the common namespace and ServiceAccount. No controllers run
-    here, so the status of the definition is written by a request."""
+    """Requests that prepare the server, in addition to the common namespace and ServiceAccount."""
     yield Case("namespace apart", "POST", "/api/v1/namespaces", {"metadata": {"name": LIMITED_NAMESPACE}})
+    yield from establish_definition(DEFINITION)
+
+
+def establish_definition(definition: Object) -> Iterator[Case]:
+    """No controllers run here, so the status of a definition is written by a request."""
     collection_path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-    yield Case("definition", "POST", collection_path, DEFINITION)
+    yield Case("definition", "POST", collection_path, definition)
     conditions = [
         {"type": name, "status": "True", "reason": "Tested", "message": "", "lastTransitionTime": TIMESTAMP}
         for name in ("NamesAccepted", "Established")
     ]
-    status = {"conditions": conditions, "acceptedNames": DEFINITION["spec"]["names"], "storedVersions": ["v1"]}
-    path = f"{collection_path}/{DEFINITION['metadata']['name']}/status"
+    status = {"conditions": conditions, "acceptedNames": definition["spec"]["names"], "storedVersions": ["v1"]}
+    path = f"{collection_path}/{definition['metadata']['name']}/status"
     yield Case("names accepted", "PATCH", path, {"status": status}, typed(MERGE))
 
 
