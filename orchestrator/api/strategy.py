@@ -180,9 +180,11 @@ class Rules:
 
     def complete_status(self, api_version: str, obj: Object) -> None:
         """Adds defaults and zero values to the status in the body of a request."""
+        if not obj.get("status"):
+            obj["status"] = build_zero_status({"apiVersion": api_version, "kind": self.kind}) or {}
         if self.fill_status is not None:
             self.fill_status(obj)
-        elif obj.get("status"):
+        else:
             fill_status_zero_values(api_version, self.kind, obj["status"])
 
     def should_warn(self, new: Object, old: Object | None) -> bool:

@@ -22,6 +22,8 @@ RESET_FIELDS: dict[tuple[str, str], FieldSet] = {
     ("CertificateSigningRequest", "approval"): {**RESET_STATUS, "f:status": {"f:certificate": MEMBER}},
     ("CertificateSigningRequest", "status"): {**RESET_STATUS, "f:status": {"f:conditions": MEMBER}},
     ("Deployment", "status"): {**RESET_STATUS, "f:metadata": {"f:labels": MEMBER}},
+    ("Pod", "ephemeralcontainers"): {},
+    ("Pod", "resize"): {},
     ("Pod", "status"): {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}},
 }
 """The fields that stay with their managers, by built-in kind and subresource, where the general rule does not hold."""
@@ -41,10 +43,6 @@ def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | No
         subresource=call.subresource,
         reset=_get_reset_fields(call),
     )
-    if call.subresource == "scale":
-        for entry in entries:  # Upstream records no time in managed fields for writes through a Scale.
-            if entry.get("subresource") == "scale":
-                entry.pop("time", None)
     if entries:
         new["metadata"]["managedFields"] = entries
     else:
@@ -66,16 +64,15 @@ def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, a
         reset=_get_reset_fields(call),
     )
     if call.manager == "kubectl" and (merged["metadata"].get("annotations") or {}).get(LAST_APPLIED):
-        return _update_last_applied(merged, applied)
+        return _update_last_applied(merged, call.decode_body())
     return merged
 
 
 def _update_last_applied(merged: Object, applied: Object) -> Object:
     """Record ``applied`` for a later client-side apply. A record that would exceed the annotations' size is dropped."""
-    metadata = dict(applied["metadata"])
-    if isinstance(sent := metadata.get("annotations"), dict):
-        metadata["annotations"] = {key: value for key, value in sent.items() if key != LAST_APPLIED}
-    record = json.dumps(applied | {"metadata": metadata}, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
+    if isinstance(sent := (applied.get("metadata") or {}).get("annotations"), dict):
+        sent.pop(LAST_APPLIED, None)
+    record = json.dumps(applied, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     annotations = merged["metadata"]["annotations"] | {LAST_APPLIED: record.translate(GO_ESCAPES) + "\n"}
     if sum(len(f"{key}{value}".encode()) for key, value in annotations.items()) > MAX_ANNOTATION_BYTES:
         del annotations[LAST_APPLIED]
@@ -85,7 +82,7 @@ def _update_last_applied(merged: Object, applied: Object) -> Object:
 def _get_reset_fields(call: Call) -> FieldSet:
     """The fields that this write cannot own. In general that is the status, or for a write to the status the spec."""
     is_custom = isinstance(call.resource, CustomResource)
-    if not is_custom and (fields := RESET_FIELDS.get((call.resource.kind, call.subresource))):
+    if not is_custom and (fields := RESET_FIELDS.get((call.resource.kind, call.subresource))) is not None:
         return fields
     if call.subresource == "status":
         return _ALL_BUT_STATUS if is_custom else RESET_STATUS

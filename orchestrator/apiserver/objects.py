@@ -178,11 +178,11 @@ def extract_indexed_fields(resource: Resource, obj: Object) -> dict[str, str]:
     return {name: fields[name] for name in kind_rules.indexed_fields if fields.get(name)}
 
 
-def parse_resource_version(metadata: Object, call: Call) -> int:
+def parse_resource_version(metadata: Object) -> int:
     """The resourceVersion of a body, 0 for none. Raises BadRequest if it is not a number."""
     text = metadata.get("resourceVersion") or ""
     if not text or text == "0":
         return 0
     if not is_decimal(text):
-        raise errors.bad_request(f"invalid resource version {quote(text)} of {call.resource.plural} {quote(call.name)}")
+        raise errors.bad_request(f"strconv.ParseUint: parsing {quote(shorten_quotation(text))}: invalid syntax")
     return int(text)

@@ -28,6 +28,8 @@ def format_diagnostics(text: str, diagnostics: list[Diagnostic]) -> str:
 def _format_diagnostic(text: str, diagnostic: Diagnostic) -> str:
     if diagnostic.at == NO_POSITION:
         return f"ERROR: <input>:-1:0: {diagnostic.message}"
+    if not text:
+        return f"ERROR: <input>:1:0: {diagnostic.message}"
     before = text[: diagnostic.at]
     start = before.rfind("\n") + 1
     line = text[start:].partition("\n")[0].replace("\t", " ")

@@ -296,7 +296,7 @@ def _validate_param_ref(reference: Object, path: Path) -> Iterator[FieldError]:
     if not action:
         yield required(path.child("parameterNotFoundAction"))
     elif action not in ("Allow", "Deny"):
-        yield not_supported(path.child("parameterNotFoundAction"), action, ("Allow", "Deny"))
+        yield not_supported(path.child("parameterNotFoundAction"), action, ("Deny", "Allow"))
 
 
 def _validate_validating_binding(obj: Object) -> list[FieldError]:
@@ -311,7 +311,7 @@ def _validate_validating_binding(obj: Object) -> list[FieldError]:
         reason = "repeating the same validation failure information in the API response and headers serves no purpose"
         errors.append(invalid(path, actions, f"must not contain both Deny and Warn ({reason})"))
     if not actions:
-        errors.append(required(path, "at least one validation action is required"))
+        errors.append(required(path))
     return errors
 
 

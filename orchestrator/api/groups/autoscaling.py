@@ -167,6 +167,8 @@ def _validate_metric_name(source: Object, path: Path) -> Iterator[FieldError]:
 def _validate_object_source(source: Object, path: Path) -> Iterator[FieldError]:
     yield from _validate_kind_and_name(source.get("describedObject") or {}, path.child("describedObject"))
     yield from _validate_metric_name(source, path)
+    if not _count_target_fields(source, "value", "averageValue"):
+        yield required(path.child("target", "averageValue"), "must set either a target value or averageValue")
 
 
 def _validate_external_source(source: Object, path: Path) -> Iterator[FieldError]:

@@ -141,7 +141,9 @@ def _validate_trust_bundle(obj: Object) -> list[FieldError]:
 
 def _validate_trust_bundle_update(new: Object, old: Object) -> list[FieldError]:
     after, before = ((bundle.get("spec") or {}).get("signerName") or "" for bundle in (new, old))
-    return validate_immutable(_SPEC.child("signerName"), after, before)
+    texts = [] if after == before else _make_bundle_name_rule(new)(name_of(new))
+    name_errors = [invalid("metadata.name", name_of(new), text) for text in texts]
+    return name_errors + validate_immutable(_SPEC.child("signerName"), after, before)
 
 
 def _make_bundle_name_rule(obj: Object) -> NameRule:
@@ -180,6 +182,18 @@ def _validate_pod_certificate_request(obj: Object) -> list[FieldError]:
         text = f"must be in the range [{MIN_POD_SECONDS}, {longest}]"
         errors.append(invalid(_SPEC.child("maxExpirationSeconds"), seconds, text))
     return errors
+
+
+def _build_pod_request_row(obj: Object, now: float) -> list[Any]:
+    spec = obj.get("spec") or {}
+    decisions = [condition.get("type") for condition in (obj.get("status") or {}).get("conditions") or ()]
+    annotations = sorted((spec.get("unverifiedUserAnnotations") or {}).items())
+    return [
+        name_of(obj),
+        *(spec.get(key) or "" for key in ("podName", "serviceAccountName", "nodeName", "signerName")),
+        decisions[-1] if decisions else "Pending",
+        ",".join(f"{key}={value}" for key, value in annotations) or NONE,
+    ]
 
 
 def _get_pod_request_selectable_fields(obj: Object) -> dict[str, str]:
@@ -237,7 +251,7 @@ RULES = (
         check_update=_validate_trust_bundle_update,
         selectable_fields=lambda obj: {"spec.signerName": (obj.get("spec") or {}).get("signerName") or ""},
         columns=parse_columns("Name", "SignerName"),
-        row=lambda obj, _now: [name_of(obj), (obj.get("spec") or {}).get("signerName") or ""],
+        row=lambda obj, _now: [name_of(obj), (obj.get("spec") or {}).get("signerName") or NONE],
     ),
     Rules(
         group=GROUP,
@@ -245,7 +259,11 @@ RULES = (
         has_status=True,
         unconditional_update=False,
         default=_set_pod_request_defaults,
-        check=_validate_pod_certificate_request,
+        check_new=_validate_pod_certificate_request,
+        columns=parse_columns(
+            "Name", "PodName", "ServiceAccountName", "NodeName", "SignerName", "State", "UnverifiedUserAnnotations"
+        ),
+        row=_build_pod_request_row,
         selectable_fields=_get_pod_request_selectable_fields,
         check_update=lambda new, old: validate_immutable(_SPEC, new.get("spec"), old.get("spec")),
     ),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator
 from typing import Any
 
@@ -16,6 +17,9 @@ GROUP = "flowcontrol.apiserver.k8s.io"
 DEFAULT_PRECEDENCE = 1000
 MAX_PRECEDENCE = 10_000
 DEFAULT_SHARES = 30
+MAX_QUEUES = 10_000_000
+MAX_HASH_BITS = 60
+"""The bits of a flow's hash from which its hand of queues is dealt."""
 _QUEUING = {"queues": 64, "handSize": 8, "queueLengthLimit": 50}
 _SPEC = Path("spec")
 
@@ -45,21 +49,57 @@ def _set_priority_level_defaults(obj: Object) -> None:
 
 def _validate_priority_level(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
-    kind = spec.get("type")
-    if not kind:
-        return [required(_SPEC.child("type"))]
-    if kind not in ("Exempt", "Limited"):
-        return [not_supported(_SPEC.child("type"), kind, ("Exempt", "Limited"))]
+    kind, limited, exempt = spec.get("type") or "", spec.get("limited"), spec.get("exempt")
+    errors = []
+    if (name_of(obj) == "exempt") != (kind == "Exempt"):
+        errors.append(invalid(_SPEC.child("type"), kind, "must be 'Exempt' if and only if `name` is 'exempt'"))
     if kind == "Exempt":
-        return []
-    limited = spec.get("limited")
+        errors += [] if limited is None else [forbidden(_SPEC.child("limited"), "")]
+        return [*errors, *_validate_shares(exempt or {}, _SPEC.child("exempt"))]
+    if kind != "Limited":
+        return [*errors, _build_type_error(_SPEC.child("type"), kind, ("Exempt", "Limited"))]
+    if exempt is not None:
+        errors.append(forbidden(_SPEC.child("exempt"), ""))
     if limited is None:
-        return [required(_SPEC.child("limited"), "must not be empty when type is Limited")]
-    response = (limited.get("limitResponse") or {}).get("type")
-    path = _SPEC.child("limited", "limitResponse", "type")
-    if not response:
-        return [required(path)]
-    return [] if response in ("Queue", "Reject") else [not_supported(path, response, ("Queue", "Reject"))]
+        return [*errors, required(_SPEC.child("limited"))]
+    path = _SPEC.child("limited")
+    response = limited.get("limitResponse") or {}
+    return [*errors, *_validate_shares(limited, path), *_validate_limit_response(response, path.child("limitResponse"))]
+
+
+def _build_type_error(path: Path, kind: str | None, supported: tuple[str, ...]) -> FieldError:
+    return not_supported(path, kind, supported) if kind else required(path)
+
+
+def _validate_shares(level: Object, path: Path) -> Iterator[FieldError]:
+    if (shares := level.get("nominalConcurrencyShares") or 0) < 0:
+        yield invalid(path.child("nominalConcurrencyShares"), shares, "must be a non-negative integer")
+    if not 0 <= (percent := level.get("lendablePercent") or 0) <= 100:
+        yield invalid(path.child("lendablePercent"), percent, "must be between 0 and 100, inclusive")
+    if (percent := level.get("borrowingLimitPercent") or 0) < 0:
+        yield invalid(path.child("borrowingLimitPercent"), percent, "if specified, must be a non-negative integer")
+
+
+def _validate_limit_response(response: Object, path: Path) -> Iterator[FieldError]:
+    kind, queuing = response.get("type"), response.get("queuing")
+    if kind not in ("Queue", "Reject"):
+        yield _build_type_error(path.child("type"), kind, ("Queue", "Reject"))
+    elif (queuing is None) == (kind == "Queue"):
+        yield (required if queuing is None else forbidden)(path.child("queuing"), "")
+    elif queuing is not None:
+        yield from _validate_queuing(queuing, path.child("queuing"))
+
+
+def _validate_queuing(queuing: Object, path: Path) -> Iterator[FieldError]:
+    yield from (invalid(path.child(key), queuing[key], "must be positive") for key in _QUEUING if queuing[key] < 0)
+    queues, hand_size = queuing["queues"], queuing["handSize"]
+    if queues > MAX_QUEUES:
+        yield invalid(path.child("queues"), queues, f"must not be greater than {MAX_QUEUES}")
+    if hand_size > max(queues, 0):
+        yield invalid(path.child("handSize"), hand_size, f"should not be greater than queues ({queues})")
+    elif hand_size > 0 and math.log2(queues) * hand_size > MAX_HASH_BITS:
+        text = f"required entropy bits of deckSize {queues} and handSize {hand_size} should not be greater than"
+        yield invalid(path.child("handSize"), hand_size, f"{text} {MAX_HASH_BITS}")
 
 
 def _validate_flow_schema(obj: Object) -> list[FieldError]:

@@ -29,7 +29,8 @@ def _validate_role(obj: Object) -> list[FieldError]:
         _validate_policy_rule(rule, Path("rules").index(position), obj["kind"] == "Role", errors)
     for position, selector in enumerate((obj.get("aggregationRule") or {}).get("clusterRoleSelectors") or ()):
         path = Path("aggregationRule", "clusterRoleSelectors").index(position)
-        errors.extend(validate_label_selector(selector, path))
+        if selector_errors := validate_label_selector(selector, path):
+            errors += [*selector_errors, invalid(path, selector, "invalid label selector.")]
     return errors
 
 

@@ -13,11 +13,14 @@ from orchestrator.api.groups.devices.slices import validate_resource_slice, vali
 from orchestrator.api.groups.devices.status import drop_deallocated, validate_resource_claim_status
 from orchestrator.api.groups.devices.taints import validate_taint_rule
 from orchestrator.api.kind_warnings import UpdateWarningRules
+from orchestrator.api.status_conditions import validate_conditions
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import build_name_age_row, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, validate_immutable
+from orchestrator.apimachinery.field import FieldError, too_many, validate_immutable
 from orchestrator.apimachinery.timestamps import format_age
+
+MAX_TAINT_RULE_CONDITIONS = 8
 
 GROUP = "resource.k8s.io"
 
@@ -69,6 +72,14 @@ def _validate_spec_unchanged(new: Object, old: Object) -> list[FieldError]:
     if not spec_changed(new, old) or (_has_no_requests(new) and _has_no_requests(old)):
         return []
     return validate_immutable("spec", new.get("spec"), old.get("spec"))
+
+
+def _validate_taint_rule_status(new: Object, old: Object) -> list[FieldError]:
+    count = len((new.get("status") or {}).get("conditions") or ())
+    errors = validate_conditions(new, old)
+    if count > MAX_TAINT_RULE_CONDITIONS:
+        errors.append(too_many("status.conditions", count, MAX_TAINT_RULE_CONDITIONS))
+    return errors
 
 
 def _has_no_requests(claim: Object) -> bool:
@@ -178,6 +189,7 @@ RULES = (
         unconditional_update=False,
         default=_ensure_spec,
         check=validate_taint_rule,
+        check_status=_validate_taint_rule_status,
         columns=parse_columns("Name", "Key", "Value", "Effect", "TimeAdded", "Age"),
         row=_build_taint_rule_row,
     ),

@@ -8,7 +8,7 @@ from orchestrator.api.pod.resource_validation import validate_resources
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, invalid, validate_immutable_without_value
+from orchestrator.apimachinery.field import FieldError, Path, invalid, required, validate_immutable_without_value
 from orchestrator.apimachinery.meta import validate_labels
 from orchestrator.apimachinery.names import check_dns_label
 
@@ -44,9 +44,10 @@ RULES = (
         unconditional_update=False,
         check=_validate_runtime_class,
         warn=_collect_runtime_class_warnings,
-        check_update=lambda new, old: validate_immutable_without_value(
-            "handler", new.get("handler"), old.get("handler")
-        ),
+        check_update=lambda new, old: [
+            *([] if new.get("handler") else [required("handler")]),
+            *validate_immutable_without_value("handler", new.get("handler"), old.get("handler")),
+        ],
         columns=parse_columns("Name", "Handler", "Age"),
         row=lambda obj, now: [name_of(obj), obj.get("handler") or "", format_object_age(obj, now)],
     ),

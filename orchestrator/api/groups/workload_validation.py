@@ -26,10 +26,10 @@ def validate_int_or_percent(value: Any, path: Path) -> list[FieldError]:
 
 
 def is_zero(value: Any) -> bool:
-    """Whether the value is ``0`` or ``0%``, or missing."""
-    return value in (0, None) or (
-        isinstance(value, str) and is_decimal(value.rstrip("%")) and not int(value.rstrip("%"))
-    )
+    """Whether the value is ``0`` or ``0%``, missing, or text that is no number."""
+    if isinstance(value, str):
+        return not is_decimal(value.rstrip("%")) or not int(value.rstrip("%"))
+    return value in (0, None)
 
 
 def validate_at_most_100_percent(value: Any, path: Path) -> list[FieldError]:

@@ -271,14 +271,22 @@ def _validate_propagation(mount: Object, container: Object, path: Path, errors: 
 
 
 def _validate_devices(devices: list[Object], volumes: dict[str, Object], path: Path, errors: list[FieldError]) -> None:
+    seen: set[tuple[str, str]] = set()
     for position, device in enumerate(devices):
-        name = device.get("name")
-        if not name:
-            errors.append(required(path.index(position).child("name")))
-        elif name not in volumes:
-            errors.append(not_found(path.index(position).child("name"), name))
-        if not device.get("devicePath"):
-            errors.append(required(path.index(position).child("devicePath")))
+        place, name, target = path.index(position), device.get("name") or "", device.get("devicePath") or ""
+        for key, value in (("name", name), ("devicePath", target)):
+            if not value:
+                errors.append(required(place.child(key)))
+            elif (key, value) in seen:
+                errors.append(invalid(place.child(key), value, "must be unique"))
+            seen.add((key, value))
+        if name not in volumes:
+            errors.append(not_found(place.child("name"), name))
+        elif volumes[name].keys().isdisjoint(("persistentVolumeClaim", "ephemeral")):
+            text = "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode"
+            errors.append(invalid(place.child("name"), name, text))
+        if ".." in target.split("/"):
+            errors.append(invalid(place.child("devicePath"), target, "can not contain backsteps ('..')"))
 
 
 def _validate_probe(probe: Object, name: str, grace: int | None, path: Path, errors: list[FieldError]) -> None:

@@ -171,7 +171,7 @@ def apply(
         raise errors.bad_request(text)
     base = live if live is not None else _build_empty_object(applied)
     operation = _ApplyOperation(base, applied, shape, reset, now, version)
-    entries = operation.load_entries(live)
+    entries = operation.load_entries(live, subresource)
     own_entry = ManagedFieldsEntry(
         manager or "unknown", "Apply", version, subresource, operation.collect_applied_fields(), rfc3339(now)
     )
@@ -207,12 +207,21 @@ class _ApplyOperation:
         self.now = now
         self.version = version
 
-    def load_entries(self, live: Object | None) -> _Entries:
+    def load_entries(self, live: Object | None, subresource: str) -> _Entries:
         """The entries of the live object. If it has none, a single entry that owns all its fields."""
         entries = _decode_entries((live or {}).get("metadata", {}).get("managedFields"))
         if entries or live is None:
             return entries
-        listed = update_managed_fields(None, self.live, self.type, BEFORE_APPLY, version=self.version, now=self.now)
+        listed = update_managed_fields(
+            None,
+            self.live,
+            self.type,
+            BEFORE_APPLY,
+            version=self.version,
+            now=self.now,
+            subresource=subresource,
+            reset=self.reset,
+        )
         return _decode_entries(listed)
 
     def collect_applied_fields(self) -> FieldSet:

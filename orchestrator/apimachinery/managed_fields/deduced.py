@@ -42,6 +42,8 @@ class DeducedLayout(Layout):
         return changed or None, removed or None
 
     def merge(self, live: Any, applied: Any) -> Any:
+        if applied is None and live and isinstance(live, dict):
+            return live  # null changes nothing in a map that is merged, unless it is empty
         if not isinstance(live, dict) or not isinstance(applied, dict):
             return applied
         return {**live, **{name: self.merge(live.get(name), item) for name, item in applied.items()}}

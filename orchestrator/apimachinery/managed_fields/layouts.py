@@ -198,7 +198,7 @@ class MapLayout(Layout):
                 and isinstance(child.layout, MapLayout | ListLayout)
             ):
                 continue  # null changes nothing in a map or list that is merged, unless it is empty
-            if child is None or name not in live or item is None:
+            if child is None or name not in live or (item is None and child.layout is not DEDUCED):
                 result[name] = item
             else:
                 result[name] = child.layout.merge(live[name], item)

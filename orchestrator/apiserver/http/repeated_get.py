@@ -122,6 +122,7 @@ class RepeatedGet:
             body = orjson.dumps(decode_part(response.body))
         else:
             body = self._services.cache.get(response.object, resource.api_version)
+        body += b"\n"
         flow_lines = "" if response.flow is None else _FLOW_LINES % response.flow
         head = (
             f"{_STATUS_LINES[response.code]}Content-Type: {JSON}\r\n{flow_lines}Cache-Control: {CACHE_CONTROL}\r\n"

@@ -74,7 +74,7 @@ def _require_bindable(binding_metadata: Object, pod: Object) -> None:
     name, uid = metadata["name"], binding_metadata.get("uid")
     if uid and uid != metadata["uid"]:
         reason = f"Precondition failed: UID in precondition: {uid}, UID in object meta: {metadata['uid']}"
-        raise errors.conflict("", "pods/binding", name, reason)
+        raise errors.conflict("", "pods", name, reason)
     if (version := binding_metadata.get("resourceVersion")) and version != metadata["resourceVersion"]:
         versions = f"precondition: {version}, ResourceVersion in object meta: {metadata['resourceVersion']}"
         raise errors.conflict("", "pods", name, f"Precondition failed: ResourceVersion in {versions}")

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.field import OMITTED, FieldError, Path, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.authorization.authorizer import Authorizer
@@ -29,7 +29,6 @@ REFRESH_SECONDS = 600
 """A certificate is renewed at least this long after its beginning and before its end."""
 MIN_SECONDS = 3600
 SERVER_TIME = "kube-apiserver's current time"
-OMITTED = "<value omitted>"
 _SPEC, _STATUS = Path("spec"), Path("status")
 _REQUEST, _CHAIN = _SPEC.child("stubPKCS10Request"), _STATUS.child("certificateChain")
 

@@ -19,7 +19,7 @@ from orchestrator.apiserver.writes.write import Write
 
 KINDS = ("containers", "initContainers")
 RESIZABLE_FIELDS = ("resources", "resizePolicy")
-"""The fields of a container that a resize may change."""
+"""The fields of a container that a resize takes from the request. Validation refuses a changed policy."""
 COMPUTE = ("cpu", "memory")
 SPEC = Path("spec")
 
@@ -89,7 +89,9 @@ def _validate_container_resize(new: Object, old: Object, kind: str, position: in
     after, before = new.get("resources") or {}, old.get("resources") or {}
     place = SPEC.child(kind).index(position)
     yield from _validate_none_removed(after, before, place.child("resources"), "resource")
-    if _strip_cpu_and_memory(after) != _strip_cpu_and_memory(before):
+    if _strip_cpu_and_memory(after) != _strip_cpu_and_memory(before) or new.get("resizePolicy") != old.get(
+        "resizePolicy"
+    ):
         if kind == "containers":
             yield forbidden(SPEC, "only cpu and memory resources are mutable")
         else:

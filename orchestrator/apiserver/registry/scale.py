@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import orjson
-
 from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource, ScalePaths
@@ -13,18 +11,25 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.field import Path, invalid
+from orchestrator.apimachinery.managed_fields.apply import apply, update_managed_fields
+from orchestrator.apimachinery.managed_fields.scale import SCALE_VERSION, build_scale_entries, merge_scale_entries
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.apiserver.call import Call, body_response
-from orchestrator.apiserver.managed_fields import server_side_apply, track_update_ownership
-from orchestrator.apiserver.objects import check_kind, set_name_from_path
+from orchestrator.apiserver.objects import (
+    check_kind,
+    list_strict_decoding_errors,
+    report_unknown_fields,
+    set_name_from_path,
+)
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
-from orchestrator.apiserver.writes.patch import apply_patch_document, build_invalid_patch_error
+from orchestrator.apiserver.writes.patch import apply_patch_document, parse_apply_configuration, report_patch_errors
 from orchestrator.apiserver.writes.update import check_preconditions
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import PatchType, Response, Verb
 
 SCALE = ("autoscaling", "v1", "Scale")
 SCALE_METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
+_DECODING_TITLE = 'Scale in version "v1" cannot be handled as a Scale'
 
 
 def build_scale(obj: Object, paths: ScalePaths | None = None) -> Object:
@@ -66,6 +71,11 @@ def _get_scale_paths(call: Call) -> ScalePaths | None:
     return call.resource.scale if isinstance(call.resource, CustomResource) else None
 
 
+def _get_replicas_path(call: Call) -> str:
+    paths = _get_scale_paths(call)
+    return "spec.replicas" if paths is None else paths.replicas
+
+
 def _format_scale_selector(selector: Object | None) -> str:
     if selector is None:
         return ""
@@ -85,24 +95,22 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
     """The Scale that a PUT or PATCH asks for. Raises Conflict when it names another revision than the current one."""
     if old is None:
         raise call.not_found()
+    current = build_scale(old, _get_scale_paths(call))
+    if entries := build_scale_entries(old["metadata"].get("managedFields") or [], _get_replicas_path(call)):
+        current["metadata"]["managedFields"] = entries
+    is_apply = call.request.patch_type is PatchType.APPLY
     body = call.decode_body()
-    if call.verb == Verb.PATCH:
-        body = apply_patch_document(call, build_scale(old, _get_scale_paths(call)), body, kinds, SCALE)
-    if not isinstance(body, dict):
-        raise errors.bad_request("the body of the request is no Scale")
-    check_kind(kinds, "autoscaling/v1", "Scale", body)
-    requested_version = (body.get("metadata") or {}).get("resourceVersion") or ""
-    if requested_version and requested_version != old["metadata"]["resourceVersion"]:
-        raise call.conflict()
-    result = check_and_prune(body, kinds.type(*SCALE))
-    if result.errors and call.verb == Verb.PATCH:
-        raise build_invalid_patch_error(orjson.dumps(body).decode(), result.errors[0])
-    if result.errors:
-        raise errors.bad_request(f'Scale in version "v1" cannot be handled as a Scale: {result.errors[0]}')
-    scale: Object = result.obj
-    if call.verb == Verb.UPDATE:
-        check_preconditions(call, {"metadata": scale.get("metadata") or {}}, old)
-    set_name_from_path(call, scale.setdefault("metadata", {}))
+    if is_apply:
+        body = _merge_applied_scale(call, current, kinds)
+    elif call.verb == Verb.PATCH:
+        body = apply_patch_document(call, current, body, kinds, SCALE)
+    scale = _check_scale_body(call, {} if body is None else body, old, kinds)
+    if not is_apply:
+        scale["metadata"]["managedFields"] = update_managed_fields(
+            current, scale, kinds.type(*SCALE), call.manager, version=SCALE_VERSION, now=call.now, subresource="scale"
+        )
+    if not scale["metadata"].get("managedFields"):
+        scale["metadata"].pop("managedFields", None)
     replicas = (scale.get("spec") or {}).get("replicas", 0)
     if replicas < 0:
         resource, paths = call.resource, _get_scale_paths(call)
@@ -114,40 +122,53 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
     return scale
 
 
-def apply_scale(write: Write, kinds: ResourceCatalog) -> None:
-    """Give the workload the replicas of the admitted Scale."""
-    requested_scale, old = write.new, write.old
-    assert requested_scale is not None
-    assert old is not None
-    paths = _get_scale_paths(write.call)
-    obj: Object = deep_copy(old)
-    replicas = (requested_scale.get("spec") or {}).get("replicas", 0)
-    path = paths.replicas if paths is not None else "spec.replicas"
-    set_at_path(obj, path, replicas)
-    if write.call.request.patch_type is PatchType.APPLY:
-        _track_apply_ownership(kinds, write.call, old, obj, path)
+def _merge_applied_scale(call: Call, current: Object, kinds: ResourceCatalog) -> Object:
+    """The Scale after a server-side apply. Raises Conflict if another manager owns the replicas."""
+    applied = parse_apply_configuration(call, kinds, SCALE)
+    return apply(
+        current,
+        applied,
+        kinds.type(*SCALE),
+        call.manager,
+        force=call.options.force,
+        version=SCALE_VERSION,
+        now=call.now,
+        subresource="scale",
+    )
+
+
+def _check_scale_body(call: Call, body: Any, old: Object, kinds: ResourceCatalog) -> Object:
+    """The body as a Scale, with its types, unknown fields, name and preconditions checked."""
+    if not isinstance(body, dict):
+        raise errors.bad_request("the body of the request is no Scale")
+    check_kind(kinds, SCALE_VERSION, "Scale", body)
+    result = check_and_prune(body, kinds.type(*SCALE))
+    if call.verb == Verb.PATCH:
+        report_patch_errors(call, result, body, call.decode_body())
+    elif result.errors:
+        raise errors.bad_request(f"{_DECODING_TITLE}: {result.errors[0]}")
     else:
-        track_update_ownership(kinds, write.call, old, obj)
-        if not replicas:
-            _drop_scale_managers(obj["metadata"])
+        report_unknown_fields(call, list_strict_decoding_errors(call, result.unknown), _DECODING_TITLE)
+    scale: Object = result.obj | {"metadata": dict(result.obj.get("metadata") or {})}
+    set_name_from_path(call, scale["metadata"])
+    if (scale["metadata"].get("resourceVersion") or "0") not in ("0", old["metadata"]["resourceVersion"]):
+        raise call.conflict()
+    check_preconditions(call, scale, old)
+    return scale
+
+
+def apply_scale(write: Write, kinds: ResourceCatalog) -> None:
+    """Give the workload the replicas of the admitted Scale, and their owners."""
+    scale, old = write.new, write.old
+    assert scale is not None
+    assert old is not None
+    obj: Object = deep_copy(old)
+    path = _get_replicas_path(write.call)
+    set_at_path(obj, path, (scale.get("spec") or {}).get("replicas", 0))
+    entries, scale_entries = obj["metadata"].pop("managedFields", []), get_at_path(scale, "metadata.managedFields")
+    if entries := merge_scale_entries(entries, scale_entries or [], path, write.resource.api_version):
+        obj["metadata"]["managedFields"] = entries
     write.new = obj
-
-
-def _track_apply_ownership(kinds: ResourceCatalog, call: Call, old: Object, new: Object, path: str) -> None:
-    """Note an applied Scale as an apply of the workload's replicas. Raises Conflict if another manager owns them."""
-    applied = {"apiVersion": call.resource.api_version, "kind": call.resource.kind, "metadata": {"name": call.name}}
-    if get_at_path(call.decode_body(), "spec.replicas") is not None:
-        set_at_path(applied, path, get_at_path(new, path))
-    new["metadata"].pop("managedFields", None)
-    if entries := server_side_apply(kinds, call, old, applied)["metadata"].get("managedFields"):
-        new["metadata"]["managedFields"] = entries
-
-
-def _drop_scale_managers(metadata: Object) -> None:
-    """Removes the managed fields entries of ``decode_scale``. A Scale omits zero replicas, so no manager owns that
-    value."""
-    if owners := metadata.get("managedFields"):
-        metadata["managedFields"] = [entry for entry in owners if entry.get("subresource") != "scale"]
 
 
 def build_scale_response(write: Write, encoded: EncodedObject) -> Response:

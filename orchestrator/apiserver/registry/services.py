@@ -75,6 +75,10 @@ def _assign_cluster_ips(reservations: _Reservations, spec: Object, old: Object |
         for name in ("clusterIP", "clusterIPs"):
             if name in old["spec"] and not spec.get(name):
                 spec[name] = old["spec"][name]
+        if spec.get("clusterIP") != old["spec"].get("clusterIP") and spec.get("clusterIPs") == old["spec"].get(
+            "clusterIPs"
+        ):
+            spec["clusterIPs"] = [spec["clusterIP"]]  # The client knows only the older field.
     if not all(map(_is_address, list_cluster_ips({"spec": spec}))):
         return []  # validation reports the invalid address later
     first, cluster_ips = spec.get("clusterIP") or "", spec.get("clusterIPs") or []

@@ -27,7 +27,7 @@ def set_store_change(write: Write) -> None:
         write.result = _fit_size_limits(write, encode(new))
         write.change = Change(write.key, write.result.parts(), 0, extract_indexed_fields(stored_resource, new))
     elif is_ready_for_removal(new):
-        write.result = encode(new) if write.call.subresource in ("", "finalize") else to_encoded_object(current)
+        write.result = encode(new)
         write.change = Change(current.key, None, current.mod_revision)
     elif is_equal_ignoring_times(new, old):
         write.result = to_encoded_object(current)

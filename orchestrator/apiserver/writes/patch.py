@@ -6,7 +6,7 @@ from typing import Any
 
 import orjson
 
-from orchestrator.api.codec.type_check import check_and_prune
+from orchestrator.api.codec.type_check import DecodeResult, check_and_prune
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
 from orchestrator.api.schema import Resource, Type
@@ -32,7 +32,11 @@ from orchestrator.apiserver.objects import (
     sort_unknown_field_errors,
 )
 from orchestrator.apiserver.writes.status import replace_status
-from orchestrator.apiserver.writes.update import build_missing_version_error, copy_server_owned_metadata
+from orchestrator.apiserver.writes.update import (
+    build_missing_version_error,
+    copy_server_owned_metadata,
+    keep_managers_reset,
+)
 from orchestrator.client.protocol import PatchType
 
 NOT_AN_OBJECT_MESSAGE = (
@@ -129,12 +133,32 @@ def validate_patched_object(
         raise build_unprocessable_error()
     resource = call.resource
     check_kind(kinds, resource.api_version, resource.kind, patched)
-    strategic = call.request.patch_type is PatchType.STRATEGIC
     untouched = _find_untouched_parts(resource, patched, old)
     result = check_and_prune(
         {key: value for key, value in patched.items() if key not in untouched}, get_schema_type(kinds, resource)
     )
-    field_errors = [*call.request.problems, *sort_unknown_field_errors(resource, result.unknown)]
+    report_patch_errors(call, result, patched, document)
+    valid_parts = {**result.obj, **untouched}
+    obj = _copy_sharing_managed_fields({key: valid_parts[key] for key in patched if key in valid_parts})
+    obj["apiVersion"], obj["kind"] = resource.api_version, resource.kind
+    obj.setdefault("metadata", {})
+    _set_defaults(call, obj)
+    keep_managers_reset(call, patched, obj)
+    set_name_from_path(call, obj["metadata"])
+    return obj
+
+
+def _set_defaults(call: Call, obj: Object) -> None:
+    rules = rules_of(call.resource)
+    rules.default(obj)
+    if call.subresource in ("status", "approval") and not isinstance(call.resource, CustomResource):
+        rules.complete_status(call.resource.api_version, obj)
+
+
+def report_patch_errors(call: Call, result: DecodeResult, patched: Object, document: Any) -> None:
+    """Raise Invalid for wrong types in a patched object, and treat unknown fields as ``fieldValidation`` says."""
+    strategic = call.request.patch_type is PatchType.STRATEGIC
+    field_errors = [*call.request.problems, *sort_unknown_field_errors(call.resource, result.unknown)]
     message = ""
     if result.errors:
         message = (strategic and result.conversion_error) or result.errors[0]
@@ -146,13 +170,6 @@ def validate_patched_object(
             strategic_patch.format_go_value(document) if strategic else orjson.dumps(patched).decode(), message
         )
     report_unknown_fields(call, field_errors, "")
-    valid_parts = {**result.obj, **untouched}
-    obj = _copy_sharing_managed_fields({key: valid_parts[key] for key in patched if key in valid_parts})
-    obj["apiVersion"], obj["kind"] = resource.api_version, resource.kind
-    obj.setdefault("metadata", {})
-    rules_of(resource).default(obj)
-    set_name_from_path(call, obj["metadata"])
-    return obj
 
 
 def _find_untouched_parts(resource: Resource, patched: Object, old: Object | None) -> Object:
@@ -194,12 +211,16 @@ def apply_patch_document(
             case PatchType.JSON:
                 return json_patch.apply(document, patch)
             case PatchType.STRATEGIC:
+                if patch is None and call.request.body:
+                    return document
                 if not isinstance(patch, dict):
                     raise errors.bad_request(NOT_AN_OBJECT_MESSAGE.format(go_type_name(patch)))
                 resource = call.resource
                 schema_type = kinds.type(*(kind or (resource.group, resource.version, resource.kind)))
                 return strategic_patch.apply(document, patch, schema_type)
             case _:
+                if patch is None and call.request.body:
+                    raise errors.bad_request("Invalid JSON Patch")
                 if not isinstance(patch, dict):
                     raise errors.bad_request(NOT_AN_OBJECT_MESSAGE.format(go_type_name(patch)))
                 return merge_patch.apply(document, patch)
@@ -217,7 +238,8 @@ def build_unprocessable_error() -> errors.StatusError:
 
 def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
     """Server-side apply; creates the object when there is none."""
-    applied = _parse_apply_configuration(call, kinds)
+    resource = call.resource
+    applied = parse_apply_configuration(call, kinds, (resource.group, resource.version, resource.kind))
     metadata = applied["metadata"]
     if old is None:
         if call.subresource:
@@ -225,8 +247,6 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
         if uid := metadata.get("uid"):
             message = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             raise errors.conflict(call.resource.group, call.resource.plural, call.name, message)
-        if metadata.get("resourceVersion"):
-            raise call.conflict()
         if not metadata.get("name"):
             raise missing_name_error(call)
     else:
@@ -235,11 +255,11 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
     merged = _convert_merged_object(call, applied, merged_with_owners, kinds)
     _report_duplicates(call)
     set_name_from_path(call, merged["metadata"])
-    rules_of(call.resource).default(merged)
+    _set_defaults(call, merged)
     if isinstance(call.resource, CustomResource) and _NULL in encode_part(merged_with_owners):
         _restore_nulls(merged, merged_with_owners, call.resource.type)
     if old is None:
-        for key in SYSTEM_METADATA:
+        for key in (*SYSTEM_METADATA, "resourceVersion"):
             merged["metadata"].pop(key, None)
     else:
         # As upstream, conflicts of managers are reported first, and an empty resourceVersion replaces the stored one.
@@ -277,29 +297,26 @@ def _report_duplicates(call: Call) -> None:
     report_unknown_fields(call, messages, "")
 
 
-def _parse_apply_configuration(call: Call, kinds: ResourceCatalog) -> Object:
-    """The applied configuration in the body of a server-side apply: the fields that its manager wants to own."""
-    body = call.decode_body()
-    if not isinstance(body, dict):
+def parse_apply_configuration(call: Call, kinds: ResourceCatalog, kind: tuple[str, str, str]) -> Object:
+    """The configuration in the body of a server-side apply, as it was sent: its manager also owns the empty values."""
+    applied = call.decode_body()
+    if applied in (None, {}):
+        raise errors.bad_request("invalid object type: /, Kind=")
+    if not isinstance(applied, dict):
         raise errors.bad_request("the applied configuration is no object")
     if not call.options.field_manager:
         raise _build_missing_manager_error()
-    resource = call.resource
-    check_kind(kinds, resource.api_version, resource.kind, body)
-    applied = _check_configuration_types(call, body, kinds)
-    applied["apiVersion"], applied["kind"] = resource.api_version, resource.kind
+    api_version = "/".join(filter(None, kind[:2]))
+    check_kind(kinds, api_version, kind[2], applied)
+    schema_type = kinds.type(*kind) if call.subresource == "scale" else get_schema_type(kinds, call.resource)
+    if mismatch := describe_type_mismatches(applied, schema_type):
+        object_name, kind_name = _describe_object(call, applied)
+        raise errors.bad_request(f"failed to create typed patch object ({object_name}; {kind_name}): {mismatch}")
+    applied["apiVersion"], applied["kind"] = api_version, kind[2]
     applied["metadata"] = applied.get("metadata") or {}
-    if applied["metadata"].get("managedFields"):
+    if applied["metadata"].get("managedFields") is not None:
         raise errors.bad_request("metadata.managedFields must be nil")
     return applied
-
-
-def _check_configuration_types(call: Call, body: Object, kinds: ResourceCatalog) -> Object:
-    """The configuration as it was sent, with its types checked: a manager owns the empty values that it names."""
-    if mismatch := describe_type_mismatches(body, get_schema_type(kinds, call.resource)):
-        object_name, kind = _describe_object(call, body)
-        raise errors.bad_request(f"failed to create typed patch object ({object_name}; {kind}): {mismatch}")
-    return body
 
 
 def _describe_object(call: Call, body: Object) -> tuple[str, str]:
@@ -307,7 +324,7 @@ def _describe_object(call: Call, body: Object) -> tuple[str, str]:
     metadata, version = body.get("metadata"), body.get("apiVersion") or call.resource.api_version
     namespace = metadata.get("namespace", "") if isinstance(metadata, dict) else ""
     version = version if "/" in version else f"/{version}"
-    return f"{namespace}/{call.name}", f"{version}, Kind={call.resource.kind}"
+    return f"{namespace}/{call.name}", f"{version}, Kind={body.get('kind') or call.resource.kind}"
 
 
 def _convert_merged_object(call: Call, applied: Object, merged: Object, kinds: ResourceCatalog) -> Object:

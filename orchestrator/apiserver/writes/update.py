@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path, invalid
@@ -16,7 +17,9 @@ SERVER_METADATA = ("uid", "creationTimestamp", "deletionTimestamp", "deletionGra
 
 
 def build_updated_object(call: Call, old: Object | None, kinds: ResourceCatalog) -> Object:
-    obj = decode_object(kinds, call, call.decode_body())
+    body = call.decode_body()
+    obj = decode_object(kinds, call, body)
+    keep_managers_reset(call, body, obj)
     set_name_from_path(call, obj["metadata"])
     if old is None:
         return _create_on_update(call, obj, kinds)
@@ -27,17 +30,23 @@ def build_updated_object(call: Call, old: Object | None, kinds: ResourceCatalog)
     return obj
 
 
+def keep_managers_reset(call: Call, sent: Object, decoded: Object) -> None:
+    """Keep an empty list of managers, which decoding drops: in a built-in kind, it asks to forget all managers."""
+    if (sent.get("metadata") or {}).get("managedFields") == [] and not isinstance(call.resource, CustomResource):
+        decoded["metadata"]["managedFields"] = []
+
+
 def _create_on_update(call: Call, obj: Object, kinds: ResourceCatalog) -> Object:
     if call.subresource or not rules_of(call.resource).create_on_update:
         raise call.not_found()
-    if obj["metadata"].pop("resourceVersion", None):
+    if obj["metadata"].pop("resourceVersion", None) and obj["metadata"].get("uid"):
         raise call.conflict()
     return assign_field_ownership(call, obj, kinds)
 
 
 def check_preconditions(call: Call, obj: Object, old: Object) -> int:
     """The revision that the body names, 0 for none. Raises Conflict when it, or the uid, is not the current one."""
-    expected = parse_resource_version(obj["metadata"], call)
+    expected = parse_resource_version(obj["metadata"])
     if expected and str(expected) != old["metadata"]["resourceVersion"]:
         raise call.conflict()
     uid, current = obj["metadata"].get("uid"), old["metadata"].get("uid")

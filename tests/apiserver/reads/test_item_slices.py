@@ -107,7 +107,7 @@ def test_a_sliced_list_is_encoded_like_the_whole_list(slice_sizes):
     batches = [[{"metadata": {"name": f"c{size}"}, "data": {"a": "]\n}"}}] * size for size in slice_sizes]
     sliced = SlicedList(head, "items", [orjson.dumps(batch)[1:-1] for batch in batches])
     whole = orjson.dumps(head | {"items": [item for batch in batches for item in batch]})
-    assert sliced.encode_json() == whole
+    assert sliced.encode_json() == whole + b"\n"
     assert indent_json(sliced) == msgspec.json.format(whole, indent=2)
     assert json_to_yaml(sliced) == json_to_yaml(whole)
     assert json_to_protobuf(sliced) == json_to_protobuf(whole)

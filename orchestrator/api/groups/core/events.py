@@ -94,6 +94,8 @@ def _validate_event_update(new: Object, old: Object) -> list[FieldError]:
     errors = [] if new.get("series") == old.get("series") else _validate_series(new)
     for core_name, events_name in _IMMUTABLE_FIELDS:
         after, before = (event.get(events_name) or event.get(core_name) for event in (new, old))
+        if after is None and isinstance(before, str) and not core_name.endswith(("Time", "Timestamp")):
+            after = ""
         errors.extend(
             validate_immutable(events_name if core_name == "reportingComponent" else core_name, after, before)
         )

@@ -152,9 +152,10 @@ def _validate_request_fields(request: Object, path: Path) -> list[FieldError]:
 
 def _validate_constraint(names: RequestNames, constraint: Object, path: Path) -> list[FieldError]:
     errors = _validate_request_references(names, constraint, path)
-    for key in ("matchAttribute", "distinctAttribute"):
-        if constraint.get(key) is not None:
-            return errors + validate_fully_qualified_name(constraint[key], path.child(key))
+    if keys := [key for key in ("matchAttribute", "distinctAttribute") if constraint.get(key) is not None]:
+        return errors + [
+            error for key in keys for error in validate_fully_qualified_name(constraint[key], path.child(key))
+        ]
     text = 'exactly one of "matchAttribute" or "distinctAttribute" is required, but multiple fields are set'
     return [*errors, required(path, text)]
 

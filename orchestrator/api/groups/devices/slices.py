@@ -91,11 +91,10 @@ def validate_resource_slice(obj: Object) -> list[FieldError]:
 
 def validate_slice_update(new: Object, old: Object) -> list[FieldError]:
     after, before = new.get("spec") or {}, old.get("spec") or {}
-    pools = [(spec.get("pool") or {}).get("name") for spec in (after, before)]
+    pools = [(spec.get("pool") or {}).get("name") or "" for spec in (after, before)]
     errors = validate_immutable(_SPEC.child("pool", "name"), *pools)
-    for key in ("driver", "nodeName"):
-        errors.extend(validate_immutable(_SPEC.child(key), after.get(key), before.get(key)))
-    return errors
+    errors += validate_immutable(_SPEC.child("driver"), after.get("driver") or "", before.get("driver"))
+    return errors + validate_immutable(_SPEC.child("nodeName"), after.get("nodeName"), before.get("nodeName"))
 
 
 def _validate_pool(pool: Object, path: Path) -> list[FieldError]:

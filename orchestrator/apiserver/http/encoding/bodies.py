@@ -63,6 +63,8 @@ def body_to_msgpack(body: bytes, content_type: str, resource_kind: str) -> Encod
         parsed = _parse_body(body, kind)
     except (BodyParseError, ProtobufError) as error:
         raise unrecognized_body_error(body, kind, resource_kind, str(error)) from error
+    if resource_kind and kind == JSON and parsed.value is None:
+        return EncodedBody(_encode({}))  # Go decodes null to an empty struct.
     if resource_kind and not isinstance(parsed.value, dict):
         reason = f"json: cannot unmarshal {go_type_name(parsed.value)} into {TYPE_META}"
         raise unrecognized_body_error(body, JSON, resource_kind, reason)

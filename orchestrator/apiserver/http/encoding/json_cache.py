@@ -126,7 +126,7 @@ def _encode_metadata(part: bytes) -> bytes:
         metadata["managedFields"] = (
             None if entries is None else _join_json_array([_encode_managed_entry(bytes(entry)) for entry in entries])
         )
-    return _copy_without_spare_capacity(orjson.dumps(metadata))
+    return _copy_without_spare_capacity(escape_like_go(orjson.dumps(metadata)))
 
 
 def _copy_without_spare_capacity(text: bytes) -> bytes:
@@ -157,7 +157,7 @@ def _sorts_as_text(entry: bytes) -> bool:
 
 @_cache_small_parts(MAX_STATUSES)
 def _encode_status(status: bytes) -> bytes:
-    return _copy_without_spare_capacity(orjson.dumps(decode_part(status)))
+    return _copy_without_spare_capacity(escape_like_go(orjson.dumps(decode_part(status))))
 
 
 @_cache_small_parts(MAX_RESTS)
@@ -166,10 +166,10 @@ def _encode_non_metadata_fields(rest: bytes) -> tuple[bytes, bytes]:
     obj = decode_part(rest)
     type_meta = {key: obj.pop(key) for key in ("kind", "apiVersion") if key in obj}
     head = orjson.dumps(type_meta)[:-1] + (b"," if type_meta else b"") + b'"metadata":'
-    return head, b"," + _escape_like_go(orjson.dumps(obj)[1:-1]) if obj else b""
+    return head, b"," + escape_like_go(orjson.dumps(obj)[1:-1]) if obj else b""
 
 
-def _escape_like_go(text: bytes) -> bytes:
+def escape_like_go(text: bytes) -> bytes:
     """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
     for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
         if char in text:

@@ -16,7 +16,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_protobuf, json_to_yaml
-from orchestrator.apiserver.http.encoding.json_cache import JsonCache, put_type_meta_first
+from orchestrator.apiserver.http.encoding.json_cache import JsonCache, escape_like_go, put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
@@ -66,7 +66,7 @@ async def build_http_response(
             headers["Retry-After"] = str(retry)
         if view.media.as_kind and response.code < 400 and document.get("kind") != "Status":
             raise errors.not_acceptable((JSON, YAML, PROTOBUF))
-        body = orjson.dumps(document)
+        body = escape_like_go(orjson.dumps(document))
     elif response.items is not None:
         body = await _encode_list(response, view, resource, cache, now, entry, offloader)
     elif response.object is not None:
@@ -113,7 +113,7 @@ def _convert_body_format(body: bytes | SlicedList, view: ResponseFormat) -> tupl
         return PROTOBUF, json_to_protobuf(body)
     if view.pretty:
         return JSON, indent_json(body)
-    return JSON, body.encode_json() if isinstance(body, SlicedList) else body
+    return JSON, body.encode_json() if isinstance(body, SlicedList) else body + b"\n"
 
 
 def _should_compress(body: bytes, view: ResponseFormat) -> bool:
@@ -138,9 +138,9 @@ def _encode_object(
         case "Table":
             table = build_table(resource, [encoded], now, include=view.include, version=version)
             table["metadata"] = {"resourceVersion": str(encoded.revision)}
-            return orjson.dumps(table)
+            return escape_like_go(orjson.dumps(table))
         case "PartialObjectMetadata":
-            return orjson.dumps(build_partial_metadata(encoded, version))
+            return escape_like_go(orjson.dumps(build_partial_metadata(encoded, version)))
     return cache.get(encoded, resource.api_version)
 
 
@@ -160,7 +160,9 @@ async def _encode_list(
         build = partial(build_table, resource, now=now, include=view.include, version=version)
         head = await offloader.run(build, []) | {"metadata": metadata}
         del head["rows"]
-        rows = await _encode_slices(items, lambda batch: orjson.dumps(build(batch)["rows"])[1:-1], offloader)
+        rows = await _encode_slices(
+            items, lambda batch: escape_like_go(orjson.dumps(build(batch)["rows"])[1:-1]), offloader
+        )
         return SlicedList(head, "rows", rows)
     if view.media.as_kind.startswith("PartialObjectMetadata"):
         head = {"kind": "PartialObjectMetadataList", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
@@ -203,5 +205,5 @@ def build_status_response(status: Object, view: ResponseFormat) -> web.Response:
     if retry:
         headers["Retry-After"] = str(retry)
     return build_document_response(
-        int(status.get("code", 500)), orjson.dumps(put_type_meta_first(status)), view, headers
+        int(status.get("code", 500)), escape_like_go(orjson.dumps(put_type_meta_first(status))), view, headers
     )

@@ -31,7 +31,7 @@ class SlicedList(NamedTuple):
 
     def encode_json(self) -> bytes:
         start = self._encode_without_items().removesuffix(b"]}")
-        return self._join(start, self.slices, b",", b"]}")
+        return self._join(start, self.slices, b",", b"]}\n")
 
     def encode_indented_json(self) -> bytes:
         empty = msgspec.json.format(self._encode_without_items(), indent=2)
