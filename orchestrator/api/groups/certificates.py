@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 from typing import Any
 
 from orchestrator.api.strategy import Rules, setdefault
@@ -127,6 +128,9 @@ def _validate_csr_status(new: Object, old: Object) -> list[FieldError]:
     certificate, old_certificate = ((csr.get("status") or {}).get("certificate") for csr in (new, old))
     if old_certificate and certificate != old_certificate:
         errors.append(forbidden(Path("status", "certificate"), "updates may not modify existing certificate content"))
+    elif certificate and not old_certificate and b"-----BEGIN CERTIFICATE-----" not in base64.b64decode(certificate):
+        text = "must contain at least one CERTIFICATE PEM block"
+        errors.append(invalid(Path("status", "certificate"), "<certificate data>", text))
     return errors
 
 

@@ -53,13 +53,13 @@ def _validate_priority_level(obj: Object) -> list[FieldError]:
     errors = []
     if (name_of(obj) == "exempt") != (kind == "Exempt"):
         errors.append(invalid(_SPEC.child("type"), kind, "must be 'Exempt' if and only if `name` is 'exempt'"))
+    for key, owner in (("exempt", "Exempt"), ("limited", "Limited")):
+        if spec.get(key) is not None and kind != owner:
+            errors.append(forbidden(_SPEC.child(key), ""))
     if kind == "Exempt":
-        errors += [] if limited is None else [forbidden(_SPEC.child("limited"), "")]
         return [*errors, *_validate_shares(exempt or {}, _SPEC.child("exempt"))]
     if kind != "Limited":
         return [*errors, _build_type_error(_SPEC.child("type"), kind, ("Exempt", "Limited"))]
-    if exempt is not None:
-        errors.append(forbidden(_SPEC.child("exempt"), ""))
     if limited is None:
         return [*errors, required(_SPEC.child("limited"))]
     path = _SPEC.child("limited")
@@ -84,7 +84,7 @@ def _validate_limit_response(response: Object, path: Path) -> Iterator[FieldErro
     kind, queuing = response.get("type"), response.get("queuing")
     if kind not in ("Queue", "Reject"):
         yield _build_type_error(path.child("type"), kind, ("Queue", "Reject"))
-    elif (queuing is None) == (kind == "Queue"):
+    if (queuing is None) == (kind == "Queue"):
         yield (required if queuing is None else forbidden)(path.child("queuing"), "")
     elif queuing is not None:
         yield from _validate_queuing(queuing, path.child("queuing"))

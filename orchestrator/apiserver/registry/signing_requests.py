@@ -32,7 +32,9 @@ def check_signing_request(authorizer: Authorizer, write: Write) -> None:
     status = obj.get("status") or {}
     if write.call.subresource == "approval":
         _require_signer_permission(authorizer, write, "approve", old)
-        obj["status"] = {**old_status, "conditions": status.get("conditions") or []}
+        obj["status"] = {key: value for key, value in old_status.items() if key != "conditions"}
+        if status.get("conditions"):
+            obj["status"]["conditions"] = status["conditions"]
     elif write.call.subresource == "status":
         _forbid_new_decisions(write, status, old_status)
         decided = {item["type"]: item for item in old_status.get("conditions") or () if item.get("type") in DECISIONS}

@@ -104,3 +104,9 @@ async def test_a_changed_cluster_ip_is_refused_as_such():
         await create(api, "services", {"ports": [{"port": 80}]})
         response = await api.patch("services", "a", {"spec": {"clusterIP": "None"}})
     assert body_of(response)["message"].endswith("may not change once set")
+
+
+def test_the_certificate_of_a_signing_request_is_in_pem_format():
+    new = {"metadata": {"name": "a", "resourceVersion": "1"}, "status": {"certificate": "YQ=="}}
+    [error] = find_rules("certificates.k8s.io", "CertificateSigningRequest").validate_status(new, new | {"status": {}})
+    assert error.detail == "must contain at least one CERTIFICATE PEM block"

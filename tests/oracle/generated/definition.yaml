@@ -31,7 +31,7 @@ spec:
                 port: {x-kubernetes-int-or-string: true}
                 ratio: {type: number, exclusiveMinimum: true, minimum: 0}
                 when: {type: string, format: date-time}
-                on: {type: boolean, nullable: true}
+                "true": {type: boolean, nullable: true}
                 tags: {type: array, x-kubernetes-list-type: set, maxItems: 4, items: {type: string}}
                 parts:
                   type: array

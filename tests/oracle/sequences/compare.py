@@ -229,7 +229,9 @@ def print_report(outcomes: list[Outcome], shown: int) -> None:
     used = {pattern for outcome in outcomes for pattern in outcome.listed}
     print(f"\n{len(outcomes)} sequences, {sum(outcome.steps for outcome in outcomes)} steps compared")
     print(f"{len(used)} of the {len(load_known_differences())} listed differences occurred")
-    print(f"{sum(bool(outcome.unlisted) for outcome in outcomes)} sequences have an unlisted difference")
+    differing = [[line for _, lines in outcome.unlisted for line in lines] for outcome in outcomes if outcome.unlisted]
+    reworded = sum(all(line.startswith(("cause ", "body.message: wanted")) for line in lines) for lines in differing)
+    print(f"{len(differing)} sequences have an unlisted difference, {reworded} of them only in the text of a refusal")
 
 
 def main() -> int:
