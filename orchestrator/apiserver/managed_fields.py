@@ -70,8 +70,9 @@ def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, a
 
 def _update_last_applied(merged: Object, applied: Object) -> Object:
     """Record ``applied`` for a later client-side apply. A record that would exceed the annotations' size is dropped."""
-    if isinstance(sent := (applied.get("metadata") or {}).get("annotations"), dict):
-        sent.pop(LAST_APPLIED, None)
+    metadata = applied.get("metadata") or {}
+    if isinstance(sent := metadata.pop("annotations", None), dict):
+        metadata["annotations"] = {key: value for key, value in sent.items() if key != LAST_APPLIED}
     record = json.dumps(applied, sort_keys=True, separators=(",", ":"), ensure_ascii=False)
     annotations = merged["metadata"]["annotations"] | {LAST_APPLIED: record.translate(GO_ESCAPES) + "\n"}
     if sum(len(f"{key}{value}".encode()) for key, value in annotations.items()) > MAX_ANNOTATION_BYTES:

@@ -37,7 +37,7 @@ def _validate_toleration(toleration: Object, path: Path, errors: list[FieldError
     elif operator == "Exists":
         if value:
             text = "value must be empty when `operator` is 'Exists'"
-            errors.append(invalid(path.child("operator"), toleration, text))
+            errors.append(invalid(path.child("operator"), value, text))
     else:
         errors.append(not_supported(path.child("operator"), operator, ("Equal", "Exists")))
     if effect and effect not in EFFECTS:

@@ -94,7 +94,7 @@ def _validate_ips_match_families(spec: Object, families: Sequence[str], headless
             ADDRESSES.index(position), address, f"expected an {family} value as indicated by `ipFamilies[{position}]`"
         )
         for position, (address, family) in enumerate(pairs)
-        if family_of(address) != family
+        if family in ("IPv4", "IPv6") and family_of(address) != family
     ]
 
 

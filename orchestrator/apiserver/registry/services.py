@@ -115,7 +115,7 @@ def _is_address(text: str) -> bool:
 
 def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     if spec.get("type") not in WITH_PORTS:
-        if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS:
+        if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS and spec.get("ports"):
             _drop_old_node_ports(spec, list_node_ports(old))
         return []
     old_ports = _index_inherited_node_ports(spec, (old or {}).get("spec") or {})

@@ -13,6 +13,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS, RequestAttributes
 from orchestrator.apiserver.authorization.write_checks import is_caller_allowed
+from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.registry.escalation import changes_only_gc_fields
 from orchestrator.apiserver.writes.write import Write
 from orchestrator.pki.signing import CLIENT, LEGACY, parse_signing_request, subject_organizations
@@ -80,7 +81,8 @@ def _prepare_new_request(write: Write, obj: Object) -> None:
         groups = subject_organizations(parse_signing_request(base64.b64decode(text)))
     except (ValueError, binascii.Error) as error:
         field_error = invalid(Path("spec").child("request"), text, str(error))
-        raise errors.invalid(GROUP, write.resource.kind, write.name, [field_error]) from error
+        field_errors = [field_error, *rules_of(write.resource).check(obj)]
+        raise errors.invalid(GROUP, write.resource.kind, write.name, field_errors) from error
     if spec.get("signerName") == LEGACY:  # That signer accepts any subject, including the group of superusers.
         field_error = invalid(
             Path("spec", "signerName"), LEGACY, "the legacy signerName is not allowed via this API version"

@@ -26,6 +26,7 @@ from orchestrator.apiserver.objects import (
     check_kind,
     get_schema_type,
     missing_name_error,
+    parse_resource_version,
     report_unknown_fields,
     rules_of,
     set_name_from_path,
@@ -247,6 +248,7 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
         if uid := metadata.get("uid"):
             message = f"uid mismatch: the provided object specified uid {uid}, and no existing object was found"
             raise errors.conflict(call.resource.group, call.resource.plural, call.name, message)
+        parse_resource_version(metadata)
         if not metadata.get("name"):
             raise missing_name_error(call)
     else:

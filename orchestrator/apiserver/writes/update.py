@@ -20,6 +20,8 @@ def build_updated_object(call: Call, old: Object | None, kinds: ResourceCatalog)
     body = call.decode_body()
     obj = decode_object(kinds, call, body)
     keep_managers_reset(call, body, obj)
+    if call.subresource == "approval":
+        rules_of(call.resource).complete_status(call.resource.api_version, obj)
     set_name_from_path(call, obj["metadata"])
     if old is None:
         return _create_on_update(call, obj, kinds)

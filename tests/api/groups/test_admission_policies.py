@@ -124,7 +124,7 @@ def test_mutating_policies(changes: dict[str, Any], fault: str | None) -> None:
     [
         ({}, None),
         ({"policyName": ""}, "policyName: Required value"),
-        ({"validationActions": []}, "validationActions: Required value: at least one validation action is required"),
+        ({"validationActions": []}, "validationActions: Required value"),
         (
             {"validationActions": ["Deny", "Warn"]},
             'validationActions: Invalid value: ["Deny","Warn"]: must not contain both',

@@ -110,3 +110,16 @@ async def test_an_unknown_field_of_a_scale_is_reported():
 def test_an_applied_null_leaves_a_map_without_a_schema():
     merged = DEDUCED.merge({"spec": {"a": 1}, "empty": {}}, {"spec": None, "empty": None})
     assert merged == {"spec": {"a": 1}, "empty": None}
+
+
+async def test_a_service_that_becomes_an_external_name_keeps_no_empty_ports():
+    body = {"metadata": {"name": "a"}, "spec": {"type": "ExternalName", "externalName": "example.com"}}
+    async with start_api_server() as api:
+        await create(api, "services", {"type": "NodePort", "ports": [{"port": 80}]})
+        assert body_of(await api.update("services", body))["spec"] == body["spec"] | {"sessionAffinity": "None"}
+
+
+async def test_an_apply_that_creates_is_refused_for_a_revision_that_is_no_number():
+    async with start_api_server() as api:
+        response = await apply(api, "configmaps", CONFIG_MAP | {"metadata": {"name": "a", "resourceVersion": "x"}})
+    assert response.code == 400

@@ -35,6 +35,8 @@ from tests.oracle.sequences.steps import STEPS, Sequence, build_sequence
 KNOWN_DIFFERENCES = Path(__file__).parent / "known.txt"
 SAMPLE = Path(__file__).parent / "sample.jsonl.gz"
 """Sequences with the responses of a real kube-apiserver, which the unit tests replay on Podium."""
+CHANGES = re.compile(r"\n(?:@@|  \S+: )")
+"""Matches the start of the changes that a refused update lists."""
 CHANGED_FIELD = re.compile(r"\n  \S*?(\w+)(?:\[\d+\])*: ")
 """Matches the last name of a field that Podium lists as changed when it refuses an update."""
 AFFECTING_OTHERS = frozenset(
@@ -190,7 +192,7 @@ def _split_causes(response: Object) -> tuple[Object, set[str]]:
     details = {key: value for key, value in body["details"].items() if key != "causes"}
     rest = {**body, "details": details, "message": body["message"].partition(" is invalid: ")[0]}
     texts = (f"{cause.get('field')}: {cause['message']}" for cause in causes)
-    return {**response, "body": rest}, {requests.mask_objects(text) for text in texts}
+    return {**response, "body": rest}, {requests.mask_objects(CHANGES.split(text)[0]) for text in texts}
 
 
 def _describe_outcome(response: Object) -> str:
