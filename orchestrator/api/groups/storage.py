@@ -264,7 +264,7 @@ def _collect_capacity_warnings(obj: Object) -> list[str]:
 def _validate_capacity_update(new: Object, old: Object) -> list[FieldError]:
     topology = new.get("nodeTopology")  # an empty selector matches all nodes, an absent one none
     errors = [] if topology == old.get("nodeTopology") else [invalid("nodeTopology", topology, IMMUTABLE)]
-    return errors + validate_immutable("storageClassName", new.get("storageClassName"), old.get("storageClassName"))
+    return errors + validate_immutable("storageClassName", *(obj.get("storageClassName") or "" for obj in (new, old)))
 
 
 def _validate_attributes_class(obj: Object) -> list[FieldError]:

@@ -88,7 +88,7 @@ class TokenIssuer:
         metadata = self._build_owned_metadata(call, {"expirationSeconds": seconds} | spec) | {
             "name": call.name,
             "namespace": call.namespace,
-            "uid": new_uid(),
+            "uid": account_uid,
             "creationTimestamp": rfc3339(call.now),
         }
         request: Object = {

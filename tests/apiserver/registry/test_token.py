@@ -80,3 +80,10 @@ async def test_a_request_with_the_uid_of_another_account_is_refused():
         body = {"metadata": {"uid": "deleted"}, "spec": {}}
         with pytest.raises(StatusError, match="does not match the UID of the service account"):
             await harness.client.create_sub(SERVICEACCOUNTS, "default", "default", "token", body)
+
+
+async def test_the_answer_has_the_uid_of_the_account():
+    async with start_control_plane() as harness:
+        account = await harness.client.create(SERVICEACCOUNTS, {"metadata": {"name": "a", "namespace": "default"}})
+        answer = await harness.client.create_sub(SERVICEACCOUNTS, "default", "a", "token", {"spec": {}})
+    assert answer["metadata"]["uid"] == account["metadata"]["uid"]
