@@ -85,5 +85,5 @@ async def test_a_request_with_the_uid_of_another_account_is_refused():
 async def test_the_answer_has_the_uid_of_the_account():
     async with start_control_plane() as harness:
         account = await harness.client.create(SERVICEACCOUNTS, {"metadata": {"name": "a", "namespace": "default"}})
-        answer = await harness.client.create_sub(SERVICEACCOUNTS, "default", "a", "token", {"spec": {}})
+        answer = await harness.client.create_sub(SERVICEACCOUNTS, "a", "default", "token", {"spec": {}})
     assert answer["metadata"]["uid"] == account["metadata"]["uid"]
