@@ -75,6 +75,10 @@ def _assign_cluster_ips(reservations: _Reservations, spec: Object, old: Object |
         for name in ("clusterIP", "clusterIPs"):
             if name in old["spec"] and not spec.get(name):
                 spec[name] = old["spec"][name]
+        if spec.get("clusterIP") != old["spec"].get("clusterIP") and spec.get("clusterIPs") == old["spec"].get(
+            "clusterIPs"
+        ):
+            spec["clusterIPs"] = [spec["clusterIP"]]  # The client knows only the older field.
     if not all(map(_is_address, list_cluster_ips({"spec": spec}))):
         return []  # validation reports the invalid address later
     first, cluster_ips = spec.get("clusterIP") or "", spec.get("clusterIPs") or []
@@ -111,7 +115,7 @@ def _is_address(text: str) -> bool:
 
 def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     if spec.get("type") not in WITH_PORTS:
-        if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS:
+        if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS and spec.get("ports"):
             _drop_old_node_ports(spec, list_node_ports(old))
         return []
     old_ports = _index_inherited_node_ports(spec, (old or {}).get("spec") or {})
