@@ -64,7 +64,11 @@ VIEWS = {
 
 @lru_cache(CACHE_SIZE)
 def negotiate_media_type(header: str, *, views: bool = True) -> MediaType:
-    """The preferred media type that the server supports, protobuf only if there is no other. Raises NotAcceptable."""
+    """The preferred media type that the server supports. Raises NotAcceptable.
+
+    Whole objects are sent in protobuf only if there is no other choice, because JSON is faster. Metadata is sent in
+    the preferred format, because client-go's metadata client decodes the two formats to different objects.
+    """
     if not header:
         return MediaType(JSON)
     clauses = parse_accept(header)
@@ -72,7 +76,8 @@ def negotiate_media_type(header: str, *, views: bool = True) -> MediaType:
         for clause in clauses:
             if clause.type in ("*/*", "application/*"):
                 return MediaType(JSON)
-            if clause.type in types and _is_served(clause, views):
+            is_metadata = clause.type == PROTOBUF and clause.as_kind.startswith("PartialObjectMetadata")
+            if (clause.type in types or is_metadata) and _is_served(clause, views):
                 return clause
     raise not_acceptable_error()
 

@@ -1,5 +1,4 @@
-"""Encodes responses in protobuf, for clients that accept nothing else. Other clients get JSON, which is cached and
-faster."""
+"""Encodes responses in protobuf, for metadata and for clients that accept nothing else. JSON is cached and faster."""
 
 from __future__ import annotations
 

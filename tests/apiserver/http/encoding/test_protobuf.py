@@ -64,3 +64,15 @@ def test_of_custom_objects_only_the_metadata_has_a_message() -> None:
     resource = build_served_resources(definition())[0]
     assert has_protobuf(resource, parse_media_type(f"{PROTOBUF};as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"))
     assert not has_protobuf(resource, parse_media_type(PROTOBUF))
+
+
+async def test_metadata_is_sent_in_the_preferred_format() -> None:
+    """client-go's metadata client sends these headers, and expects items without a kind, as protobuf has them."""
+    view = "as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
+    async with open_http_session() as session:
+        await session.post(MAPS, json=config_map("a", x="1"))
+        async with session.get(MAPS, headers={"Accept": f"{PROTOBUF};{view},application/json;{view}"}) as response:
+            [item] = protobuf.decode(await response.read())["items"]
+            assert (list(item), item["metadata"]["name"]) == (["metadata"], "a")
+        async with session.get(MAPS, headers={"Accept": f"application/json;{view},{PROTOBUF};{view}"}) as response:
+            assert (await response.json())["kind"] == "PartialObjectMetadataList"
