@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from prometheus_client import Metric
 
+    from orchestrator.client.metrics.components import Histogram
+
 NANO = 1e9
 INODES = "container_fs_inodes_total"
 """This metric is a gauge, although its name ends with ``_total``."""
@@ -32,10 +34,28 @@ class HistogramFamily(NamedTuple):
     name: str
     description: str
     labels: Sequence[str]
-    upper_bounds: Sequence[float]
-    """The upper bound of each bucket except the last, which is infinite."""
-    rows: Iterable[tuple[Sequence[str], Sequence[float], float]]
-    """For each series: the label values, the number of observations in each bucket, and the sum of the observations."""
+    rows: Iterable[tuple[Sequence[str], Histogram]]
+
+
+def is_counter(name: str) -> bool:
+    return name.endswith("_total") and name != INODES
+
+
+def list_process_families() -> list[MetricFamily]:
+    """The counters and gauges that prometheus-client has about this process."""
+    from prometheus_client import REGISTRY
+
+    return [
+        MetricFamily(
+            first.name,
+            metric.documentation,
+            tuple(first.labels),
+            [(tuple(sample.labels.values()), sample.value) for sample in metric.samples if sample.name == first.name],
+        )
+        for metric in REGISTRY.collect()
+        if metric.type in ("counter", "gauge")
+        for first in metric.samples[:1]
+    ]
 
 
 def encode_metrics(families: Iterable[MetricFamily | HistogramFamily]) -> bytes:
@@ -63,8 +83,7 @@ class _FamilyCollector:
 def _build_counter_or_gauge(family: MetricFamily) -> Metric:
     from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
-    is_counter = family.name.endswith("_total") and family.name != INODES
-    metric = (CounterMetricFamily if is_counter else GaugeMetricFamily)(
+    metric = (CounterMetricFamily if is_counter(family.name) else GaugeMetricFamily)(
         family.name, family.description, labels=family.labels
     )
     for labels, value in family.rows:
@@ -76,7 +95,7 @@ def _build_histogram(family: HistogramFamily) -> Metric:
     from prometheus_client.core import HistogramMetricFamily
 
     metric = HistogramMetricFamily(family.name, family.description, labels=family.labels)
-    upper_bounds = [*map(str, family.upper_bounds), "+Inf"]
-    for labels, counts, total in family.rows:
-        metric.add_metric(labels, list(zip(upper_bounds, accumulate(counts), strict=True)), total)
+    for labels, histogram in family.rows:
+        buckets = zip([*map(str, histogram.upper_bounds), "+Inf"], accumulate(histogram.counts), strict=True)
+        metric.add_metric(labels, list(buckets), round(histogram.total, 9))
     return metric

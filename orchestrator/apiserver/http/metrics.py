@@ -68,9 +68,8 @@ def group_samples(samples: Iterable[Sample]) -> Iterator[MetricFamily | Histogra
     for metric, values in values_by_metric.items():
         histograms = {labels: value for labels, value in values.items() if isinstance(value, Histogram)}
         if histograms:
-            upper_bounds = next(iter(histograms.values())).upper_bounds
-            series = [(labels, value.counts, round(value.total, 9)) for labels, value in histograms.items()]
-            yield HistogramFamily(metric.name, metric.description, metric.labels, upper_bounds, series)
+            series = [(labels, value.copy()) for labels, value in histograms.items()]  # A thread encodes them.
+            yield HistogramFamily(metric.name, metric.description, metric.labels, series)
         else:
             rows = [(labels, value) for labels, value in values.items() if not isinstance(value, Histogram)]
             yield MetricFamily(metric.name, metric.description, metric.labels, rows)

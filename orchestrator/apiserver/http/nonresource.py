@@ -13,7 +13,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.apiserver.config import GIT_VERSION
-from orchestrator.apiserver.exposition import encode_metrics
+from orchestrator.apiserver.exposition import encode_metrics, list_process_families
 from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
@@ -25,6 +25,11 @@ from orchestrator.apiserver.http.documents.server_documents import (
     health_document,
     health_metrics,
     respond_with_document,
+)
+from orchestrator.apiserver.http.encoding.metrics_protobuf import (
+    METRICS_PROTOBUF,
+    encode_protobuf_metrics,
+    prefers_protobuf,
 )
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
@@ -92,6 +97,10 @@ async def serve_metrics(
     if (config := exchange.server.config).authentication is not None:
         fetches = (await exchange.server.api.ask(FetchServerInfo("issuers"), REQUEST_SECONDS)).body or {}
         families += collect_issuer_metrics(fetches.get("issuers", ()), config.identity)
+    if prefers_protobuf(exchange.request.headers.get("Accept", "")):
+        families += list_process_families()
+        body = await context.blocking(encode_protobuf_metrics, families, "NativeHistograms" in config.features.gates)
+        return _respond_with_document(exchange.request, Document(body, METRICS_PROTOBUF))
     body = await context.blocking(encode_metrics, families)  # thousands of samples would block the event loop
     return _respond_with_document(exchange.request, Document(collect_process_metrics() + body, METRICS_TEXT))
 

@@ -8,12 +8,18 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterable
+from math import ceil, inf, log2
 from typing import Protocol
 from weakref import WeakKeyDictionary, WeakValueDictionary
 
 import msgspec
 
 from actors import Context, System
+
+NATIVE_SCHEMA = 3
+"""The resolution of native histograms, as in Kubernetes: 2**3 buckets for each doubling of the value."""
+ZERO_THRESHOLD = 2.0**-128
+"""A native histogram counts the values up to this one as zero."""
 
 
 class Histogram(msgspec.Struct, gc=False):
@@ -22,6 +28,8 @@ class Histogram(msgspec.Struct, gc=False):
     upper_bounds: tuple[float, ...]
     counts: list[int]
     total: float = 0.0
+    native_counts: dict[int, int] = {}
+    """The observations above zero, by the index of their bucket in a native histogram of Prometheus."""
 
     @classmethod
     def exponential(cls, first_bound: float, factor: float, bounds: int) -> Histogram:
@@ -31,14 +39,19 @@ class Histogram(msgspec.Struct, gc=False):
     def observe(self, value: float, times: int = 1) -> None:
         self.counts[bisect_left(self.upper_bounds, value)] += times
         self.total += value * times
+        if ZERO_THRESHOLD < value < inf:
+            index = ceil(log2(value) * 2**NATIVE_SCHEMA)
+            self.native_counts[index] = self.native_counts.get(index, 0) + times
 
     def add(self, other: Histogram) -> None:
         """Add the observations of a histogram with the same buckets."""
         self.counts = [count + other_count for count, other_count in zip(self.counts, other.counts, strict=True)]
         self.total += other.total
+        for index, count in other.native_counts.items():
+            self.native_counts[index] = self.native_counts.get(index, 0) + count
 
     def copy(self) -> Histogram:
-        return Histogram(self.upper_bounds, self.counts.copy(), self.total)
+        return Histogram(self.upper_bounds, self.counts.copy(), self.total, self.native_counts.copy())
 
 
 class Metric(msgspec.Struct, frozen=True):

@@ -8,6 +8,7 @@
 | ``sliced_list`` | the JSON of a list, in slices |
 | ``tables`` | responses as ``Table`` or ``PartialObjectMetadata`` |
 | ``conversion``, ``protobuf`` | responses in YAML and protobuf; watches in protobuf |
+| ``metrics_protobuf`` | ``/metrics`` in the protobuf format of Prometheus |
 | ``gzip_stream`` | compresses the initial objects of a watch |
 | ``json_cache``, ``list_cache`` | cache the JSON of objects and of long lists |
 """
