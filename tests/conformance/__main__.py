@@ -1,4 +1,4 @@
-"""Starts two nodes, runs the conformance suite against them, and prints the results by area."""
+"""Starts two nodes, runs the conformance suite or the tests of feature gates, and prints the results by area."""
 
 from __future__ import annotations
 
@@ -19,12 +19,21 @@ from tests.e2e.daemon import Daemon
 NODES = 2
 """Some tests move pods between nodes."""
 AREAS = "api-machinery,apps,architecture,auth,cli,instrumentation,network,node,scheduling,storage"
+UNAVAILABLE_GATE_TESTS = (
+    "Feature:OffByDefault",
+    r"\[Driver:|CSI Mock|MutableCSINodeAllocatableCount|Volume metrics",  # need the images of CSI drivers
+    "Feature:DynamicResourceAllocation",  # need a node that calls the drivers of ResourceClaims
+    "Feature:KubeletInUserNamespace",  # needs a rootless engine
+)
+"""The tests with the tag ``[FeatureGate:NAME]`` that ``--gates`` leaves out."""
 
 
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.conformance", description=__doc__)
     parser.add_argument("programs", type=Path, help="the directory with e2e.test, ginkgo and kubectl, or their bin")
     parser.add_argument("--areas", default=AREAS, help="the SIGs whose tests to run (default: all)")
+    parser.add_argument("--gates", action="store_true", help="run the tests of default-on feature gates instead")
+    parser.add_argument("--kubernetes-version", help="the version of the new cluster, which e2e.test should have too")
     parser.add_argument("--focus", default="", help="a regular expression that the tests' names match as well")
     parser.add_argument("--skip", default="", help="a regular expression of tests to leave out")
     parser.add_argument("--processes", type=int, default=4, help="tests that run at the same time (default 4)")
@@ -36,7 +45,7 @@ def parse_arguments() -> argparse.Namespace:
 
 
 @contextmanager
-def start_cluster(programs: Path, runtime: str) -> Iterator[Path]:
+def start_cluster(programs: Path, runtime: str, version: str | None) -> Iterator[Path]:
     """The kubeconfig of a new cluster with ``NODES`` nodes."""
     with tempfile.TemporaryDirectory(prefix="podium-conformance-") as folder, ExitStack() as stack:
         if runtime == "cri":
@@ -45,7 +54,7 @@ def start_cluster(programs: Path, runtime: str) -> Iterator[Path]:
             os.environ["CONTAINER_RUNTIME_ENDPOINT"] = f"unix://{stack.enter_context(run_containerd(containerd_dir))}"
         daemon = Daemon(Path(folder, "podium"), runtime, programs / "kubectl", nodes=NODES)
         try:
-            daemon.up()
+            daemon.up(*(["--kubernetes-version", version] if version else []))
             if runtime == "cri":
                 daemon.podium("image", "load", *list_available_images(programs), timeout=1800)
             yield daemon.kubeconfig
@@ -65,6 +74,8 @@ def list_available_images(programs: Path) -> list[str]:
 
 def build_suite_command(options: argparse.Namespace, programs: Path, kubeconfig: Path) -> list[str]:
     areas = "|".join(options.areas.split(","))
+    tag = r"\[FeatureGate:" if options.gates else r"\[Conformance\]"
+    skipped = [*filter(None, [options.skip]), *(UNAVAILABLE_GATE_TESTS if options.gates else ())]
     return [
         str(programs / "ginkgo"),
         f"-procs={options.processes}",
@@ -72,9 +83,9 @@ def build_suite_command(options: argparse.Namespace, programs: Path, kubeconfig:
         "--no-color",
         "--json-report=report.json",
         f"--output-dir={options.output.absolute()}",
-        # Labels such as [Serial] follow after [Conformance].
-        rf"--focus=\[sig-({areas})\].*({options.focus}.*\[Conformance\]|\[Conformance\].*{options.focus})",
-        *([f"--skip={options.skip}"] if options.skip else []),
+        # The tag can stand before or after the text that the focus matches.
+        rf"--focus=\[sig-({areas})\].*(({options.focus}).*{tag}|{tag}.*({options.focus}))",
+        *(f"--skip={pattern}" for pattern in skipped),
         str(programs / "e2e.test"),
         "--",
         f"--kubeconfig={kubeconfig}",
@@ -102,7 +113,7 @@ def main() -> int:
                 build_suite_command(options, programs, options.kubeconfig.absolute()), stdout=file, stderr=file
             )
         else:
-            with start_cluster(programs, options.runtime) as kubeconfig:
+            with start_cluster(programs, options.runtime, options.kubernetes_version) as kubeconfig:
                 process = subprocess.run(build_suite_command(options, programs, kubeconfig), stdout=file, stderr=file)
     if not report.exists():
         print(f"the suite did not run: {log} says why", file=sys.stderr)
