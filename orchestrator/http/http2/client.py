@@ -1,10 +1,11 @@
-"""The client's side of HTTP/2: requests to servers that are known to speak it, without TLS."""
+"""The client's side of HTTP/2: requests to servers that are known to speak it."""
 
 from __future__ import annotations
 
 import asyncio
 import http.client
 import socket
+import ssl
 from collections.abc import AsyncIterable
 from functools import partial
 from typing import ClassVar, Self
@@ -115,7 +116,8 @@ class ClientConnection(Http2Connection):
     async def request(self, method: str, target: str, headers: CIMultiDict[str], content: Content) -> Http2Response:
         """Send a request on a new stream, and return when the response headers have arrived. Raises
         ``StreamClosed``."""
-        pseudo_headers = {":method": method, ":scheme": "http", ":authority": headers.get("Host", ""), ":path": target}
+        scheme = "http" if self.transport.get_extra_info("ssl_object") is None else "https"
+        pseudo_headers = {":method": method, ":scheme": scheme, ":authority": headers.get("Host", ""), ":path": target}
         lines = [(name.encode(), value.encode("utf-8", "surrogateescape")) for name, value in pseudo_headers.items()]
         stream = self.open_stream(self.frames.get_next_available_stream_id())
         response_headers: asyncio.Future[Headers] = asyncio.get_running_loop().create_future()
@@ -158,7 +160,8 @@ async def _send_body(stream: Http2Stream, content: Content) -> None:
 class Http2Client:
     """An HTTP/2 client. All requests to the same server share its connections."""
 
-    def __init__(self, connect_seconds: float, keep_seconds: float) -> None:
+    def __init__(self, connect_seconds: float, keep_seconds: float, tls: ssl.SSLContext | None = None) -> None:
+        self._tls = tls
         self._connect_seconds = connect_seconds
         self._keep_seconds = keep_seconds
         self._connections: dict[tuple[str, int], list[ClientConnection]] = {}
@@ -188,7 +191,7 @@ class Http2Client:
         loop = asyncio.get_running_loop()
         async with asyncio.timeout(self._connect_seconds):
             transport, new_connection = await loop.create_connection(
-                lambda: ClientConnection(self._keep_seconds), *endpoint
+                lambda: ClientConnection(self._keep_seconds), *endpoint, ssl=self._tls
             )
             try:
                 await new_connection.ready

@@ -45,7 +45,8 @@ class HookRunner:
         if hook.exec is not None:
             return await self._run_exec_hook(hook.exec.command, container_id, seconds)
         if hook.http_get is not None:
-            probe = Probe(http_get=_add_user_agent(hook.http_get), timeout_seconds=max(int(seconds), 1))
+            get = msgspec.structs.replace(hook.http_get, protocol="HTTP1")  # As in Kubernetes, only probes use HTTP/2.
+            probe = Probe(http_get=_add_user_agent(get), timeout_seconds=max(int(seconds), 1))
             result = await self._prober.run_probe(container, ProbeKind.STARTUP, probe, container_id=container_id, ip=ip)
             return "" if result.success or result.has_response else result.message
         return ""

@@ -32,6 +32,7 @@ class HttpGet(SpecStruct, frozen=True):
     host: str = ""
     scheme: str = "HTTP"
     http_headers: list[dict[str, str]] = []
+    protocol: str = "HTTP1"
 
 
 class TcpSocket(SpecStruct, frozen=True):
@@ -46,6 +47,7 @@ class ExecAction(SpecStruct, frozen=True):
 class GrpcAction(SpecStruct, frozen=True):
     port: int = 0
     service: str = ""
+    mode: str = "Plaintext"
 
 
 class SleepAction(SpecStruct, frozen=True):

@@ -1,6 +1,8 @@
-"""The client of gRPC probes: calls ``grpc.health.v1.Health/Check`` over HTTP/2 without TLS."""
+"""The client of gRPC probes: calls ``grpc.health.v1.Health/Check`` over HTTP/2."""
 
 from __future__ import annotations
+
+import ssl
 
 from multidict import CIMultiDict
 
@@ -18,14 +20,16 @@ MAX_RESPONSE_BYTES = 1024
 """The rest of a longer response is not read. A health response has seven bytes."""
 
 
-async def is_serving(host: str, port: int, service: str, timeout_seconds: float) -> bool:
+async def is_serving(host: str, port: int, service: str, timeout_seconds: float, *, uses_tls: bool = False) -> bool:
     """Whether ``service`` (empty: the whole server) reports SERVING. Raises ``OSError`` if there is no response.
 
     ``timeout_seconds`` limits the time to connect. Each call opens its own connection, as in Kubernetes.
     """
     headers = CIMultiDict({"Host": f"{host}:{port}", "Content-Type": "application/grpc"})
     body = b""
-    client = Http2Client(connect_seconds=timeout_seconds, keep_seconds=0.0)
+    client = Http2Client(
+        connect_seconds=timeout_seconds, keep_seconds=0.0, tls=_create_tls_context() if uses_tls else None
+    )
     try:
         connection = await client.get_connection(host, port)
         async with await connection.request("POST", CHECK_PATH, headers, _encode_request(service)) as response:
@@ -36,6 +40,15 @@ async def is_serving(host: str, port: int, service: str, timeout_seconds: float)
     finally:
         await client.close()
     return body.startswith(SERVING, PREFIX_BYTES)
+
+
+def _create_tls_context() -> ssl.SSLContext:
+    """As in Kubernetes, a probe verifies no certificate."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    return context
 
 
 def _encode_request(service: str) -> bytes:

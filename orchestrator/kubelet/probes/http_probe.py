@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING
+from collections.abc import Awaitable, Callable
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
 from urllib.parse import quote
 
 from orchestrator.kubelet.pods.pod import HttpGet
@@ -15,11 +17,19 @@ if TYPE_CHECKING:
     from yarl import URL
 
 MAX_BODY_BYTES = 10 * 1024
+MAX_CONNECT_SECONDS = 300.0
+"""The timeout of the probe usually ends an attempt much earlier."""
 MAX_REDIRECTS = 10
 REDIRECT_CODES = (301, 302, 303, 307, 308)
 USER_AGENT = "kube-probe/1.37"
 URL_CHARACTERS = "%/?=&:@!$'()*+,;[]"
 """These characters of a path and query are sent as they are written."""
+
+
+class ProbeResponse(NamedTuple):
+    status: int
+    location: str | None
+    body: bytes
 
 
 async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
@@ -31,12 +41,17 @@ async def probe_http(get: HttpGet, port: int, ip: str) -> ProbeResult:
     path = get.path if get.path.startswith("/") else f"/{get.path}"
     target = quote(path.partition("#")[0], safe=URL_CHARACTERS)
     url = URL(f"{get.scheme.lower()}://{_join_host_port(host, port)}{target}", encoded=True)
+    if get.protocol == "HTTP2":
+        try:
+            return await _get_following_redirects(_get_over_http2, url, probe_headers(get))
+        except OSError as failure:
+            return ProbeResult(False, f'Get "{url}": {explain_connect_error(failure, host, port)}')
     connector = aiohttp.TCPConnector(ssl=False, force_close=True)
     try:
         async with aiohttp.ClientSession(
             connector=connector, skip_auto_headers=("Accept", "Accept-Encoding")
         ) as session:
-            return await _get_following_redirects(session, url, probe_headers(get))
+            return await _get_following_redirects(partial(_get_over_http1, session), url, probe_headers(get))
     except aiohttp.ClientConnectorError as failure:
         return ProbeResult(False, f'Get "{url}": {explain_connect_error(failure.os_error, host, port)}')
     except (aiohttp.ClientError, ValueError) as failure:
@@ -54,17 +69,43 @@ def explain_connect_error(error: OSError, host: str, port: int) -> str:
     return f"dial tcp {_join_host_port(host, port)}: {cause}"
 
 
+async def _get_over_http1(session: aiohttp.ClientSession, url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
+    async with session.get(url, headers=headers, allow_redirects=False) as response:
+        body = await response.content.read(MAX_BODY_BYTES)
+        return ProbeResponse(response.status, response.headers.get("Location"), body)
+
+
+async def _get_over_http2(url: URL, headers: CIMultiDict[str]) -> ProbeResponse:
+    """Send a request in HTTP/2 without TLS, on a connection of its own. Raises ``OSError``."""
+    from orchestrator.http.http2.client import Http2Client
+
+    if url.scheme != "http":
+        raise OSError(f"a probe with the protocol HTTP2 cannot follow a redirect to {url.scheme}")
+    headers, body = headers.copy(), b""
+    headers.setdefault("Host", url.raw_authority)
+    client = Http2Client(connect_seconds=MAX_CONNECT_SECONDS, keep_seconds=0.0)
+    try:
+        connection = await client.get_connection(url.host or "", url.port or 0)
+        async with await connection.request("GET", url.raw_path_qs, headers, b"") as response:
+            async for chunk in response.content:
+                body += chunk
+                if len(body) >= MAX_BODY_BYTES:
+                    break
+            return ProbeResponse(response.status, response.headers.get("Location"), body[:MAX_BODY_BYTES])
+    finally:
+        await client.close()
+
+
 async def _get_following_redirects(
-    session: aiohttp.ClientSession, first_url: URL, headers: CIMultiDict[str]
+    send_request: Callable[[URL, CIMultiDict[str]], Awaitable[ProbeResponse]], first_url: URL, headers: CIMultiDict[str]
 ) -> ProbeResult:
     url = first_url
     for _ in range(MAX_REDIRECTS):
-        async with session.get(url, headers=headers, allow_redirects=False) as response:
-            body = await response.content.read(MAX_BODY_BYTES)
-            location = response.headers.get("Location") if response.status in REDIRECT_CODES else None
-            target = url.join(type(url)(location)) if location else None
-            if target is None or target.host != first_url.host:
-                return _result_for_status(response.status, body)
+        response = await send_request(url, headers)
+        location = response.location if response.status in REDIRECT_CODES else None
+        target = url.join(type(url)(location)) if location else None
+        if target is None or target.host != first_url.host:
+            return _result_for_status(response.status, response.body)
         if target.is_absolute() and location is not None and "//" in location.partition("?")[0]:
             headers.popall("Host", None)  # The configured Host header was meant for the original URL.
         url = target

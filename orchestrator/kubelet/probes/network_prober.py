@@ -75,7 +75,9 @@ class NetworkProber:
                 is_serving,  # Imported late: h2 and aiohttp slow the start.
             )
 
-            serving = await is_serving(ip, probe.grpc.port, probe.grpc.service, seconds)
+            serving = await is_serving(
+                ip, probe.grpc.port, probe.grpc.service, seconds, uses_tls=probe.grpc.mode == "TLS"
+            )
             return ProbeResult(serving, "" if serving else "the gRPC health service does not say SERVING")
         return ProbeResult(False, "expected one of exec, httpGet, tcpSocket, grpc, found none")
 

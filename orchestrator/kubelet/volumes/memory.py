@@ -47,12 +47,15 @@ def find_memory_folder() -> Path:
     return SHARED_MEMORY / f"podium-{os.geteuid()}"
 
 
-def create_memory_volume(folder: Path, size_bytes: int, group: int | None, shared_memory: Path | None = None) -> None:
+def create_memory_volume(
+    folder: Path, size_bytes: int, group: int | None, shared_memory: Path | None = None, *, mode: int | None = None
+) -> None:
     """Create an ``emptyDir`` if it does not exist. Raises ``OSError`` if this machine offers no memory volumes."""
     if is_in_memory(folder):
         return
-    if not mount_memory_volume(folder, size_bytes, 0o1777):
-        link_memory_volume(folder, 0o1777, shared_memory)
+    mode = 0o1777 if mode is None else mode
+    if not mount_memory_volume(folder, size_bytes, mode):
+        link_memory_volume(folder, mode, shared_memory)
     if group is not None:
         apply_fs_group(folder, group, read_only=False)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
 from orchestrator.kubelet.container_config.environment import decode_data
@@ -19,6 +21,16 @@ TOKEN_MODE = 0o600
 DEFAULT_TOKEN_SECONDS = 3600
 
 
+class FileDefaults(NamedTuple):
+    """The mode and the owner of the files of a volume that name none themselves."""
+
+    mode: int = DEFAULT_MODE
+    user: int | None = None
+
+    def build_file(self, content: bytes, item: Object) -> PayloadFile:
+        return PayloadFile(content, _read_number(item, "mode", self.mode), item.get("user", self.user))
+
+
 async def build_volume_payload(
     pod: Pod,
     volume: Object,
@@ -29,7 +41,7 @@ async def build_volume_payload(
     """The files of one volume of these four kinds. Raises ``RuntimeFailure``."""
     if "projected" in volume:
         projected = volume["projected"]
-        mode = _read_file_mode(projected, "defaultMode", DEFAULT_MODE)
+        defaults = _read_file_defaults(projected)
         payload: Payload = {}
         for position, source in enumerate(projected.get("sources") or ()):
             if "podCertificate" in source:
@@ -37,20 +49,18 @@ async def build_volume_payload(
                 credential = await sources.certificates.get_credential(
                     pod, volume["name"], position, body, placement.node
                 )
-                payload |= _build_certificate_files(body, credential, mode, volume_access)
+                payload |= _build_certificate_files(body, credential, defaults, volume_access)
             else:
-                payload |= await build_source_payload(pod, source, mode, placement, sources, volume_access)
+                payload |= await build_source_payload(pod, source, defaults, placement, sources, volume_access)
         return payload
     kind = next(kind for kind in ("configMap", "secret", "downwardAPI") if kind in volume)
-    return await build_source_payload(
-        pod, volume, _read_file_mode(volume[kind], "defaultMode", DEFAULT_MODE), placement, sources
-    )
+    return await build_source_payload(pod, volume, _read_file_defaults(volume[kind]), placement, sources)
 
 
 async def build_source_payload(
     pod: Pod,
     source: Object,
-    mode: int,
+    defaults: FileDefaults,
     placement: PodPlacement,
     sources: VolumeSources,
     volume_access: VolumeAccess = DEFAULT_ACCESS,
@@ -59,27 +69,27 @@ async def build_source_payload(
     namespace = pod.metadata.namespace
     if "configMap" in source:
         body = source["configMap"]
-        return _project_keys("configmap", body, await sources.get_config_map(namespace, body["name"]), mode, namespace)
+        return _project_keys("configmap", body, await sources.get_config_map(namespace, body["name"]), defaults)
     if "secret" in source:
         body = source["secret"]
         body = {**body, "name": body.get("secretName") or body.get("name")}
-        return _project_keys("secret", body, await sources.get_secret(namespace, body["name"]), mode, namespace)
+        return _project_keys("secret", body, await sources.get_secret(namespace, body["name"]), defaults)
     if "downwardAPI" in source:
-        return _build_downward_api_files(pod, source["downwardAPI"], mode, placement)
+        return _build_downward_api_files(pod, source["downwardAPI"], defaults, placement)
     if "serviceAccountToken" in source:
         body = source["serviceAccountToken"]
         seconds = body.get("expirationSeconds") or DEFAULT_TOKEN_SECONDS
         token = await sources.get_token(pod, audience=body.get("audience") or "", seconds=seconds)
-        return {body["path"]: _build_credential_file(token.encode(), mode, volume_access)}
+        return {body["path"]: _build_credential_file(token.encode(), body, defaults, volume_access)}
     if "clusterTrustBundle" in source:
         body = source["clusterTrustBundle"]
         anchors = collect_trust_anchors(body, await sources.list_trust_bundles())
-        return {body["path"]: _build_credential_file(anchors, mode, volume_access)}
+        return {body["path"]: _build_credential_file(anchors, body, defaults, volume_access)}
     raise RuntimeFailure("FailedMount", f"projected source {next(iter(source), '')!r} is not supported")
 
 
 def _build_certificate_files(
-    body: Object, credential: PodCredential, mode: int, volume_access: VolumeAccess
+    body: Object, credential: PodCredential, defaults: FileDefaults, volume_access: VolumeAccess
 ) -> Payload:
     """The key and the chain, in one file or in two."""
     contents = {
@@ -88,36 +98,43 @@ def _build_certificate_files(
         "certificateChainPath": credential.chain,
     }
     return {
-        body[name]: _build_credential_file(content, mode, volume_access)
+        body[name]: _build_credential_file(content, body, defaults, volume_access)
         for name, content in contents.items()
         if body.get(name)
     }
 
 
-def _build_credential_file(content: bytes, mode: int, volume_access: VolumeAccess) -> PayloadFile:
-    """A credential file. If the pod has a known user or group, only they may read it; otherwise ``mode`` applies."""
-    private = volume_access.user is not None or volume_access.group is not None
-    return PayloadFile(content, TOKEN_MODE if private else mode, volume_access.user)
+def _build_credential_file(
+    content: bytes, source: Object, defaults: FileDefaults, volume_access: VolumeAccess
+) -> PayloadFile:
+    """A credential file. If it has a known user or group, only they may read it."""
+    user = source.get("user", volume_access.user if defaults.user is None else defaults.user)
+    private = user is not None or volume_access.group is not None
+    return PayloadFile(content, TOKEN_MODE if private else defaults.mode, user)
 
 
-def _read_file_mode(body: Object, field: str, default: int) -> int:
-    """The file mode in ``field``, or ``default`` if it is unset. 0 is a valid mode."""
-    mode: int | None = body.get(field)
-    return default if mode is None else mode
+def _read_file_defaults(body: Object) -> FileDefaults:
+    return FileDefaults(_read_number(body, "defaultMode", DEFAULT_MODE), body.get("defaultUser"))
 
 
-def _project_keys(kind: str, body: Object, obj: Object | None, mode: int, namespace: str) -> Payload:
+def _read_number(body: Object, field: str, default: int) -> int:
+    """The number in ``field``, or ``default`` if it is unset. 0 is a valid mode."""
+    number: int | None = body.get(field)
+    return default if number is None else number
+
+
+def _project_keys(kind: str, body: Object, obj: Object | None, defaults: FileDefaults) -> Payload:
     if obj is None:
         if body.get("optional"):
             return {}
         raise RuntimeFailure("FailedMount", f'{kind} "{body["name"]}" not found')
     data = decode_data(kind, obj)
     if not body.get("items"):
-        return {key: PayloadFile(content, mode) for key, content in data.items()}
+        return {key: defaults.build_file(content, {}) for key, content in data.items()}
     payload: Payload = {}
     for item in body["items"]:
         if item["key"] in data:
-            payload[item["path"]] = PayloadFile(data[item["key"]], _read_file_mode(item, "mode", mode))
+            payload[item["path"]] = defaults.build_file(data[item["key"]], item)
         elif not body.get("optional"):
             message = (
                 f"{kind} references non-existent {'config' if kind == 'configmap' else 'secret'} key: {item['key']}"
@@ -126,12 +143,12 @@ def _project_keys(kind: str, body: Object, obj: Object | None, mode: int, namesp
     return payload
 
 
-def _build_downward_api_files(pod: Pod, body: Object, mode: int, placement: PodPlacement) -> Payload:
+def _build_downward_api_files(pod: Pod, body: Object, defaults: FileDefaults, placement: PodPlacement) -> Payload:
     payload: Payload = {}
     for item in body.get("items") or ():
         if "fieldRef" in item:
             text = resolve_field_ref(pod, item["fieldRef"]["fieldPath"], placement)
         else:
             text = resolve_resource_field_ref(pod, item["resourceFieldRef"], "", placement)
-        payload[item["path"]] = PayloadFile((text or "").encode(), _read_file_mode(item, "mode", mode))
+        payload[item["path"]] = defaults.build_file((text or "").encode(), item)
     return payload

@@ -18,7 +18,7 @@ from orchestrator.kubelet.pods.pod import Pod, SecurityContext
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.image_user import check_user
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, MachineInfo, Sandbox
-from orchestrator.kubelet.volumes.payload import build_source_payload
+from orchestrator.kubelet.volumes.payload import FileDefaults, build_source_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from orchestrator.kubelet.volumes.volumes import build_mount_error
@@ -87,7 +87,7 @@ class SimulatedVolumeManager(MinimalVolumeManager):
         for source in (volume.get("projected") or {}).get("sources") or (volume,):
             if "configMap" in source or "secret" in source:
                 placement = pod_placement(self._config, self._machine, pod)
-                await build_source_payload(pod, source, 0, placement, self._get_sources())
+                await build_source_payload(pod, source, FileDefaults(), placement, self._get_sources())
 
     async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None

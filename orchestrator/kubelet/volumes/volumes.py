@@ -134,10 +134,13 @@ class PodVolumes:
         self, folder: Path, source: Object, placement: PodPlacement, group: int | None
     ) -> None:
         is_new = group is not None and not await asyncio.to_thread(folder.exists)
+        mode = source.get("mode")
         if source.get("medium"):
-            await asyncio.to_thread(create_memory_volume, folder, memory_volume_size(source, placement), group)
+            await asyncio.to_thread(
+                create_memory_volume, folder, memory_volume_size(source, placement), group, mode=mode
+            )
         else:
-            await asyncio.to_thread(_create_empty_dir, folder, group)
+            await asyncio.to_thread(_create_empty_dir, folder, group, mode)
         if is_new and group is not None and self._regroup is not None:
             await self._regroup(folder, group, False)
 
@@ -244,13 +247,13 @@ def build_mount_error(volume: str, failure: RuntimeFailure | OSError) -> Runtime
     return RuntimeFailure("FailedMount", f'MountVolume.SetUp failed for volume "{volume}" : {reason}')
 
 
-def _create_empty_dir(folder: Path, group: int | None) -> None:
-    """Create a world-writable directory under a temporary name and rename it, so ``folder`` is never half set up."""
+def _create_empty_dir(folder: Path, group: int | None, mode: int | None) -> None:
+    """Create a directory under a temporary name and rename it, so ``folder`` is never half set up."""
     if folder.exists():
         return
     draft = folder.with_name(f".{folder.name}")
     draft.mkdir(parents=True, exist_ok=True)
-    draft.chmod(0o777)
+    draft.chmod(0o777 if mode is None else mode)
     if group is not None:
         apply_fs_group(draft, group, read_only=False)
     draft.rename(folder)

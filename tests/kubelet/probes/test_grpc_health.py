@@ -1,7 +1,9 @@
 """gRPC probes against the health service of grpclib, and against servers that are not gRPC servers."""
 
 import asyncio
+import datetime
 import socket
+import ssl
 from contextlib import asynccontextmanager
 
 import pytest
@@ -9,7 +11,11 @@ from grpclib.health.check import ServiceStatus
 from grpclib.health.service import Health
 from grpclib.server import Server
 
+from orchestrator.kubelet.pods.pod import Container, GrpcAction, Probe
 from orchestrator.kubelet.probes.grpc_health import is_serving
+from orchestrator.kubelet.probes.network_prober import NetworkProber
+from orchestrator.kubelet.probes.schedule import ProbeKind
+from orchestrator.pki.certificates import make_ca, make_serving_cert
 
 pytestmark = pytest.mark.real_loop
 
@@ -37,10 +43,10 @@ def build_health_service(healthy_by_name):
 
 
 @asynccontextmanager
-async def start_grpc_server(*services):
+async def start_grpc_server(*services, tls=None):
     server = Server(services)
     listener = socket.create_server((LOOPBACK, 0))
-    await server.start(sock=listener)
+    await server.start(sock=listener, ssl=tls)
     try:
         yield listener.getsockname()[1]
     finally:
@@ -112,3 +118,18 @@ async def test_a_cancelled_probe_closes_its_connection():
         probe.cancel()
         await disconnected.wait()
         assert probe.cancelled()
+
+
+@pytest.mark.parametrize("server_mode", ["TLS", "Plaintext"])
+@pytest.mark.parametrize("mode", ["TLS", "Plaintext"])
+async def test_the_mode_of_a_probe_must_be_that_of_the_server(mode, server_mode, tmp_path):
+    now = datetime.datetime.now(datetime.UTC)
+    make_serving_cert(make_ca(now), now, ["other.example"]).save(tmp_path, "web")
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "web.crt", tmp_path / "web.key")
+    tls.set_alpn_protocols(["h2"])
+    async with start_grpc_server(build_health_service({"": True}), tls=tls if server_mode == "TLS" else None) as port:
+        probe = Probe(grpc=GrpcAction(port, mode=mode), timeout_seconds=int(TIMEOUT_SECONDS))
+        prober = NetworkProber(None, LOOPBACK)
+        result = await prober.run_probe(Container(name="a"), ProbeKind.READINESS, probe, container_id="", ip="")
+    assert result.success is (mode == server_mode)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import socket
 import ssl
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -10,6 +11,7 @@ from pathlib import Path
 import pytest
 from aiohttp import web
 
+from orchestrator.http.server import DualProtocolServer
 from orchestrator.kubelet.pods.pod import HttpGet
 from orchestrator.kubelet.probes.http_probe import probe_headers, probe_http
 from orchestrator.kubelet.probes.prober import ProbeResult
@@ -117,3 +119,24 @@ def test_headers_have_defaults_that_can_be_replaced() -> None:
         ("A", "1"),
         ("A", "2"),
     ]
+
+
+async def test_the_protocol_http2_is_spoken_without_an_upgrade(port: int) -> None:
+    versions = set()
+
+    async def record_version(request):
+        versions.add(request.version.major)
+        return await handle_probe_request(request)
+
+    server, listener = DualProtocolServer(record_version), socket.create_server(("127.0.0.1", 0))
+    http2_port = listener.getsockname()[1]
+    server.listen([listener], None)
+    try:
+        assert await run_http_probe("/to?/code/200", http2_port, protocol="HTTP2") == ProbeResult(True)
+        assert (await run_http_probe("/code/500", http2_port, protocol="HTTP2")).message.endswith("statuscode: 500")
+        host = [{"name": "Host", "value": "web.example"}]
+        assert (await run_http_probe("/host", http2_port, protocol="HTTP2", http_headers=host)).success
+    finally:
+        await server.close(0.0)
+    assert versions == {2}
+    assert not (await run_http_probe("/code/200", port, protocol="HTTP2")).success

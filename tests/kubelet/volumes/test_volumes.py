@@ -17,7 +17,9 @@ from orchestrator.client.protocol import Identity
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Relabel
+from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
+from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.harness import FakeApiHarness
@@ -178,3 +180,53 @@ async def test_files_of_the_machine_are_not_relabelled(
     await node.prepare(*volumes)
     relabels = [await node.volumes.choose_relabel(node.pod, volume, tmp_path) for volume in volumes]
     assert relabels == [expected, Relabel.NONE, Relabel.PRIVATE]
+
+
+@pytest.mark.parametrize("medium", ["", "Memory"])
+@pytest.mark.parametrize(
+    ("mode", "security", "expected"),
+    [(0o750, {}, "0o750"), (0o1777, {}, "0o1777"), (0o700, {"fsGroup": GROUP}, "0o2770")],
+)
+async def test_an_empty_directory_has_its_mode(node: VolumeHarness, medium, mode, security, expected) -> None:
+    try:
+        await node.prepare({"name": "tmp", "emptyDir": {"medium": medium, "mode": mode}}, **security)
+        assert (await node.mode("tmp"))[0] == expected
+    finally:
+        await node.volumes.remove_pod_volumes("u1")
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
+@pytest.mark.parametrize("is_projected", [False, True])
+async def test_a_file_belongs_to_the_user_of_its_item_or_volume(node: VolumeHarness, is_projected: bool) -> None:
+    await node.client.create(SECRETS, {"metadata": {"name": "s", "namespace": "default"}, "data": {"key": "eA=="}})
+    items = [{"key": "key", "path": "plain"}, {"key": "key", "path": "root", "user": 0}]
+    labels = {"items": [{"path": "name", "fieldRef": {"fieldPath": "metadata.name"}, "user": 7}]}
+    sources = [{"secret": {"name": "s", "items": items}}, {"downwardAPI": labels}]
+    if is_projected:
+        await node.prepare({"name": "v", "projected": {"sources": sources, "defaultUser": 1000}})
+    else:
+        await node.prepare({"name": "v", "secret": {"secretName": "s", "items": items, "defaultUser": 1000}})
+    folder = await node.volumes.find_path(node.pod, node.spec, "v")
+    owners = {path.name: path.stat().st_uid for path in (folder / "..data").iterdir()}
+    assert owners == {"plain": 1000, "root": 0} | ({"name": 7} if is_projected else {})
+
+
+@pytest.mark.parametrize(
+    ("source", "default_user", "pod_user", "expected"),
+    [
+        ({}, None, None, (0o644, None)),
+        ({}, None, 1, (0o600, 1)),
+        ({}, 2, 1, (0o600, 2)),
+        ({"user": 0}, 2, 1, (0o600, 0)),
+    ],
+)
+async def test_a_credential_belongs_to_the_most_specific_user(
+    node: VolumeHarness, source, default_user, pod_user, expected
+):
+    projected = {
+        "sources": [{"clusterTrustBundle": {"name": "a", "optional": True, "path": "ca", **source}}],
+        "defaultUser": default_user,
+    }
+    pod, sources = view(manifest(container())), VolumeSources(node.client, LoopClock())
+    payload = await build_volume_payload(pod, {"projected": projected}, PLACEMENT, sources, VolumeAccess(user=pod_user))
+    assert (payload["ca"].mode, payload["ca"].user) == expected
