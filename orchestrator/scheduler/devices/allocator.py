@@ -239,12 +239,14 @@ class DeviceSearch:
                 continue
             match_attribute = constraint.get("matchAttribute")
             name = match_attribute or constraint["distinctAttribute"]
-            value = pick.device.get_attribute(name)
+            values = pick.device.get_attribute_values(name)
             others = (
-                earlier.device.get_attribute(name)
+                earlier.device.get_attribute_values(name)
                 for earlier in self._by_claim[pick.claim]
                 if earlier.option.is_named_in(names)
             )
-            if value is None or any((other == value) != bool(match_attribute) for other in others):
+            if not (
+                values.intersection(*others) if match_attribute else values and all(map(values.isdisjoint, others))
+            ):
                 return False
         return True

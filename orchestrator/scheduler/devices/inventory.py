@@ -60,6 +60,8 @@ class Device:
     counters: CounterAmounts
     shared: bool
     """``allowMultipleAllocations``"""
+    skipped_operations: Sequence[str] = ()
+    """The ``skipNodeOperations`` of the device's slice."""
     _selector_results: dict[str, bool | str] = field(default_factory=dict)
 
     def __str__(self) -> str:
@@ -76,12 +78,19 @@ class Device:
             )
         return result
 
-    def get_attribute(self, name: str) -> Object | None:
-        """The attribute with this fully qualified name. A driver may leave out its own domain."""
+    def get_attribute_values(self, name: str) -> set[tuple[str, object]]:
+        """The types and values of the attribute with this fully qualified name. A driver may leave out its own domain.
+
+        A single value is treated as a list of one value. A missing attribute has no values.
+        """
         attributes = self.spec.get("attributes") or {}
         domain, _, short = name.partition("/")
-        value: Object | None = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None)
-        return value
+        attribute = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None) or {}
+        return {
+            (value_type.removesuffix("s"), item)
+            for value_type, value in attribute.items()
+            for item in (value if isinstance(value, list) else (value,))
+        }
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -204,7 +213,9 @@ def _build_pool(id: PoolId, slices: Sequence[Object], rules: Sequence[Object]) -
     for spec in slices:
         common = None if spec.get("perDeviceNodeSelection") else NodeScope.from_spec(spec)
         slice_devices = [
-            _build_device(id, device_spec, common or NodeScope.from_spec(device_spec), rules)
+            _build_device(
+                id, device_spec, common or NodeScope.from_spec(device_spec), rules, spec.get("skipNodeOperations") or ()
+            )
             for device_spec in spec.get("devices") or ()
         ]
         devices += slice_devices
@@ -220,12 +231,14 @@ def _build_pool(id: PoolId, slices: Sequence[Object], rules: Sequence[Object]) -
     return DevicePool(id, tuple(reaches), tuple(devices), counters, complete, valid)
 
 
-def _build_device(pool: PoolId, spec: Object, reach: NodeScope, rules: Sequence[Object]) -> Device:
+def _build_device(
+    pool: PoolId, spec: Object, reach: NodeScope, rules: Sequence[Object], skipped_operations: Sequence[str]
+) -> Device:
     id = (*pool, spec["name"])
     taints = [*(spec.get("taints") or ()), *(rule["taint"] for rule in rules if taint_rule_selects(rule, id))]
     blocking = tuple(taint for taint in taints if taint.get("effect") in ("NoSchedule", "NoExecute"))
     counters = _parse_counters(spec.get("consumesCounters") or (), "counterSet")
-    return Device(id, spec, reach, blocking, counters, bool(spec.get("allowMultipleAllocations")))
+    return Device(id, spec, reach, blocking, counters, bool(spec.get("allowMultipleAllocations")), skipped_operations)
 
 
 def _parse_counters(counter_sets: Iterable[Object], name_field: str) -> CounterAmounts:

@@ -36,6 +36,7 @@ def _build_device_result(pick: DevicePick, ids: Random) -> Object:
         "tolerations": pick.option.spec.get("tolerations"),
         "bindingConditions": device.spec.get("bindingConditions"),
         "bindingFailureConditions": device.spec.get("bindingFailureConditions"),
+        "skipNodeOperations": list(device.skipped_operations),
     }
     if device.shared:
         result["shareID"] = str(UUID(int=ids.getrandbits(128), version=4))

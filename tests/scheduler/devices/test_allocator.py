@@ -234,6 +234,35 @@ def test_the_filter_timeout_limits_the_search(seconds: float, reason: str) -> No
     assert harness.ask(exact_request(count=13), constraints=SAME_NUMA) == reason
 
 
+def build_listing_device(name: str, *nodes: int) -> Object:
+    return {"name": name, "attributes": {"numa": {"ints": list(nodes)}}}
+
+
+def test_matching_lists_have_a_value_that_all_devices_share() -> None:
+    overlapping = [build_listing_device("a", 0, 1), build_listing_device("b", 1, 2), build_listing_device("c", 2, 0)]
+    assert AllocatorHarness(on("n", overlapping)).ask(exact_request(count=3), constraints=SAME_NUMA) == NO_DEVICES
+    harness = AllocatorHarness(on("n", [*overlapping, device("d", numa="1"), device("e", numa=1)]))
+    assert harness.ask(exact_request(count=3), constraints=SAME_NUMA) == ["a", "b", "e"]
+
+
+def test_distinct_lists_share_no_value() -> None:
+    devices = [build_listing_device("a", 0, 1), device("b", numa=1), device("c"), build_listing_device("d", 2, 3)]
+    distinct = [{"distinctAttribute": f"{DRIVER}/numa"}]
+    assert AllocatorHarness(on("n", devices)).ask(exact_request(count=2), constraints=distinct) == ["a", "d"]
+
+
+def test_selectors_read_lists() -> None:
+    devices = [{"name": name, "attributes": {"api": {"versions": ["1.0.0", f"{name}.0.0"]}}} for name in "23"]
+    request = exact_request("gpu", f'{ATTRIBUTES}.api.includes(semver("3.0.0"))')
+    assert AllocatorHarness(on("n", devices)).ask(request) == ["3"]
+
+
+def test_an_allocation_names_the_operations_that_nodes_skip() -> None:
+    harness = AllocatorHarness(on("n", gpus(1), skipNodeOperations=["*"]))
+    harness.ask()
+    assert [result["skipNodeOperations"] for result in allocation_results(harness.allocation)] == [["*"]]
+
+
 def test_the_search_finds_the_first_of_all_valid_combinations() -> None:
     rng, successes = random.Random(7), 0
     for _ in range(150):

@@ -93,9 +93,11 @@ def build_device_variable(driver: str, device: Object) -> Object:
     for name, attribute in (device.get("attributes") or {}).items():
         domain, _, short = name.rpartition("/")
         for value_type, value in attribute.items():
-            attributes.setdefault(domain or driver, {})[short] = (
-                parse_semver(value) if value_type == "version" else value
-            )
+            if value_type == "version":
+                value = parse_semver(value)
+            elif value_type == "versions":
+                value = [parse_semver(version) for version in value]
+            attributes.setdefault(domain or driver, {})[short] = value
     for name, entry in (device.get("capacity") or {}).items():
         domain, _, short = name.rpartition("/")
         capacity.setdefault(domain or driver, {})[short] = Quantity.parse(entry.get("value") or 0)
