@@ -1,8 +1,8 @@
 """StatefulSet: one pod for each ordinal, with a stable name and its own PersistentVolumeClaims.
 
 Pods are created in ascending and deleted in descending order, one at a time unless the policy is Parallel. An update
-replaces them from the highest ordinal down to the partition. Claims are kept unless the retention policy says
-otherwise.
+replaces them from the highest ordinal down to the partition. The strategy Recreate instead deletes all outdated pods
+before it creates any. Claims are kept unless the retention policy says otherwise.
 """
 
 from __future__ import annotations

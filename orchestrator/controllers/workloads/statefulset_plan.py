@@ -39,6 +39,12 @@ class StatefulSetSnapshot(msgspec.Struct, frozen=True):
         outside = [number for number in self.pods if number not in self.set_info.ordinals]
         return [self.pods[number] for number in sorted(outside, reverse=True)]
 
+    @property
+    def pods_to_recreate(self) -> list[View]:
+        """The pods that must be gone before the strategy Recreate creates any pod, including terminating ones."""
+        pods = self.pods.values() if self.set_info.recreates else ()
+        return [pod for pod in pods if pod.labels.get(HASH_LABEL) != self.update_revision]
+
     def revision_for(self, number: int) -> str:
         """The revision for a new pod: below the partition the current one, otherwise the update revision."""
         below = self.set_info.rolling and number < self.set_info.start + self.set_info.partition
@@ -65,11 +71,24 @@ def is_available(view: View, wanted: StatefulSetInfo, now: float) -> bool:
 
 
 def plan_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
-    step = _plan_ordered_step(snapshot) if snapshot.set_info.ordered else _plan_parallel_step(snapshot)
+    step = _plan_recreation(snapshot)
+    if step is None:
+        step = _plan_ordered_step(snapshot) if snapshot.set_info.ordered else _plan_parallel_step(snapshot)
     if step is None:
         step = _plan_rolling_update(snapshot)
     reason = step.reason or (None if step.create or step.delete else _explain_outdated_pods(snapshot))
     return msgspec.structs.replace(step, requeue_seconds=_seconds_until_available(snapshot), reason=reason)
+
+
+def _plan_recreation(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
+    """Delete all outdated pods at once, and wait for their end. None: the strategy Recreate has no such pods."""
+    outdated = snapshot.pods_to_recreate
+    if not outdated:
+        return None
+    if running := _exclude_deleting(outdated):
+        return StatefulSetPlan(delete=running)
+    text = "creates no pod until all pods of older templates are gone"
+    return StatefulSetPlan(reason=Reason(text, "spec.updateStrategy.type", awaited=f"pod/{outdated[0].name}"))
 
 
 def _explain_outdated_pods(snapshot: StatefulSetSnapshot) -> Reason | None:

@@ -30,6 +30,7 @@ class StatefulSetInfo(msgspec.Struct, frozen=True):
     min_ready_seconds: int
     delete_when_deleted: bool
     delete_when_scaled: bool
+    recreates: bool
 
     @property
     def ordinals(self) -> range:
@@ -53,6 +54,7 @@ def read_statefulset_info(view: View) -> StatefulSetInfo:
         spec.get("minReadySeconds", 0),
         retention.get("whenDeleted") == "Delete",
         retention.get("whenScaled") == "Delete",
+        strategy.get("type") == "Recreate",
     )
 
 

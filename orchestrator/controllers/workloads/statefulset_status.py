@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.rollout import has_lost_availability
 from orchestrator.controllers.workloads.statefulset_plan import StatefulSetPlan, StatefulSetSnapshot
+
+PROGRESSING = "Progressing"
 
 
 def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSetPlan, collisions: int) -> Object:
@@ -37,9 +40,29 @@ def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSet
     for name in ("readyReplicas", "currentReplicas", "updatedReplicas"):
         if counts[name]:
             status[name] = counts[name]
-    if owner.status.get("conditions"):
-        status["conditions"] = owner.status["conditions"]
+    conditions = owner.status.get("conditions") or []
+    if wanted.recreates and not owner.deleting:
+        conditions = _report_recreation(conditions, snapshot, is_complete=complete)
+    if conditions:
+        status["conditions"] = conditions
     return status
+
+
+def _report_recreation(conditions: list[Object], snapshot: StatefulSetSnapshot, *, is_complete: bool) -> list[Object]:
+    """The conditions with the progress of the strategy Recreate. A set that was never updated reports no progress."""
+    old = next((condition for condition in conditions if condition["type"] == PROGRESSING), None)
+    is_updating = snapshot.current_revision != snapshot.update_revision
+    if snapshot.pods_to_recreate:
+        status, reason, message = "True", "RecreateInProgress", "Deleting old revision pods"
+    elif is_complete and (is_updating or old is not None):
+        status, reason, message = "False", "RecreateCompleted", "All pods recreated successfully"
+    elif is_updating:
+        status, reason, message = "True", "RecreateInProgress", "Waiting for new-revision pods to be created"
+    else:
+        return conditions
+    since = old.get("lastTransitionTime") if old is not None and old["status"] == status else rfc3339(snapshot.now)
+    new = {"type": PROGRESSING, "status": status, "lastTransitionTime": since, "reason": reason, "message": message}
+    return [*conditions, new] if old is None else [new if condition is old else condition for condition in conditions]
 
 
 def is_status_urgent(owner: View, status: Object) -> bool:
@@ -49,6 +72,7 @@ def is_status_urgent(owner: View, status: Object) -> bool:
         status["availableReplicas"] == owner.spec.get("replicas", 1)
         or has_lost_availability(owner, status)
         or any(status[name] != owner.status.get(name) for name in revisions)
+        or status.get("conditions") != owner.status.get("conditions")
     )
 
 
