@@ -135,6 +135,8 @@ class ServerConfig:
 
     audit: AuditSettings | None = None
     """The settings of the audit log; None if nothing is recorded."""
+    node_runtime: str = ""
+    """The runtime of the cluster's nodes, for warnings about what they lack. Empty if the server runs alone."""
 
     @property
     def major(self) -> str:

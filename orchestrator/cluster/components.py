@@ -124,6 +124,7 @@ class ComponentFactory:
             several=bool(config.member or config.etcd_endpoints),
             identity=ServerIdentity(socket.gethostname(), config.member) if config.listen else None,
             flags=config.apiserver,
+            node_runtime=self.nodes.runtime,
             front_proxy=pki.front_proxy if pki else None,
             **build_server_settings(config.apiserver),
         )

@@ -12,5 +12,6 @@ In reading order:
 - ``fields``: the fields that each gate guards; ``dropping``: the removal of such fields from an object
 - ``restrictions``: the validation that applies while a gate is off
 - ``gated_rules``: the rules of a kind for a set of enabled gates
+- ``gaps``: the warnings for requests that rely on a part of a gate that Podium lacks
 - ``declared``: the features that nodes declare, and the pods that require them
 """

@@ -12,6 +12,7 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.claim_resize import check_claim_resize
 from orchestrator.apiserver.admission.declared_features import check_declared_features
+from orchestrator.apiserver.admission.gap_warnings import GapWarnings
 from orchestrator.apiserver.admission.ingress_class import set_ingress_class, warn_of_ignored_annotations
 from orchestrator.apiserver.admission.limit_ranger import apply_limit_range_defaults, check_limits
 from orchestrator.apiserver.admission.namespace_lifecycle import check_namespace
@@ -141,8 +142,12 @@ def build_builtin_plugins(
     ]
     plugins = (*internal, *external, *_build_topology_plugins(storage))
     warn = partial(warn_of_ignored_annotations, mirror)
-    always = Plugin("IngressWarnings", warn, make_write_filter("Ingress"), repeatable=True, thread_safe=True)
-    return (*(plugin for plugin in plugins if plugin.name in config.admission), always)
+    gaps = GapWarnings(config.features.gates, config.node_runtime)
+    always = (
+        Plugin("IngressWarnings", warn, make_write_filter("Ingress"), repeatable=True, thread_safe=True),
+        Plugin("GapWarnings", gaps.warn, gaps.handles, repeatable=True, thread_safe=True),
+    )
+    return (*(plugin for plugin in plugins if plugin.name in config.admission), *always)
 
 
 def _build_topology_plugins(storage: StoreClient) -> tuple[Plugin, Plugin]:

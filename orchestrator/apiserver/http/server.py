@@ -18,6 +18,7 @@ from aiohttp import web
 
 from actors import Actor, Exit, Ref
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
+from orchestrator.api.features.gaps import list_query_warnings
 from orchestrator.api.groups.apiregistration import REPLACEABLE
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
@@ -366,6 +367,8 @@ class HttpServer(Actor):
             result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
+        if verb is Verb.LIST and (gaps := list_query_warnings(request.query, self._config.features.gates)):
+            response = msgspec.structs.replace(response, warnings=(*gaps, *response.warnings))
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if past is None else past.at, entry)

@@ -12,12 +12,14 @@ import orjson
 from aiohttp import web
 
 from actors import Actor, ActorError, Ref, Refused
+from orchestrator.api.features.gaps import list_kubelet_warnings
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.frontend_messages import Backend, PodLocation
 from orchestrator.apiserver.http.documents.server_documents import METRICS_TEXT, collect_process_metrics
+from orchestrator.apiserver.http.encoding.responses import add_warning_headers
 from orchestrator.apiserver.kubelets import images
 from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_metrics
 from orchestrator.apiserver.kubelets.pod_metrics import build_kubelet_metrics, build_resource_metrics
@@ -49,13 +51,15 @@ async def serve_kubelet(
     """Serve an authorized request for ``path`` of the node's kubelet."""
     kubelet = KubeletRequestContext(actor, api, request, backend)
     try:
-        return await _dispatch_kubelet_path(kubelet, path)
+        response = await _dispatch_kubelet_path(kubelet, path)
     except errors.StatusError as refused:
         return _build_text_response(refused.code, refused.message)
     except Refused as refused:
         return _build_text_response(translate_kubelet_error(refused).code, refused.message)
     except ActorError as failure:
         return _build_text_response(503, f"the kubelet does not answer: {failure}")
+    add_warning_headers(response, list_kubelet_warnings(path))
+    return response
 
 
 async def _dispatch_kubelet_path(kubelet: KubeletRequestContext, path: str) -> web.StreamResponse:

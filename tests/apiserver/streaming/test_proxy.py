@@ -361,6 +361,9 @@ async def test_a_kubelet_serves_its_documents() -> None:
         assert await harness.text(f"{node}/healthz") == (200, "ok")
         async with harness.session.get(f"{node}/pods") as response:
             assert [item["metadata"]["name"] for item in (await response.json())["items"]] == ["web"]
+        async with harness.session.post(f"{node}/checkpoint/default/web/app") as response:
+            assert response.status == 404
+            assert "nodes cannot checkpoint containers" in response.headers["Warning"]
         async with harness.session.get(f"{node}/stats/summary") as response:
             summary = await response.json()
             assert (summary["node"]["nodeName"], summary["pods"][0]["podRef"]["name"]) == ("here", "web")

@@ -76,9 +76,13 @@ async def build_http_response(
     http_response = await offloader.run(build_document_response, response.code, body, view, headers)
     if response.flow is not None:
         http_response.headers.update(zip(FLOW_HEADERS, response.flow, strict=True))
-    for warning in _truncate_warnings(response.warnings):
-        http_response.headers.add("Warning", f'299 - "{escape_header_text(warning)}"')
+    add_warning_headers(http_response, response.warnings)
     return http_response
+
+
+def add_warning_headers(http_response: web.StreamResponse, warnings: Sequence[str]) -> None:
+    for warning in _truncate_warnings(warnings):
+        http_response.headers.add("Warning", f'299 - "{escape_header_text(warning)}"')
 
 
 def _truncate_warnings(warnings: Sequence[str]) -> Sequence[str]:
