@@ -13,5 +13,6 @@ In reading order:
 - ``restrictions``: the validation that applies while a gate is off
 - ``gated_rules``: the rules of a kind for a set of enabled gates
 - ``gaps``: the warnings for requests that rely on a part of a gate that Podium lacks
+- ``gated_roles``: the default roles for a set of enabled gates
 - ``declared``: the features that nodes declare, and the pods that require them
 """

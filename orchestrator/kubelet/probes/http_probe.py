@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from orchestrator.kubelet.pods.pod import HttpGet
 from orchestrator.kubelet.probes.prober import ProbeResult
+from orchestrator.version import DEFAULT_MINOR
 
 if TYPE_CHECKING:
     import aiohttp
@@ -21,7 +22,7 @@ MAX_CONNECT_SECONDS = 300.0
 """The timeout of the probe usually ends an attempt much earlier."""
 MAX_REDIRECTS = 10
 REDIRECT_CODES = (301, 302, 303, 307, 308)
-USER_AGENT = "kube-probe/1.37"
+USER_AGENT = f"kube-probe/1.{DEFAULT_MINOR}"
 URL_CHARACTERS = "%/?=&:@!$'()*+,;[]"
 """These characters of a path and query are sent as they are written."""
 
