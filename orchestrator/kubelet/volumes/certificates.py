@@ -142,19 +142,6 @@ def read_issued_credential(request: Object, key: bytes) -> PodCredential | None:
     return PodCredential(key, normalize_chain(status["certificateChain"]), parse_time(status["beginRefreshAt"]))
 
 
-def _generate_mldsa_key(key_type: str) -> Any:
-    """Raises ``RuntimeFailure`` if the installed cryptography, or its OpenSSL, lacks ML-DSA."""
-    from cryptography.exceptions import UnsupportedAlgorithm
-
-    try:
-        from cryptography.hazmat.primitives.asymmetric import mldsa
-
-        return getattr(mldsa, f"{key_type}PrivateKey").generate()
-    except (ImportError, UnsupportedAlgorithm) as error:
-        text = f"keys of type {key_type} need a newer version of the Python package cryptography"
-        raise RuntimeFailure("FailedMount", text) from error
-
-
 def generate_key(key_type: str) -> tuple[bytes, bytes]:
     """A private key as PEM, and an empty certificate request (DER) that proves its possession."""
     from cryptography import x509
@@ -167,8 +154,6 @@ def generate_key(key_type: str) -> tuple[bytes, bytes]:
         key = rsa.generate_private_key(65537, RSA_BITS[key_type])
     elif key_type in CURVES:
         key = ec.generate_private_key(getattr(ec, CURVES[key_type])())
-    elif key_type.startswith("MLDSA"):
-        key, digest = _generate_mldsa_key(key_type), None
     else:
         key, digest = ed25519.Ed25519PrivateKey.generate(), None
     proof = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(key, digest)

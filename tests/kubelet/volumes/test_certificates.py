@@ -118,10 +118,8 @@ async def test_a_refused_request_fails_the_mount(signer: SignerHarness) -> None:
         await signer.credential()
 
 
-@pytest.mark.parametrize("kind", ["RSA3072", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519", "MLDSA44", "MLDSA87"])
+@pytest.mark.parametrize("kind", ["RSA3072", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"])
 async def test_the_request_is_signed_with_the_key(kind: str) -> None:
-    if kind.startswith("MLDSA"):
-        pytest.importorskip("cryptography.hazmat.primitives.asymmetric.mldsa")
     key, proof = generate_key(kind)
     request = x509.load_der_x509_csr(proof)
     assert request.is_signature_valid
