@@ -8,13 +8,20 @@ from orchestrator.apimachinery.encoded import Object
 
 BIND_MOUNT_OPTIONS = "VolumeBindMountOptions"
 INIT_CONTAINER_RESIZE = "InPlacePodVerticalScalingInitContainers"
+MEMORY_VOLUME_RESIZE = "InPlacePodVerticalScalingMemoryBackedVolumes"
 POD_LEVEL_RESIZE = "InPlacePodLevelResourcesVerticalScaling"
 RESTART_ALL_CONTAINERS = "RestartAllContainersOnContainerExits"
 USER_NAMESPACE_WITH_HOST_NETWORK = "UserNamespacesHostNetworkSupport"
 WEBSOCKETS = "ExtendWebSocketsToKubelet"
 
 DECLARED_FEATURES = (WEBSOCKETS, POD_LEVEL_RESIZE, INIT_CONTAINER_RESIZE, RESTART_ALL_CONTAINERS)
-"""The features of Podium's nodes, in the alphabetical order that validation requires."""
+"""The features of all of Podium's nodes, in the alphabetical order that validation requires."""
+GATED_FEATURES = (MEMORY_VOLUME_RESIZE,)
+"""The features that nodes have only while the gate of the same name is on."""
+
+
+def list_declared_features(gates: frozenset[str]) -> tuple[str, ...]:
+    return tuple(sorted((*DECLARED_FEATURES, *gates.intersection(GATED_FEATURES))))
 
 
 def iter_scheduling_features(spec: Object) -> Iterator[str]:
@@ -39,4 +46,6 @@ def list_resize_features(new_spec: Object, old_spec: Object) -> list[str]:
         for new, old in init_containers
     ):
         features.append(INIT_CONTAINER_RESIZE)
+    if new_spec.get("volumes") != old_spec.get("volumes"):
+        features.append(MEMORY_VOLUME_RESIZE)
     return features

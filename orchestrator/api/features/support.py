@@ -28,6 +28,7 @@ SWITCHED_GATES = frozenset(
         "ComponentFlagz",  # read by ``apiserver.http.nonresource``
         "ComponentStatusz",  # read by ``apiserver.http.nonresource``
         "ConstrainedImpersonation",  # read by ``apiserver.http.identity``
+        "InPlacePodVerticalScalingMemoryBackedVolumes",  # read by ``apiserver.registry.resize``
         "NativeHistograms",  # read by ``apiserver.http.nonresource``
         "WatchListCompression",  # read by ``apiserver.http.watch_stream``
     )

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from orchestrator.api.features.declared import MEMORY_VOLUME_RESIZE
+from orchestrator.api.features.gates import list_default_gates
 from orchestrator.api.pod.qos import qos_class
 from orchestrator.api.pod.resources import default_pod_resources, validate_pod_resources
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.pod_totals import sum_pod_resources
+from orchestrator.api.schema import Resource
 from orchestrator.api.strategy import restore_user_metadata
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
@@ -24,7 +27,7 @@ COMPUTE = ("cpu", "memory")
 SPEC = Path("spec")
 
 
-def keep_only_resize_changes(obj: Object, old: Object) -> None:
+def keep_only_resize_changes(obj: Object, old: Object, resource: Resource) -> None:
     """Ignore every change but that of resources. Added, renamed and reordered containers are left to validation."""
     restore_user_metadata(obj, old)
     sent, spec = obj.get("spec") or {}, dict(old["spec"])
@@ -38,6 +41,9 @@ def keep_only_resize_changes(obj: Object, old: Object) -> None:
             ]
     if sent.get("resources"):
         spec["resources"] = sent["resources"]
+    gates = list_default_gates(resource.minor) if resource.gates is None else resource.gates
+    if MEMORY_VOLUME_RESIZE in gates and (sent.get("volumes") or spec.get("volumes")):
+        spec["volumes"] = sent.get("volumes") or []
     default_pod_resources(spec)
     obj["spec"] = spec
 
@@ -69,7 +75,28 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
         errors.extend(
             _validate_none_removed(pod_level, old["spec"]["resources"], SPEC.child("resources"), "pod-level resource")
         )
+    errors.extend(_validate_volume_resize(new["spec"].get("volumes") or [], old["spec"].get("volumes") or []))
     return errors
+
+
+def _validate_volume_resize(new: list[Object], old: list[Object]) -> Iterator[FieldError]:
+    path = SPEC.child("volumes")
+    if len(new) != len(old):
+        yield forbidden(path, "volumes may not be added or removed on resize")
+        return
+    for position, (volume, before) in enumerate(zip(new, old, strict=True)):
+        place = path.index(position)
+        if volume.get("name") != before["name"]:
+            yield forbidden(place.child("name"), "volumes may not be renamed or reordered on resize")
+        elif _strip_size_limit(volume) != _strip_size_limit(before):
+            yield forbidden(place, "only sizeLimit of memory-backed emptyDir volumes is mutable on resize")
+        elif volume != before and volume["emptyDir"].get("medium") != "Memory":
+            text = "sizeLimit is only mutable for memory-backed emptyDir volumes"
+            yield forbidden(place.child("emptyDir", "sizeLimit"), text)
+
+
+def _strip_size_limit(volume: Object) -> Object:
+    return volume | {"emptyDir": volume["emptyDir"] | {"sizeLimit": None}} if "emptyDir" in volume else volume
 
 
 def _validate_container_order(new: Object, old: Object) -> Iterator[FieldError]:

@@ -354,7 +354,7 @@ class WritePipeline:
             if write.call.subresource == "ephemeralcontainers":
                 keep_only_ephemeral_changes(obj, old)
             elif write.call.subresource == "resize":
-                keep_only_resize_changes(obj, old)
+                keep_only_resize_changes(obj, old, write.resource)
             rules.prepare_update(obj, old)
 
     def _reserve_allocations(self, write: Write) -> None:

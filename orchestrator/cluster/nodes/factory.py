@@ -17,7 +17,9 @@ import msgspec
 
 from actors import Clock, Ref
 from actors.log import Log
+from orchestrator.api.features.declared import list_declared_features
 from orchestrator.apimachinery.addresses import parse_networks
+from orchestrator.apiserver.flags import read_features
 from orchestrator.client.client import Client
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.cluster.config import ClusterConfig
@@ -94,6 +96,7 @@ class NodeFactory:
             cluster_domain=config.cluster_domain,
             heartbeat_slots=count_heartbeat_slots(config.nodes),
             settings=load_node_settings(config),
+            declared_features=list_declared_features(read_features(config.apiserver).gates),
         )
         """The settings that all nodes share."""
         self._configured = frozenset(list_node_names(config))

@@ -68,6 +68,7 @@ class NodeConfig(msgspec.Struct, frozen=True):
     """Whether somebody else created the Node. Its size, addresses and labels are then kept."""
     heartbeat_slots: int = HEARTBEAT_SLOTS
     """The number of heartbeat slots that the cluster uses, counted from slot 0."""
+    declared_features: tuple[str, ...] = DECLARED_FEATURES
 
 
 def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:
@@ -184,7 +185,7 @@ def build_node_status(
             {"type": "Hostname", "address": config.name},
         ],
         "daemonEndpoints": {"kubeletEndpoint": {"Port": config.kubelet_port}},
-        "declaredFeatures": list(DECLARED_FEATURES),
+        "declaredFeatures": list(config.declared_features),
         "nodeInfo": {
             "architecture": machine.architecture,
             "bootID": machine.boot_id,

@@ -65,6 +65,12 @@ class ResizePod(Action, frozen=True):
     grow: bool
 
 
+class ResizeVolume(Action, frozen=True):
+    """Give a volume in memory the size that was granted."""
+
+    name: str
+
+
 class ResetContainers(Action, frozen=True):
     """Remove all attempts of all containers, so that the pod starts again with its init containers."""
 

@@ -25,6 +25,7 @@ from orchestrator.kubelet.pods.action import (
     ResetContainers,
     ResizeContainer,
     ResizePod,
+    ResizeVolume,
     RunContainer,
     SignalContainer,
     StopContainer,
@@ -480,6 +481,9 @@ class ActionExecutor:
     async def _resize_pod(self, pod_state: PodState, action: ResizePod) -> None:
         await self._resizer.resize_pod(pod_state, grow=action.grow)
 
+    async def _resize_volume(self, pod_state: PodState, action: ResizeVolume) -> None:
+        await self._resizer.resize_volume(pod_state, action.name, self._volume_manager)
+
     async def _reset_containers(self, pod_state: PodState, action: ResetContainers) -> None:
         for name, container in pod_state.observed.containers.items():
             if container.id in action.container_ids:
@@ -533,6 +537,7 @@ ACTION_HANDLERS: dict[type[Action], Callable[[ActionExecutor, PodState, Any], Co
     ResetContainers: ActionExecutor._reset_containers,
     ResizeContainer: ActionExecutor._resize_container,
     ResizePod: ActionExecutor._resize_pod,
+    ResizeVolume: ActionExecutor._resize_volume,
     RemovePod: ActionExecutor._remove_pod,
     DeletePod: ActionExecutor._delete_pod,
 }

@@ -14,7 +14,7 @@ from orchestrator.kubelet.pods import action
 from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, TerminationVerdict
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
-from orchestrator.kubelet.pods.resize import plan_pod_level_resize, plan_resize
+from orchestrator.kubelet.pods.resize import plan_pod_level_resize, plan_resize, plan_volume_resizes
 from orchestrator.kubelet.pods.restart import (
     find_restart_all_trigger,
     get_restart_policy,
@@ -159,6 +159,7 @@ def _plan_running(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBui
             _plan_container_start(container, observed, now, builder)
     if observed.resize is not None and sandbox is not None and sandbox.ready:
         plan_pod_level_resize(observed.resize, now, builder)
+        plan_volume_resizes(observed.resize, now, builder)
 
 
 def _plan_main_containers(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:

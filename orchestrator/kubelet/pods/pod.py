@@ -111,10 +111,16 @@ class EnvVar(SpecStruct, frozen=True):
     value_from: dict[str, Any] | None = None
 
 
+class EmptyDir(SpecStruct, frozen=True):
+    medium: str = ""
+    size_limit: str | int | float | None = None
+
+
 class Volume(SpecStruct, frozen=True):
-    """Only the name: the source of a volume is read from the complete object."""
+    """Only the name and what a resize can change: the source of a volume is read from the complete object."""
 
     name: str
+    empty_dir: EmptyDir | None = None
 
 
 class VolumeMount(SpecStruct, frozen=True):

@@ -7,7 +7,7 @@ The spec says what is wanted. Only a pod with an unfinished resize has a ``Resiz
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Protocol
 
 import msgspec
@@ -27,6 +27,8 @@ COMPUTE_RESOURCES = ("cpu", "memory")
 NO_RESOURCES = Resources()
 POD_LEVEL = ""
 """The key for pod-level resources in ``ResourcesByContainer``, whose other keys are container names."""
+VOLUME_PREFIX = "volume/"
+"""The key for a volume in memory is this prefix and the volume's name. No container has such a name."""
 
 replace = msgspec.structs.replace
 
@@ -34,6 +36,7 @@ ResourcesByContainer = dict[str, Resources]
 """The resources of each container by name.
 
 A container inherits the pod's limits that it does not set. The pod-level resources, if any, have the key ``POD_LEVEL``.
+The size of a volume in memory is the memory limit under a key with ``VOLUME_PREFIX``.
 """
 
 
@@ -71,11 +74,33 @@ def spec_resources(spec: PodSpec) -> ResourcesByContainer:
         container.name: _normalize_resources(container.resources)
         for container in (*(spec.init_containers or ()), *spec.containers)
     }
-    return (
-        by_container
-        if spec.resources is None
-        else _inherit_pod_limits(by_container, _normalize_resources(spec.resources))
-    )
+    if spec.resources is not None:
+        by_container = _inherit_pod_limits(by_container, _normalize_resources(spec.resources))
+    return by_container | dict(_compute_volume_sizes(spec, by_container))
+
+
+def _compute_volume_sizes(spec: PodSpec, resources: ResourcesByContainer) -> Iterator[tuple[str, Resources]]:
+    """A volume in memory is as large as the lower of its ``sizeLimit`` and the memory limit of its pod."""
+    for volume in spec.volumes or ():
+        if volume.empty_dir is not None and volume.empty_dir.medium == "Memory":
+            limits = to_base_units("memory", volume.empty_dir.size_limit or 0), _compute_memory_limit(spec, resources)
+            yield VOLUME_PREFIX + volume.name, Resources(limits={"memory": min(filter(None, limits), default=0)})
+
+
+def _compute_memory_limit(spec: PodSpec, resources: ResourcesByContainer) -> int:
+    """The memory limit of a pod as a whole; 0 if any container may use all of the node's memory."""
+    limits = {name: Resources(requests=size.limits) for name, size in resources.items()}
+    is_limited = all(container_size(None, size).memory_bytes for name, size in resources.items() if name != POD_LEVEL)
+    return pod_requests(spec, limits, ("memory",))["memory"] if is_limited else 0
+
+
+def get_volume_bytes(resources: ResourcesByContainer, volume: str) -> int:
+    """The size of a volume in memory; 0 if only the node limits it."""
+    return container_size(None, resources.get(VOLUME_PREFIX + volume)).memory_bytes
+
+
+def list_volume_keys(resources: ResourcesByContainer) -> list[str]:
+    return [name for name in resources if name.startswith(VOLUME_PREFIX)]
 
 
 def _inherit_pod_limits(containers: ResourcesByContainer, pod_level: Resources) -> ResourcesByContainer:
@@ -128,6 +153,9 @@ def restore_resize(pod: Pod) -> ResizeState | None:
         requests = pod.status.get("allocatedResources") or pod_level.get("requests")
         actuated = _inherit_pod_limits(actuated, Resources(pod_level.get("requests"), pod_level.get("limits")))
         allocated = _inherit_pod_limits(allocated, Resources(requests, pod_level.get("limits")))
+    for key in list_volume_keys(wanted):
+        # The status does not report the sizes of volumes, so those of a changed pod are applied again.
+        allocated[key], actuated[key] = wanted[key], NO_RESOURCES if pod.metadata.generation > 1 else wanted[key]
     return None if wanted == allocated == actuated else ResizeState(allocated, actuated)
 
 
@@ -168,6 +196,16 @@ def plan_pod_level_resize(resize: ResizeState, now: float, builder: PlanSink) ->
     else:
         builder.actions.insert(0, action.ResizePod(grow=True))
         builder.actions.append(action.ResizePod(grow=False))
+
+
+def plan_volume_resizes(resize: ResizeState, now: float, builder: PlanSink) -> None:
+    for key in list_volume_keys(resize.allocated):
+        if resize.actuated.get(key) == resize.allocated[key]:
+            continue
+        if now < resize.retry_at:
+            builder.wake_up_at(resize.retry_at)
+        else:
+            builder.actions.append(action.ResizeVolume(key.removeprefix(VOLUME_PREFIX)))
 
 
 def _request_and_limit(resources: Resources, item: str) -> tuple[object, object]:

@@ -23,11 +23,14 @@ from orchestrator.kubelet.pods.resize import (
     ERROR,
     INFEASIBLE,
     POD_LEVEL,
+    VOLUME_PREFIX,
     ResizeCondition,
     ResizeState,
     container_size,
     explain_shortfall,
+    get_volume_bytes,
     is_resize_done,
+    list_volume_keys,
     max_container_size,
     pod_requests,
     pod_size,
@@ -37,6 +40,7 @@ from orchestrator.kubelet.pods.resize import (
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerMetrics, ResizableRuntime, Runtime
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
 
 RETRY_SECONDS = 10.0
 """The delay before a failed resize is tried again."""
@@ -141,6 +145,19 @@ class Resizer:
             if not grow:
                 self.record_actuated(pod_state, resize, POD_LEVEL, resize.allocated[POD_LEVEL])
 
+    async def resize_volume(self, pod_state: PodState, name: str, volumes: VolumeManager) -> None:
+        """Apply the granted size to a volume in memory."""
+        resize, key = _resize_state(pod_state), VOLUME_PREFIX + name
+        allocated = resize.allocated
+        try:
+            if isinstance(volumes, LocalVolumeManager):
+                await volumes.resize_memory_volume(pod_state.pod(), name, get_volume_bytes(allocated, name))
+        except RuntimeFailure as failure:
+            if pod_state.observed.resize is resize:
+                self._record_failure(pod_state, resize, failure.message)
+        else:
+            self.record_actuated(pod_state, resize, key, allocated[key])
+
     async def _check_memory(self, uid: str, name: str, limit: int) -> None:
         """Check a lower memory limit against the current usage.
 
@@ -186,6 +203,8 @@ class Resizer:
             if not is_resize_done(resize, [*reported, POD_LEVEL]):
                 return
         elif not _is_done(pod_state, pod=observed.sandbox is not None and observed.sandbox.ready):
+            return
+        if not is_resize_done(resize, list_volume_keys(resize.allocated)):
             return
         if resize.progress is not None:
             generation, resize.progress = resize.progress.generation, None

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import msgspec
 
+from orchestrator.api.features.declared import MEMORY_VOLUME_RESIZE
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.nodes.usage import VolumeUsage
@@ -333,6 +334,10 @@ class HostVolumeManager:
 
     async def check_volume_limits(self, pod: Pod, obj: Object) -> str:
         return await asyncio.to_thread(check_size_limits, obj["spec"], self._volumes.pod_folder(pod.uid) / "volumes")
+
+    async def resize_memory_volume(self, pod: Pod, name: str, size_bytes: int) -> None:
+        if MEMORY_VOLUME_RESIZE in self._config.declared_features:  # Otherwise a volume keeps its first size.
+            await self._volumes.resize_memory_volume(pod.uid, name, size_bytes, self._pod_placement(pod))
 
     async def claim_usages(self, pod_state: PodState) -> list[VolumeUsage]:
         if not pod_state.observed.volumes_ready or not pod_state.pod().spec.volumes:

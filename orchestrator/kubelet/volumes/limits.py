@@ -16,7 +16,7 @@ def check_size_limits(spec: Object, folder: Path) -> str:
     """Why a pod must be evicted; empty if its volumes, which are below ``folder``, keep their limits."""
     for volume in spec.get("volumes") or ():
         limit = (volume.get("emptyDir") or {}).get("sizeLimit")
-        if not limit:
+        if not limit or os.path.ismount(folder / volume["name"]):  # The kernel limits a tmpfs.
             continue
         allowed = int(Quantity.parse(str(limit)).milli()) // 1000
         if allowed and measure_disk_usage(folder / volume["name"]) > allowed:

@@ -10,7 +10,7 @@ import os
 import subprocess
 import zlib
 from pathlib import Path
-from shutil import which
+from shutil import disk_usage, which
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -58,6 +58,22 @@ def create_memory_volume(
         link_memory_volume(folder, mode, shared_memory)
     if group is not None:
         apply_fs_group(folder, group, read_only=False)
+
+
+def resize_memory_volume(folder: Path, size_bytes: int) -> None:
+    """Change the size of a tmpfs. Raises ``RuntimeFailure`` if its files do not fit.
+
+    A volume that is only a link has no size of its own, and the eviction of its pod enforces ``sizeLimit``.
+    """
+    if folder.is_symlink() or not folder.is_mount():
+        return
+    if (used_bytes := disk_usage(folder).used) > size_bytes:
+        text = f'cannot shrink the volume "{folder.name}" to {size_bytes} bytes, because it holds {used_bytes}'
+        raise RuntimeFailure("ResizeFailed", text)
+    command = ["mount", "-o", f"remount,size={size_bytes}", str(folder)]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_SECONDS)
+    if result.returncode:
+        raise RuntimeFailure("ResizeFailed", f'cannot resize the volume "{folder.name}": {result.stderr.strip()}')
 
 
 def is_in_memory(folder: Path) -> bool:

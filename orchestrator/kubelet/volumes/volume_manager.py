@@ -62,6 +62,9 @@ class LocalVolumeManager(Protocol):
     async def local_bytes(self, pod_uid: str) -> int:
         """The bytes on disk of the volumes that are deleted with the pod."""
 
+    async def resize_memory_volume(self, pod: Pod, name: str, size_bytes: int) -> None:
+        """Change the size of an ``emptyDir`` in memory; 0 means the node's memory. Raises ``RuntimeFailure``."""
+
     async def manage_volume_directory(self, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Inspect, create or remove the directory of a local volume. Raises ``Refused``."""
 

@@ -13,6 +13,7 @@ from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
 from orchestrator.kubelet.logs.publisher import LogPublisher
 from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.pods.resize import get_volume_bytes, spec_resources
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.runtime.runtime import FindLogins, Relabel
@@ -21,7 +22,12 @@ from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
-from orchestrator.kubelet.volumes.memory import create_memory_volume, memory_volume_size, release_memory_volumes
+from orchestrator.kubelet.volumes.memory import (
+    create_memory_volume,
+    memory_volume_size,
+    release_memory_volumes,
+    resize_memory_volume,
+)
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
@@ -125,24 +131,28 @@ class PodVolumes:
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
             await self._claimed.prepare(pod, volume, volume_access)
         elif "emptyDir" in volume:
-            await self._prepare_empty_dir(folder, volume["emptyDir"] or {}, placement, volume_access.group)
+            await self._prepare_empty_dir(pod, folder, volume["emptyDir"] or {}, placement, volume_access.group)
         else:
             kind = next((key for key in volume if key != "name"), "")
             raise RuntimeFailure("FailedMount", f"volumes of kind {kind!r} are not supported")
 
     async def _prepare_empty_dir(
-        self, folder: Path, source: Object, placement: PodPlacement, group: int | None
+        self, pod: Pod, folder: Path, source: Object, placement: PodPlacement, group: int | None
     ) -> None:
         is_new = group is not None and not await asyncio.to_thread(folder.exists)
         mode = source.get("mode")
         if source.get("medium"):
-            await asyncio.to_thread(
-                create_memory_volume, folder, memory_volume_size(source, placement), group, mode=mode
-            )
+            sizes = memory_volume_size(source, placement), get_volume_bytes(spec_resources(pod.spec), folder.name)
+            await asyncio.to_thread(create_memory_volume, folder, min(filter(None, sizes), default=0), group, mode=mode)
         else:
             await asyncio.to_thread(_create_empty_dir, folder, group, mode)
         if is_new and group is not None and self._regroup is not None:
             await self._regroup(folder, group, False)
+
+    async def resize_memory_volume(self, pod_uid: str, name: str, size_bytes: int, placement: PodPlacement) -> None:
+        """Change the size of an ``emptyDir`` in memory; 0 means the node's memory. Raises ``RuntimeFailure``."""
+        size_bytes = min(size_bytes or placement.memory_bytes, placement.memory_bytes)
+        await asyncio.to_thread(resize_memory_volume, self._volume_path(pod_uid, name), size_bytes)
 
     async def _prepare_host_path(self, pod: Pod, volume: Object) -> None:
         path, mounts = self._resolve_host_path(volume), self.mounts

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.kubelet.pods import action
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.plan import plan_pod
@@ -13,6 +15,7 @@ from orchestrator.kubelet.pods.resize import (
     container_size,
     detect_resize,
     explain_shortfall,
+    get_volume_bytes,
     max_container_size,
     pod_requests,
     pod_size,
@@ -143,3 +146,36 @@ def test_a_node_grants_what_it_has_left() -> None:
     assert explain_shortfall(requests, {"cpu": 1000, "memory": 0}, allocatable) == ""
     message = "Node didn't have enough resource: cpu, requested: 2000, used: 1001, capacity: 3000"
     assert explain_shortfall(requests, {"cpu": 1001, "memory": 0}, allocatable) == message
+
+
+def build_pod_with_cache(size_limit: str | None, *memory_limits: str | None) -> dict[str, Any]:
+    containers = [
+        container(f"c{number}", resources={"limits": {"memory": limit}} if limit else {})
+        for number, limit in enumerate(memory_limits)
+    ]
+    return manifest(*containers, volumes=[{"name": "cache", "emptyDir": {"medium": "Memory", "sizeLimit": size_limit}}])
+
+
+@pytest.mark.parametrize(
+    ("size_limit", "memory_limits", "size"),
+    [("10", ["20"], 10), ("90", ["20", "30"], 50), ("0", ["20"], 20), ("90", ["20", None], 90), (None, [None], 0)],
+)
+def test_a_volume_in_memory_is_at_most_as_large_as_its_pod(size_limit, memory_limits, size) -> None:
+    spec = view(build_pod_with_cache(size_limit, *memory_limits)).spec
+    assert get_volume_bytes(spec_resources(spec), "cache") == size
+
+
+def test_a_new_size_limit_resizes_only_the_volume() -> None:
+    old, new = (view(build_pod_with_cache(size_limit, "90")) for size_limit in ("10", "20"))
+    resize = detect_resize(None, old.spec, new.spec)
+    assert resize is not None
+    resize.allocated = spec_resources(new.spec)
+    assert plan_pod(new, observed(running("c0"), resize=resize), NOW).actions == (action.ResizeVolume("cache"),)
+
+
+@pytest.mark.parametrize(("generation", "actions"), [(1, ()), (2, (action.ResizeVolume("cache"),))])
+def test_a_new_kubelet_applies_the_volume_sizes_of_a_changed_pod_again(generation, actions) -> None:
+    stored = build_pod_with_cache("10", "90")
+    stored["metadata"]["generation"] = generation
+    state = observed(running("c0"), resize=restore_resize(view(stored)))
+    assert plan_pod(view(stored), state, NOW).actions == actions

@@ -52,6 +52,10 @@ def test_as_root_the_kernel_limits_the_size(tmp_path: Path) -> None:
         assert folder.stat().st_gid == 3000
         with pytest.raises(OSError, match="No space left"):
             (folder / "large").write_bytes(bytes(128 * 1024))
+        memory.resize_memory_volume(folder, 256 * 1024)
+        (folder / "large").write_bytes(bytes(128 * 1024))
+        with pytest.raises(RuntimeFailure, match='cannot shrink the volume "cache" to 65536 bytes'):
+            memory.resize_memory_volume(folder, 64 * 1024)
     finally:
         release_memory_volumes(tmp_path / "uid")
     assert not folder.is_mount()
