@@ -22,7 +22,7 @@ AREAS = "api-machinery,apps,architecture,auth,cli,instrumentation,network,node,s
 UNAVAILABLE_GATE_TESTS = (
     "Feature:OffByDefault",
     r"\[Driver:|CSI Mock|MutableCSINodeAllocatableCount|Volume metrics",  # need the images of CSI drivers
-    "Feature:DynamicResourceAllocation",  # need a node that calls the drivers of ResourceClaims
+    r"Feature:DynamicResourceAllocation|\[DRA\] control plane",  # need the test driver of ResourceClaims on a node
     "Feature:KubeletInUserNamespace",  # needs a rootless engine
 )
 """The tests with the tag ``[FeatureGate:NAME]`` that ``--gates`` leaves out."""

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections import Counter
 
+from orchestrator.api.features.gaps import GAPS, KUBELET, REASONS_FOR_NO_WARNING, RESIZE, Gap
 from orchestrator.api.features.gates import GateStage, list_default_gates, load_gates, load_release_gates
 from orchestrator.api.features.support import SWITCHED_GATES, Support, load_support
-from orchestrator.version import DEFAULT_MINOR, NEWEST_MINOR, OLDEST_MINOR
+from orchestrator.version import NEWEST_MINOR, OLDEST_MINOR, RELEASES
 
 LABELS = {
     Support.IMPLEMENTED: "implemented",
@@ -19,17 +20,34 @@ MINORS = range(OLDEST_MINOR, NEWEST_MINOR + 1)
 
 
 def render_gates() -> str:
-    counts = Counter(load_support()[name].support for name in list_default_gates())
-    summary = ", ".join(f"{counts[support]} {label}" for support, label in LABELS.items())
-    total = len(load_release_gates(DEFAULT_MINOR))
     head = ["Gate", *(f"1.{minor}" for minor in MINORS), "Switch", "Podium"]
     rows = [head, ["---"] * len(head), *map(_build_row, load_gates())]
     return "\n".join(
         [
-            f"Of {total} gates, {counts.total()} are on by default in 1.{DEFAULT_MINOR}: {summary}.\n",
+            *map(_summarize_defaults, RELEASES),
             *(f"| {' | '.join(row)} |" for row in rows),
         ]
     )
+
+
+def _summarize_defaults(minor: int) -> str:
+    gates = load_release_gates(minor)
+    counts = Counter(load_support()[name].support for name in list_default_gates(minor) if name in gates)
+    summary = ", ".join(f"{counts[support]} {label}" for support, label in LABELS.items())
+    return f"Of {len(gates)} gates, {counts.total()} are on by default in 1.{minor}: {summary}.\n"
+
+
+def _name_subject(gap: Gap) -> str:
+    if gap.holder == RESIZE:
+        return "resizes"
+    return f"`{gap.path}`" if gap.holder == KUBELET else f"`{gap.path.rpartition('*.')[2]}` in a {gap.holder}"
+
+
+def _describe_warnings(name: str) -> str:
+    if name in REASONS_FOR_NO_WARNING:
+        return f" No request gets a warning. {REASONS_FOR_NO_WARNING[name]}"
+    subjects = dict.fromkeys(_name_subject(gap) for gap in GAPS if name in gap.gates)
+    return f" Warns of {' and '.join(subjects)}." if subjects else ""
 
 
 def _build_row(name: str) -> list[str]:
@@ -38,7 +56,7 @@ def _build_row(name: str) -> list[str]:
         _format_default(gate.find_stage(minor) if (gate := load_release_gates(minor).get(name)) else None)
         for minor in MINORS
     ]
-    statement = f"**{LABELS[entry.support]}**: {entry.note}"
+    statement = f"**{LABELS[entry.support]}**: {entry.note}{_describe_warnings(name)}"
     return [f"`{name}`", *defaults, "yes" if name in SWITCHED_GATES else "", statement]
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from orchestrator.api.features.dropping import DisabledFields
@@ -10,8 +10,6 @@ from orchestrator.api.features.fields import CONTAINERS, EMBEDDED_SPECS, POD_SPE
 from orchestrator.api.volumes import LOCAL_PROVISIONER
 from orchestrator.apimachinery.encoded import Object
 
-QUERY = "query"
-"""The holder of a query parameter of lists and watches."""
 KUBELET = "kubelet"
 """The holder of a path of the kubelet's API, and of the paths below it."""
 RESIZE = "resize"
@@ -26,17 +24,17 @@ class Gap(NamedTuple):
     gates: tuple[str, ...]
     """The warning is sent while any of these gates is on."""
     holder: str
-    """A holder of ``GatedField``, or ``QUERY``, ``KUBELET`` or ``RESIZE``."""
+    """A holder of ``GatedField``, or ``KUBELET`` or ``RESIZE``."""
     path: str
     consequence: str
     applies: Callable[[Any], bool] = bool
     """Selects the values that rely on the gates."""
-    runtimes: tuple[str, ...] | None = REAL_RUNTIMES
-    """The runtimes of the clusters that have the gap. None: an API server without nodes and controllers has it too."""
+    runtimes: tuple[str, ...] = REAL_RUNTIMES
+    """The runtimes of the clusters that have the gap. An API server that runs alone has none."""
 
     def is_open(self, gates: frozenset[str], runtime: str) -> bool:
         """Whether a server with these enabled gates, in a cluster with this runtime, has the gap."""
-        return not gates.isdisjoint(self.gates) and (self.runtimes is None or runtime in self.runtimes)
+        return not gates.isdisjoint(self.gates) and runtime in self.runtimes
 
     def format_warning(self, subject: str) -> str:
         return f"{subject}: in Podium, {self.consequence} (feature gate {self.gates[0]})"
@@ -150,7 +148,6 @@ GAPS = (
         "nodes do not serve the pod resources API",
         _match_kubelet_folder("pod-resources"),
     ),
-    Gap(("ShardedListAndWatch",), QUERY, "shardSelector", "the response has the objects of all shards", runtimes=None),
     Gap(("ComponentFlagz",), KUBELET, "/flagz", "nodes do not serve this path"),
     Gap(("ComponentStatusz",), KUBELET, "/statusz", "nodes do not serve this path"),
     Gap(("ContainerCheckpoint",), KUBELET, "/checkpoint", "nodes cannot checkpoint containers"),
@@ -162,6 +159,7 @@ REASONS_FOR_NO_WARNING = {
     "ChangeContainerStatusOnKubeletRestart": "The gate only marks containers as not ready when their kubelet restarts.",
     "DeclarativeValidation": "The gate selects how Kubernetes validates, not what it accepts.",
     "DeclarativeValidationBeta": "The gate selects how Kubernetes validates, not what it accepts.",
+    "DefaultPodSysctls": "Only the kubelet setting `defaultPodSysctls` sets defaults, and Podium refuses that setting.",
     "KubeletCgroupDriverFromCRI": "The gate concerns only how a node learns the driver.",
     "KubeletSeparateDiskGC": "The gate concerns only how the disks of a machine are laid out.",
     "NodeSwap": "Only the kubelet setting `memorySwap` turns swap on, and Podium refuses that setting.",
@@ -176,7 +174,7 @@ class FieldGaps:
     def __init__(self, gates: frozenset[str], runtime: str) -> None:
         self._fields_by_holder: dict[str, list[tuple[Gap, DisabledFields]]] = {}
         for gap in GAPS:
-            if gap.holder in (QUERY, KUBELET) or not gap.is_open(gates, runtime):
+            if gap.holder == KUBELET or not gap.is_open(gates, runtime):
                 continue
             for holder in EMBEDDED_SPECS.get(gap.holder, (gap.holder,)):
                 path = locate_in_kind(gap.holder, gap.path, holder) or gap.path
@@ -194,14 +192,6 @@ class FieldGaps:
             for gap, fields in self._fields_by_holder.get(holder, ())
             for _, location in fields.find_fields(obj)[:1]
         ]
-
-
-def list_query_warnings(query: Mapping[str, str], gates: frozenset[str]) -> list[str]:
-    return [
-        gap.format_warning(gap.path)
-        for gap in GAPS
-        if gap.holder == QUERY and query.get(gap.path) and gap.is_open(gates, "")
-    ]
 
 
 def list_kubelet_warnings(path: str) -> list[str]:

@@ -30,6 +30,7 @@ SWITCHED_GATES = frozenset(
         "ConstrainedImpersonation",  # read by ``apiserver.http.identity``
         "InPlacePodVerticalScalingMemoryBackedVolumes",  # read by ``apiserver.registry.resize``
         "NativeHistograms",  # read by ``apiserver.http.nonresource``
+        "ShardedListAndWatch",  # read by ``apiserver.http.server``
         "WatchListCompression",  # read by ``apiserver.http.watch_stream``
     )
 )

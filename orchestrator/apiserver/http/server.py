@@ -18,7 +18,6 @@ from aiohttp import web
 
 from actors import Actor, Exit, Ref
 from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResource
-from orchestrator.api.features.gaps import list_query_warnings
 from orchestrator.api.groups.apiregistration import REPLACEABLE
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
@@ -41,7 +40,7 @@ from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
-from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
+from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response, select_shard
 from orchestrator.apiserver.http.history import AT, find_revision, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
@@ -324,6 +323,8 @@ class HttpServer(Actor):
             view = self._negotiate_format(exchange.request)
             if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
                 raise errors.not_acceptable((JSON, YAML))
+            if "ShardedListAndWatch" in self._config.features.gates:
+                view = select_shard(view, verb, exchange.request.query.get("shardSelector", ""))
             api_request = await self._decode_request(exchange, verb, path, resource)
         except WriteRefused as refusal:
             return await self._encode_response(refusal.response, view, resource)
@@ -354,7 +355,7 @@ class HttpServer(Actor):
         seconds = 0.0 if verb is Verb.WATCH else parse_timeout(request.query.get("timeout", ""))
         audit_state, entry = CURRENT.get(), None
         # The list cache is bypassed when auditing, because the audit log may record the items.
-        if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
+        if verb is Verb.LIST and audit_state is None and not view.media.as_kind and view.shard is None:
             entry = self._lists.get_entry(api_request, resource)
             api_request = api_request if entry is None else entry.make_conditional(api_request)
         message = (
@@ -367,8 +368,6 @@ class HttpServer(Actor):
             result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
-        if verb is Verb.LIST and (gaps := list_query_warnings(request.query, self._config.features.gates)):
-            response = msgspec.structs.replace(response, warnings=(*gaps, *response.warnings))
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if past is None else past.at, entry)

@@ -3,25 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from aiohttp import web
 
 from actors import Actor, LoopClock, Mailbox, temporary
-from orchestrator.api.features.gaps import list_query_warnings
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.gzip_stream import GzipStream
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
 from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter, encode_watch_frame
-from orchestrator.apiserver.http.encoding.responses import (
-    FLOW_HEADERS,
-    GZIP_HEADERS,
-    ResponseFormat,
-    add_warning_headers,
-)
+from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, GZIP_HEADERS, ResponseFormat
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.watching import (
@@ -96,10 +90,7 @@ async def stream_watch(
             if is_websocket(request.headers):
                 return await serve_websocket_watch(request, write_events)
             is_compressed = writer.sends_initial_events and _may_compress(exchange, encoder.view)
-            warnings = list_query_warnings(request.query, exchange.server.config.features.gates)
-            stream = await open_event_stream(
-                request, encoder.view, audit_id, response.flow, gzip=is_compressed, warnings=warnings
-            )
+            stream = await open_event_stream(request, encoder.view, audit_id, response.flow, gzip=is_compressed)
             gzip_stream = GzipStream(stream) if is_compressed else None
             await write_events(_wrap_for_format(gzip_stream or stream, encoder))
             if gzip_stream is not None:
@@ -123,7 +114,6 @@ async def open_event_stream(
     flow: tuple[str, str] | None = None,
     *,
     gzip: bool = False,
-    warnings: Sequence[str] = (),
 ) -> web.StreamResponse:
     """The beginning of a response that consists of events."""
     stream = web.StreamResponse(headers={"Cache-Control": "no-cache, private", "Audit-Id": audit_id})
@@ -132,7 +122,6 @@ async def open_event_stream(
         stream.headers.update(zip(FLOW_HEADERS, flow, strict=True))
     if gzip:
         stream.headers.update(GZIP_HEADERS)
-    add_warning_headers(stream, warnings)
     stream.enable_chunked_encoding()
     await stream.prepare(request)
     return stream

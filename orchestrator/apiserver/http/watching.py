@@ -80,6 +80,9 @@ class WatchEventEncoder:
     offloader: Offloader
     first: bool = True
 
+    def selects(self, encoded: EncodedObject) -> bool:
+        return self.view.shard is None or self.view.shard.matches(encoded)
+
     async def encode_event(self, kind: bytes, encoded: EncodedObject) -> bytes:
         text = await self.offloader.run(self.encode_object, encoded)
         self.first = False
@@ -125,7 +128,9 @@ class WatchEventEncoder:
         """The lines of the events, joined to writes of at most ``EVENTS_PER_WRITE`` and about ``WRITE_BYTES``."""
         lines, size = [], 0
         for event in events:
-            lines.append(await self.encode_event(_get_event_type(event), _get_event_object(event)))
+            if not self.selects(encoded := _get_event_object(event)):
+                continue
+            lines.append(await self.encode_event(_get_event_type(event), encoded))
             size += len(lines[-1])
             if size >= WRITE_BYTES or len(lines) == EVENTS_PER_WRITE:
                 yield b"".join(lines)
@@ -204,7 +209,7 @@ class WatchWriter:
 
     async def _write_initial_events(self, stream: MonitoredStream) -> None:
         async for batch in iter_slices(self.response.items or (), EncodedObject.count_bytes):
-            for item in batch:
+            for item in filter(self.encoder.selects, batch):
                 await stream.write(await self.encoder.encode_event(b"ADDED", item))
 
     async def _write_live_events(self, stream: MonitoredStream, credit: WatchCreditControl, revision: int) -> None:

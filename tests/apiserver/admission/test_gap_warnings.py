@@ -69,11 +69,3 @@ async def test_only_a_resize_is_warned_of_preemption():
         change, path = {"spec": {"containers": containers[1]}}, f"/api/v1/{NAMESPACE}/pods/a/resize"
         [warning] = await fetch_warnings(session, "PATCH", path, json=change, headers=MERGE)
         assert "the scheduler does not preempt other pods" in warning
-
-
-@pytest.mark.parametrize("watch", ["false", "true"])
-@pytest.mark.parametrize(("gates", "count"), [(["ShardedListAndWatch"], 1), ([], 0)])
-async def test_a_request_for_one_shard_gets_a_warning(watch, gates, count):
-    query = {"watch": watch, "shardSelector": "shardRange(object.metadata.uid, '0x0', '0x8000000000000000')"}
-    async with open_session("", *gates) as session:
-        assert len(await fetch_warnings(session, "GET", "/api/v1/pods", params=query)) == count

@@ -12,7 +12,7 @@ from tests.controllers.manifests import build_pod
 
 CACHE = {"name": "cache", "emptyDir": {"medium": "Memory", "sizeLimit": "10Mi"}}
 DISK = {"name": "disk", "emptyDir": {"sizeLimit": "10Mi"}}
-GATE_ON = {"feature-gates": f"{MEMORY_VOLUME_RESIZE}=true"}
+GATE_ON = f"{MEMORY_VOLUME_RESIZE}=true"
 
 
 def change_source(volume, **source):
@@ -28,9 +28,9 @@ async def resize_volumes(cluster, *volumes):
     await cluster.client.patch(PODS, "web", "default", {"spec": {"volumes": list(volumes)}}, subresource="resize")
 
 
-@pytest.mark.parametrize(("flags", "size_limit"), [(GATE_ON, "20Mi"), ({}, "10Mi")])
-async def test_the_size_changes_only_with_the_gate(flags, size_limit):
-    async with Cluster(apiserver=flags) as cluster:
+@pytest.mark.parametrize(("gates", "size_limit"), [(GATE_ON, "20Mi"), ("", "10Mi")])
+async def test_the_size_changes_only_with_the_gate(gates, size_limit):
+    async with Cluster(clock="virtual", feature_gates=gates) as cluster:
         await start_pod(cluster)
         await resize_volumes(cluster, change_source(CACHE, sizeLimit="20Mi"), DISK)
         await cluster.advance(seconds=5)
@@ -39,11 +39,11 @@ async def test_the_size_changes_only_with_the_gate(flags, size_limit):
         assert pod["status"]["observedGeneration"] == pod["metadata"]["generation"]
         assert not [condition for condition in pod["status"]["conditions"] if "Resize" in condition["type"]]
         node = await cluster.client.get(NODES, pod["spec"]["nodeName"])
-        assert (MEMORY_VOLUME_RESIZE in node["status"]["declaredFeatures"]) is bool(flags)
+        assert (MEMORY_VOLUME_RESIZE in node["status"]["declaredFeatures"]) is bool(gates)
 
 
 async def test_other_changes_of_volumes_are_refused():
-    async with Cluster(apiserver=GATE_ON) as cluster:
+    async with Cluster(clock="virtual", feature_gates=GATE_ON) as cluster:
         await start_pod(cluster)
         for volumes, message in (
             ([CACHE], "may not be added or removed"),

@@ -5,6 +5,7 @@
 | ``negotiation`` | parses ``Content-Type`` and ``Accept`` |
 | ``bodies`` | converts request bodies from JSON, YAML or protobuf |
 | ``responses`` | encodes a response in the requested format |
+| ``shards`` | limits a list or a watch to the shard that the client asks for |
 | ``sliced_list`` | the JSON of a list, in slices |
 | ``tables`` | responses as ``Table`` or ``PartialObjectMetadata`` |
 | ``conversion``, ``protobuf`` | responses in YAML and protobuf; watches in protobuf |

@@ -19,10 +19,11 @@ from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache, put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
+from orchestrator.apiserver.http.encoding.shards import ShardSelector, parse_shard_selector
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.http.encoding.tables import build_list_metadata, build_partial_metadata, build_table
 from orchestrator.apiserver.offloading import Offloader, iter_slices
-from orchestrator.client.protocol import Response
+from orchestrator.client.protocol import Response, Verb
 from orchestrator.version import DEFAULT_MINOR
 
 GZIP_FROM_BYTES = 128 * 1024
@@ -48,6 +49,16 @@ class ResponseFormat(msgspec.Struct, frozen=True):
     include: str = "Metadata"
     minor: int = DEFAULT_MINOR
     """The version of Kubernetes whose protobuf messages are written."""
+    shard: ShardSelector | None = None
+
+
+def select_shard(view: ResponseFormat, verb: Verb, selector: str) -> ResponseFormat:
+    """The format with the ``shardSelector`` of a request. Raises BadRequest."""
+    if selector and verb is Verb.DELETECOLLECTION:
+        raise errors.bad_request("Podium cannot delete one shard: list the shard, and delete its objects")
+    if not selector or verb not in (Verb.LIST, Verb.WATCH):
+        return view
+    return msgspec.structs.replace(view, shard=parse_shard_selector(selector))
 
 
 async def build_http_response(
@@ -163,6 +174,11 @@ async def _encode_list(
     items = response.items or []
     version = view.media.parameters.get("v", "v1")
     metadata = build_list_metadata(response)
+    if view.shard is not None:
+        batches = iter_slices(items, EncodedObject.count_bytes)
+        items = [item async for batch in batches for item in await offloader.run(view.shard.select, batch)]
+        metadata.pop("remainingItemCount", None)
+        metadata["shardInfo"] = {"selector": str(view.shard)}
     if view.media.as_kind == "Table":
         build = partial(build_table, resource, now=now, include=view.include, version=version)
         head = await offloader.run(build, []) | {"metadata": metadata}
