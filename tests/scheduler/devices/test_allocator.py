@@ -257,6 +257,14 @@ def test_selectors_read_lists() -> None:
     assert AllocatorHarness(on("n", devices)).ask(request) == ["3"]
 
 
+def test_a_request_is_rounded_up_to_a_fractional_step() -> None:
+    policy = {"default": "100m", "validRange": {"min": "100m", "step": "250m"}}
+    fields = {"allowMultipleAllocations": True, "capacity": {"cores": {"value": "1", "requestPolicy": policy}}}
+    harness = AllocatorHarness(on("n", [device("a", fields)]))
+    harness.ask(exact_request(capacity={"requests": {"cores": "400m"}}))
+    assert [result["consumedCapacity"] for result in allocation_results(harness.allocation)] == [{"cores": "600m"}]
+
+
 def test_an_allocation_names_the_operations_that_nodes_skip() -> None:
     harness = AllocatorHarness(on("n", gpus(1), skipNodeOperations=["*"]))
     harness.ask()
