@@ -54,6 +54,7 @@ from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDire
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
 from orchestrator.private_files import create_private_directory
+from orchestrator.version import format_git_version
 
 DOCKER_BRIDGE = "docker0"
 """The interface of Docker's default network."""
@@ -90,13 +91,15 @@ class NodeFactory:
     def __init__(self, config: ClusterConfig, clock: Clock, random: random.Random, dns: tuple[str, ...] = ()) -> None:
         self._config = config
         self._clock = clock
+        features = read_features(config.apiserver)
         self._shared_config = NodeConfig(
             "",
             cluster_dns=dns,
             cluster_domain=config.cluster_domain,
             heartbeat_slots=count_heartbeat_slots(config.nodes),
             settings=load_node_settings(config),
-            declared_features=list_declared_features(read_features(config.apiserver).gates),
+            declared_features=list_declared_features(features.gates),
+            version=format_git_version(features.minor),
         )
         """The settings that all nodes share."""
         self._configured = frozenset(list_node_names(config))

@@ -69,6 +69,7 @@ class NodeConfig(msgspec.Struct, frozen=True):
     heartbeat_slots: int = HEARTBEAT_SLOTS
     """The number of heartbeat slots that the cluster uses, counted from slot 0."""
     declared_features: tuple[str, ...] = DECLARED_FEATURES
+    version: str = KUBELET_VERSION
 
 
 def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:
@@ -192,7 +193,7 @@ def build_node_status(
             "containerRuntimeVersion": machine.runtime_version,
             "kernelVersion": machine.kernel_version,
             "kubeProxyVersion": "",
-            "kubeletVersion": KUBELET_VERSION,
+            "kubeletVersion": config.version,
             "machineID": machine.machine_id,
             "operatingSystem": machine.operating_system,
             "osImage": machine.os_image,

@@ -66,7 +66,7 @@ def test_a_missing_gate_of_nodes_is_refused_only_where_nodes_run():
 def test_switches_for_whole_groups_warn_about_what_is_missing():
     features = read_features({"feature-gates": "AllAlpha=true,AllBeta=true", "runtime-config": "api/all=true"})
     stored_only, missing_gates, missing_apis = features.warnings
-    assert "EmptyDirVolumeMode" in stored_only
+    assert "CSIVolumeHealth" in stored_only
     assert "CBORServingAndStorage" in missing_gates
     assert "resource.k8s.io/v1beta1/resourceclaims" in missing_apis
 
@@ -94,7 +94,6 @@ def test_a_gate_turns_its_admission_plugin_on(plugin, gate):
 UNFINISHED_DEFAULT_GATES = {
     "ContainerCheckpoint",
     "KubeletSeparateDiskGC",
-    "NativeHistograms",
     "PodsAPI",
     "ResourceHealthStatusMessage",
     "SELinuxChangePolicy",
