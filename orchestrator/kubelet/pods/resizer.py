@@ -149,6 +149,8 @@ class Resizer:
         """Apply the granted size to a volume in memory."""
         resize, key = _resize_state(pod_state), VOLUME_PREFIX + name
         allocated = resize.allocated
+        if self._clock.time() < resize.retry_at:
+            return  # The resize of a container or of the pod has just failed, and its error is the one to report.
         try:
             if isinstance(volumes, LocalVolumeManager):
                 await volumes.resize_memory_volume(pod_state.pod(), name, get_volume_bytes(allocated, name))
