@@ -28,7 +28,10 @@ SWITCHED_GATES = frozenset(
         "ComponentFlagz",  # read by ``apiserver.http.nonresource``
         "ComponentStatusz",  # read by ``apiserver.http.nonresource``
         "ConstrainedImpersonation",  # read by ``apiserver.http.identity``
+        "InPlacePodVerticalScalingMemoryBackedVolumes",  # read by ``apiserver.registry.resize``
+        "NativeHistograms",  # read by ``apiserver.http.nonresource``
         "PodLevelResourcesFixInitContainerLimits",  # read by ``api.releases``
+        "ShardedListAndWatch",  # read by ``apiserver.http.server``
         "WatchListCompression",  # read by ``apiserver.http.watch_stream``
     )
 )

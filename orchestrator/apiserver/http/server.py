@@ -40,7 +40,7 @@ from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
-from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
+from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response, select_shard
 from orchestrator.apiserver.http.history import AT, find_revision, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
@@ -302,6 +302,8 @@ class HttpServer(Actor):
             view = self._negotiate_format(exchange.request)
             if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
                 raise errors.not_acceptable((JSON, YAML))
+            if "ShardedListAndWatch" in self._config.features.gates:
+                view = select_shard(view, verb, exchange.request.query.get("shardSelector", ""))
             api_request = await self._decode_request(exchange, verb, path, resource)
         except WriteRefused as refusal:
             return await self._encode_response(refusal.response, view, resource)
@@ -332,7 +334,7 @@ class HttpServer(Actor):
         seconds = 0.0 if verb is Verb.WATCH else parse_timeout(request.query.get("timeout", ""))
         audit_state, entry = CURRENT.get(), None
         # The list cache is bypassed when auditing, because the audit log may record the items.
-        if verb is Verb.LIST and audit_state is None and not view.media.as_kind:
+        if verb is Verb.LIST and audit_state is None and not view.media.as_kind and view.shard is None:
             entry = self._lists.get_entry(api_request, resource)
             api_request = api_request if entry is None else entry.make_conditional(api_request)
         message = (

@@ -12,6 +12,8 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from actors import Clock, Ref
+from orchestrator.api.features.declared import list_declared_features
+from orchestrator.apiserver.flags import read_features
 from orchestrator.client.client import Client
 from orchestrator.client.recorder import EventRecorder
 from orchestrator.cluster.config import ClusterConfig
@@ -29,6 +31,7 @@ from orchestrator.kubelet.node.objects import KUBELET_PORT, NodeConfig, count_he
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.runtime.cri.address import find_socket
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+from orchestrator.version import format_git_version
 
 if TYPE_CHECKING:
     from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, PodBridge
@@ -44,12 +47,15 @@ class NodeFactory:
     def __init__(self, config: ClusterConfig, clock: Clock, random: random.Random, dns: tuple[str, ...] = ()) -> None:
         self._config = config
         self._clock = clock
+        features = read_features(config.apiserver)
         self._shared_config = NodeConfig(
             "",
             cluster_dns=dns,
             cluster_domain=config.cluster_domain,
             heartbeat_slots=count_heartbeat_slots(config.nodes),
             settings=load_node_settings(config),
+            declared_features=list_declared_features(features.gates),
+            version=format_git_version(features.minor),
         )
         """The settings that all nodes share."""
         self._configured = frozenset(list_node_names(config))

@@ -80,6 +80,7 @@ class ConfigBuilder:
         strictness: StrictnessPolicy | None = None,
     ) -> None:
         self.devices = devices
+        self.declared_features = config.declared_features
         self._isolate = isolate
         self._profiles = profiles
         self._config = config

@@ -32,6 +32,7 @@ class HttpGet(SpecStruct, frozen=True):
     host: str = ""
     scheme: str = "HTTP"
     http_headers: list[dict[str, str]] = []
+    protocol: str = "HTTP1"
 
 
 class TcpSocket(SpecStruct, frozen=True):
@@ -46,6 +47,7 @@ class ExecAction(SpecStruct, frozen=True):
 class GrpcAction(SpecStruct, frozen=True):
     port: int = 0
     service: str = ""
+    mode: str = "Plaintext"
 
 
 class SleepAction(SpecStruct, frozen=True):
@@ -109,10 +111,16 @@ class EnvVar(SpecStruct, frozen=True):
     value_from: dict[str, Any] | None = None
 
 
+class EmptyDir(SpecStruct, frozen=True):
+    medium: str = ""
+    size_limit: str | int | float | None = None
+
+
 class Volume(SpecStruct, frozen=True):
-    """Only the name: the source of a volume is read from the complete object."""
+    """Only the name and what a resize can change: the source of a volume is read from the complete object."""
 
     name: str
+    empty_dir: EmptyDir | None = None
 
 
 class VolumeMount(SpecStruct, frozen=True):

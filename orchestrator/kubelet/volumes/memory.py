@@ -10,7 +10,7 @@ import os
 import subprocess
 import zlib
 from pathlib import Path
-from shutil import which
+from shutil import disk_usage, which
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -47,14 +47,33 @@ def find_memory_folder() -> Path:
     return SHARED_MEMORY / f"podium-{os.geteuid()}"
 
 
-def create_memory_volume(folder: Path, size_bytes: int, group: int | None, shared_memory: Path | None = None) -> None:
+def create_memory_volume(
+    folder: Path, size_bytes: int, group: int | None, shared_memory: Path | None = None, *, mode: int | None = None
+) -> None:
     """Create an ``emptyDir`` if it does not exist. Raises ``OSError`` if this machine offers no memory volumes."""
     if is_in_memory(folder):
         return
-    if not mount_memory_volume(folder, size_bytes, 0o1777):
-        link_memory_volume(folder, 0o1777, shared_memory)
+    mode = 0o1777 if mode is None else mode
+    if not mount_memory_volume(folder, size_bytes, mode):
+        link_memory_volume(folder, mode, shared_memory)
     if group is not None:
         apply_fs_group(folder, group, read_only=False)
+
+
+def resize_memory_volume(folder: Path, size_bytes: int) -> None:
+    """Change the size of a tmpfs. Raises ``RuntimeFailure`` if its files do not fit.
+
+    A volume that is only a link has no size of its own, and the eviction of its pod enforces ``sizeLimit``.
+    """
+    if folder.is_symlink() or not folder.is_mount():
+        return
+    if (used_bytes := disk_usage(folder).used) > size_bytes:
+        text = f'cannot shrink the volume "{folder.name}" to {size_bytes} bytes, because it holds {used_bytes}'
+        raise RuntimeFailure("ResizeFailed", text)
+    command = ["mount", "-o", f"remount,size={size_bytes}", str(folder)]
+    result = subprocess.run(command, capture_output=True, text=True, timeout=COMMAND_SECONDS)
+    if result.returncode:
+        raise RuntimeFailure("ResizeFailed", f'cannot resize the volume "{folder.name}": {result.stderr.strip()}')
 
 
 def is_in_memory(folder: Path) -> bool:
