@@ -135,6 +135,13 @@ GAPS = (
         ALL_RUNTIMES,
     ),
     Gap(
+        ("InPlacePodVerticalScalingMemoryBackedVolumes",),
+        RESIZE,
+        "spec",
+        "a pod-level memory limit below the usage of a volume in memory may not be reported as in Kubernetes",
+        lambda spec: "resources" in spec and any("medium" in v.get("emptyDir", ()) for v in spec.get("volumes", ())),
+    ),
+    Gap(
         ("PodsAPI",),
         POD_SPEC,
         "volumes.*.hostPath.path",
