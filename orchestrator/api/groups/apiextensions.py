@@ -104,6 +104,9 @@ def _validate_crd(obj: Object) -> list[FieldError]:
     if spec.get("preserveUnknownFields"):
         text = "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead"
         errors.append(invalid(_SPEC.child("preserveUnknownFields"), True, text))
+        if (strategy := (spec.get("conversion") or {}).get("strategy", "")) != "None":
+            text = "must be None if spec.preserveUnknownFields is true"
+            errors.append(invalid(_SPEC.child("conversion", "strategy"), strategy, text))
     return errors
 
 
@@ -159,13 +162,13 @@ def _validate_crd_update(new: Object, old: Object) -> list[FieldError]:
     names, names_before = after.get("names") or {}, before.get("names") or {}
     errors: list[FieldError] = []
     if _is_established(old):
-        errors += validate_immutable(_SPEC.child("scope"), after.get("scope"), before.get("scope"))
-        errors += validate_immutable(_SPEC.child("names", "kind"), names.get("kind"), names_before.get("kind"))
+        errors += validate_immutable(_SPEC.child("scope"), after.get("scope", ""), before.get("scope"))
+        errors += validate_immutable(_SPEC.child("names", "kind"), names.get("kind", ""), names_before.get("kind"))
         conversion, path = after.get("conversion") or {}, _SPEC.child("conversion")
         if not any(validate_ca_bundle(before.get("conversion") or {}, path)):
             errors.extend(validate_ca_bundle(conversion, path))
-    errors += validate_immutable(_SPEC.child("group"), after.get("group"), before.get("group"))
-    errors += validate_immutable(_SPEC.child("names", "plural"), names.get("plural"), names_before.get("plural"))
+    errors += validate_immutable(_SPEC.child("group"), after.get("group", ""), before.get("group"))
+    errors += validate_immutable(_SPEC.child("names", "plural"), names.get("plural", ""), names_before.get("plural"))
     errors.extend(_validate_stored_versions(new))
     errors.extend(validate_approval(new, old))
     return errors

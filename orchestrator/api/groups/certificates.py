@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.api.strategy import Rules, setdefault
@@ -20,6 +21,7 @@ from orchestrator.apimachinery.field import (
     too_long,
     validate_immutable,
 )
+from orchestrator.apimachinery.meta import validate_annotations
 from orchestrator.apimachinery.names import NameRule, check_dns_label, check_dns_subdomain, check_path_segment
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.timestamps import format_short_duration
@@ -59,6 +61,7 @@ USAGES = (
     "signing",
     "timestamping",
 )
+_FINAL_CONDITIONS = ("Approved", "Denied", "Failed")
 _SPEC = Path("spec")
 _SIGNER = _SPEC.child("signerName")
 
@@ -98,7 +101,7 @@ def _validate_csr(obj: Object) -> list[FieldError]:
         )
     usages, path = spec.get("usages") or [], _SPEC.child("usages")
     if not usages:
-        errors.append(required(path, "usages must be provided"))
+        errors.append(required(path))
     for position, usage, is_repeat in enumerate_repeats(usages):
         if usage not in USAGES:
             errors.append(not_supported(path.index(position), usage, USAGES))
@@ -120,9 +123,11 @@ def _validate_csr_status(new: Object, old: Object) -> list[FieldError]:
     )
     errors = [
         forbidden(path, f'updates may not remove a condition of type "{kind}"')
-        for kind in ("Approved", "Denied", "Failed")
+        for kind in _FINAL_CONDITIONS
         if kind in before and kind not in kinds
     ]
+    stored_errors = list(_validate_csr_conditions(old))  # Earlier releases accepted these.
+    errors += [error for error in _validate_csr_conditions(new) if error not in stored_errors]
     if "Approved" in kinds and "Denied" in kinds:
         errors.append(invalid(path, "Denied", "Approved and Denied conditions are mutually exclusive"))
     certificate, old_certificate = ((csr.get("status") or {}).get("certificate") for csr in (new, old))
@@ -132,6 +137,22 @@ def _validate_csr_status(new: Object, old: Object) -> list[FieldError]:
         text = "must contain at least one CERTIFICATE PEM block"
         errors.append(invalid(Path("status", "certificate"), "<certificate data>", text))
     return errors
+
+
+def _validate_csr_conditions(obj: Object) -> Iterator[FieldError]:
+    seen: set[str] = set()
+    for position, condition in enumerate((obj.get("status") or {}).get("conditions") or ()):
+        path, kind = Path("status", "conditions").index(position), condition.get("type") or ""
+        supported = ("True",) if kind in _FINAL_CONDITIONS else ("False", "True", "Unknown")
+        if not kind:
+            yield required(path.child("type"))
+        if not condition.get("status"):
+            yield required(path.child("status"))
+        elif condition["status"] not in supported:
+            yield not_supported(path.child("status"), condition["status"], supported)
+        if kind in seen:
+            yield duplicate(path.child("type"), kind)
+        seen.add(kind)
 
 
 def _validate_trust_bundle(obj: Object) -> list[FieldError]:
@@ -179,6 +200,10 @@ def _validate_pod_certificate_request(obj: Object) -> list[FieldError]:
             errors.append(invalid(_SPEC.child(f"{owner}UID"), uid, "must not be empty"))
         elif len(uid) > MAX_UID:
             errors.append(too_long(_SPEC.child(f"{owner}UID"), MAX_UID))
+    path, annotations = _SPEC.child("unverifiedUserAnnotations"), spec.get("unverifiedUserAnnotations") or {}
+    errors += validate_annotations(annotations, path)
+    text = 'must be a domain-prefixed key (such as "acme.io/foo")'
+    errors += [invalid(path, key.lower(), text) for key in annotations if "/" not in key]
     domain = (spec.get("signerName") or "").partition("/")[0]
     longest = MAX_KUBERNETES_SECONDS if f".{domain}".endswith(".kubernetes.io") else MAX_POD_SECONDS
     seconds = spec["maxExpirationSeconds"]

@@ -59,7 +59,8 @@ def validate_ingress(obj: Object) -> list[FieldError]:
         for number, host in enumerate(tls.get("hosts") or ()):
             errors.extend(_validate_host(host, path.child("hosts").index(number)))
         errors.extend(_validate_optional_name(tls, "secretName", path, check_dns_subdomain))
-    errors.extend(_validate_optional_name(spec, "ingressClassName", _SPEC, check_dns_subdomain))
+    if (name := spec.get("ingressClassName")) is not None:
+        errors.extend(invalid(_SPEC.child("ingressClassName"), name, text) for text in check_dns_subdomain(name))
     return errors
 
 

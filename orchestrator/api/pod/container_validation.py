@@ -172,11 +172,9 @@ def _validate_init_container(container: Object, pod: _PodContext, path: Path, er
 
 
 def _validate_ephemeral_container(container: Object, path: Path, errors: list[FieldError]) -> None:
-    for key in ("ports", "livenessProbe", "readinessProbe", "startupProbe", "lifecycle", "resizePolicy"):
+    for key in ("ports", "resources", "resizePolicy", "restartPolicyRules", *_PROBES, "lifecycle"):
         if container.get(key):
             errors.append(forbidden(path.child(key), "cannot be set for an Ephemeral Container"))
-    if container.get("resources"):
-        errors.append(forbidden(path.child("resources"), "cannot be set for an Ephemeral Container"))
 
 
 def _validate_ports(ports: list[Object], path: Path, errors: list[FieldError]) -> None:

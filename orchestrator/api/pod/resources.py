@@ -37,17 +37,17 @@ def default_pod_resources(spec: Object) -> None:
     }
 
 
-def validate_pod_resources(spec: Object) -> list[FieldError]:
+def validate_pod_resources(spec: Object, path: Path = _PATH) -> list[FieldError]:
     """Validates that the pod's own amounts are of supported resources and suffice for its containers."""
     if (spec.get("os") or {}).get("name") == "windows":
-        return [forbidden(_PATH, "may not be set for a windows pod")]
+        return [forbidden(path, "may not be set for a windows pod")]
     errors: list[FieldError] = []
     if spec["resources"].get("claims"):
-        errors.append(forbidden(_PATH.child("claims"), "claims may not be set for Resources at pod-level"))
+        errors.append(forbidden(path.child("claims"), "claims may not be set for Resources at pod-level"))
     for key in ("limits", "requests"):
         pod_amounts, total = _read_resource_amounts(spec, key), _aggregate_container_resources(spec, key)
         for name, amount in pod_amounts.items():
-            place = _PATH.child(key).key(name)
+            place = path.child(key).key(name)
             if not _is_pod_level_resource(name):
                 errors.append(not_supported(place, name, ("cpu", HUGE_PAGES, "memory")))
             if name in total and total[name] > amount and (key == "requests" or _is_huge_pages(name)):
@@ -57,7 +57,7 @@ def validate_pod_resources(spec: Object) -> list[FieldError]:
     for position, container in enumerate(spec.get("containers") or ()):
         for name, amount in _read_resource_amounts(container, "limits").items():
             if name in limits and amount > limits[name]:
-                place = _PATH.child("containers").index(position).key(name).child("limits")
+                place = path.child("containers").index(position).key(name).child("limits")
                 errors.append(
                     invalid(place, str(amount), f"must be less than or equal to pod limits of {limits[name]}")
                 )

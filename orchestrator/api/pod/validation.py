@@ -98,6 +98,8 @@ def validate_template(template: Object, path: Path, owner_kind: str = "") -> lis
     errors.extend(validate_annotations(meta.get("annotations") or {}, path.child("annotations")))
     place = path.child("spec")
     errors.extend(validate_pod_spec(spec, place))
+    if spec.get("resources") is not None:
+        errors.extend(validate_pod_resources(spec, place.child("resources")))
     if spec.get("ephemeralContainers"):
         text = "ephemeral containers not allowed in pod template"
         errors.append(forbidden(place.child("ephemeralContainers"), text))

@@ -15,6 +15,7 @@ from orchestrator.apimachinery.field import OMITTED, FieldError, Path, forbidden
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.authorization.authorizer import Authorizer
+from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.registry.signing_requests import GROUP, may_use_signer
 from orchestrator.apiserver.writes.write import Write
 
@@ -38,7 +39,8 @@ def check_pod_certificate(authorizer: Authorizer, write: Write) -> None:
     obj, old = write.new, write.old
     assert obj is not None
     if old is None:
-        field_errors = _validate_stub_request(obj.get("spec") or {})
+        if field_errors := _validate_stub_request(obj.get("spec") or {}):
+            field_errors = [*rules_of(write.resource).check_new(obj), *field_errors]
     elif write.call.subresource == "status":
         field_errors = _validate_status_update(obj, old, write.call.now) or _validate_signer_permission(
             authorizer, write, obj, old

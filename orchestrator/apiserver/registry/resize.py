@@ -70,11 +70,10 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     for kind in KINDS:
         for position, before in enumerate(old["spec"].get(kind) or ()):
             errors.extend(_validate_container_resize(new["spec"][kind][position], before, kind, position))
-    if old["spec"].get("resources"):
-        pod_level = new["spec"].get("resources") or {}
-        errors.extend(
-            _validate_none_removed(pod_level, old["spec"]["resources"], SPEC.child("resources"), "pod-level resource")
-        )
+    pod_level, old_pod_level = (pod["spec"].get("resources") or {} for pod in (new, old))
+    errors.extend(_validate_none_removed(pod_level, old_pod_level, SPEC.child("resources"), "pod-level resource"))
+    if _strip_cpu_and_memory(pod_level) != _strip_cpu_and_memory(old_pod_level):
+        errors.append(forbidden(SPEC, "only cpu and memory resources are mutable at pod-level"))
     errors.extend(_validate_volume_resize(new["spec"].get("volumes") or [], old["spec"].get("volumes") or []))
     return errors
 

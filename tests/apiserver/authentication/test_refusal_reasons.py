@@ -15,7 +15,6 @@ from orchestrator.http.limits import refusal_log
 from orchestrator.http.limits.refusal_log import MAX_PERIOD_ENTRIES, MAX_REASON_CHARACTERS, PERIOD_SECONDS
 from orchestrator.pki.certificates import (
     CERT_DAYS,
-    build_server_tls_context,
     make_ca,
     make_client_cert,
     make_serving_cert,
@@ -25,6 +24,7 @@ from tests.apiserver.external_service import run_external_service
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
 from tests.apiserver.kubelets.test_port import start_kubelet_port
 from tests.http.limits.clients import settle
+from tests.pki.serving import build_server_tls_context
 
 pytestmark = pytest.mark.real_loop
 

@@ -22,7 +22,6 @@ from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.protocol import Identity, Verb
 from orchestrator.pki.certificates import (
     CERT_DAYS,
-    build_server_tls_context,
     make_ca,
     make_client_cert,
     make_serving_cert,
@@ -31,6 +30,7 @@ from orchestrator.store.protocol import Range
 from tests.apiserver.harness import request, start_api_server
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
 from tests.http.limits.clients import settle
+from tests.pki.serving import build_server_tls_context
 
 pytestmark = pytest.mark.real_loop
 ANN = Identity("ann", ("devs", "system:authenticated"), "u1", {"team": ["red"]}, since=5.0)

@@ -66,6 +66,19 @@ def test_a_priority_level_needs_usable_limits(fields, error):
             {"aggregationRule": {"clusterRoleSelectors": [{"matchLabels": {"a b": "c"}}]}},
             "invalid label selector.",
         ),
+        ("networking.k8s.io/v1", "Ingress", {"spec": {"ingressClassName": ""}}, 'ingressClassName: Invalid value: ""'),
+        (
+            "v1",
+            "PodTemplate",
+            {"template": {"spec": {"containers": [], "resources": {"claims": [{"name": "a"}]}}}},
+            "template.spec.resources.claims: Forbidden",
+        ),
+        (
+            "certificates.k8s.io/v1",
+            "PodCertificateRequest",
+            {"spec": {"unverifiedUserAnnotations": {"a": "b"}}},
+            "must be a domain-prefixed key",
+        ),
     ],
 )
 def test_a_new_object_is_refused(api_version, kind, fields, error):
@@ -110,3 +123,26 @@ def test_the_certificate_of_a_signing_request_is_in_pem_format():
     new = {"metadata": {"name": "a", "resourceVersion": "1"}, "status": {"certificate": "YQ=="}}
     [error] = find_rules("certificates.k8s.io", "CertificateSigningRequest").validate_status(new, new | {"status": {}})
     assert error.detail == "must contain at least one CERTIFICATE PEM block"
+
+
+@pytest.mark.parametrize(
+    ("conditions", "error"),
+    [
+        ([{"type": "A"}], "status.conditions[0].status: Required value"),
+        ([{"type": "Approved", "status": "False"}], 'Unsupported value: "False": supported values: "True"'),
+        ([{"type": "A", "status": "True"}] * 2, 'status.conditions[1].type: Duplicate value: "A"'),
+    ],
+)
+def test_the_conditions_of_a_signing_request_are_validated_unless_they_are_stored(conditions, error):
+    rules = find_rules("certificates.k8s.io", "CertificateSigningRequest")
+    new = {"metadata": {"name": "a", "resourceVersion": "1"}, "status": {"conditions": conditions}}
+    assert error in str(*rules.validate_status(new, new | {"status": {}}))
+    assert rules.validate_status(new, new) == []
+
+
+async def test_a_resize_cannot_add_huge_pages_to_the_pod():
+    patch = {"spec": {"resources": {"limits": {"hugepages-2Mi": "2Mi"}}}}
+    async with start_api_server() as api:
+        await create(api, "pods", pod()["spec"])
+        response = await api.patch("pods", "a", patch, PatchType.STRATEGIC, subresource="resize")
+    assert "only cpu and memory resources are mutable at pod-level" in body_of(response)["message"]
