@@ -62,6 +62,7 @@ STEPS = [
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),
         Part("install", "full", "docs/test_installation.py"),
+        Part("generators", "full", "tools/test_kubernetes.py"),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
         Part("confinement", "full", "e2e/test_confinement.py"),
         Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py e2e/test_other_machines.py"),
