@@ -73,8 +73,9 @@ def no_such_route() -> StatusError:
     return status(404, "NotFound", NO_SUCH_ROUTE, {})
 
 
-def already_exists(group: str, resource: str, name: str) -> StatusError:
-    message = f"{qualify_name(group, resource)} {quote(name)} already exists"
+def already_exists(group: str, resource: str, name: str, *, is_terminating: bool = False) -> StatusError:
+    prefix = "object is being deleted: " if is_terminating else ""
+    message = f"{prefix}{qualify_name(group, resource)} {quote(name)} already exists"
     return status(409, "AlreadyExists", message, _build_details(group, resource, name))
 
 

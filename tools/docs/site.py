@@ -12,12 +12,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from tools.docs import api, gates
+from tools.docs import api
 
 ROOT = Path(__file__).parents[2]
 PROJECT = ROOT / ".cache/docs"
 GENERATORS = {
-    "feature-gates": gates.render_gates,
     "python-api": lambda: api.render_page(api.CLUSTER_PACKAGES),
     "actors-api": lambda: api.render_page(api.ACTOR_PACKAGES),
 }

@@ -23,7 +23,10 @@ def set_store_change(write: Write) -> None:
         if version and _is_revision(version) and not write.call.options.dry_run:  # after admission, as upstream
             raise errors.bad_request("resourceVersion should not be set on objects to be created")
         if current is not None:
-            raise errors.already_exists(write.resource.group, write.resource.plural, new["metadata"]["name"])
+            resource, stored = write.resource, to_encoded_object(current).decode_metadata()
+            raise errors.already_exists(
+                resource.group, resource.plural, stored["name"], is_terminating="deletionTimestamp" in stored
+            )
         write.result = _fit_size_limits(write, encode(new))
         write.change = Change(write.key, write.result.parts(), 0, extract_indexed_fields(stored_resource, new))
     elif is_ready_for_removal(new):

@@ -146,3 +146,20 @@ async def test_a_resize_cannot_add_huge_pages_to_the_pod():
         await create(api, "pods", pod()["spec"])
         response = await api.patch("pods", "a", patch, PatchType.STRATEGIC, subresource="resize")
     assert "only cpu and memory resources are mutable at pod-level" in body_of(response)["message"]
+
+
+async def test_the_health_check_port_of_a_service_cannot_change():
+    spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "ports": [{"port": 80, "nodePort": 31000}]}
+    async with start_api_server() as api:
+        await create(api, "services", spec | {"healthCheckNodePort": 31001})
+        response = await api.patch("services", "a", {"spec": {"healthCheckNodePort": 31002}})
+    assert body_of(response)["message"].endswith("spec.healthCheckNodePort: Forbidden: field is immutable")
+
+
+async def test_a_refused_create_says_that_the_existing_object_is_being_deleted():
+    obj = {"metadata": {"name": "a", "finalizers": ["example.com/hold"]}}
+    async with start_api_server() as api:
+        await api.create("configmaps", obj)
+        await api.delete("configmaps", "a")
+        response = await api.create("configmaps", obj)
+    assert body_of(response)["message"] == 'object is being deleted: configmaps "a" already exists'

@@ -164,6 +164,10 @@ def validate_service_update(new: Object, old: Object) -> list[FieldError]:
     name = after.get("loadBalancerClass")
     if after.get("type") == before.get("type") == "LoadBalancer" and name != before.get("loadBalancerClass"):
         errors.append(invalid(_SPEC.child("loadBalancerClass"), name, "may not change once set"))
+    port, old_port = (spec.get("healthCheckNodePort") for spec in (after, before))
+    is_local = (after.get("type"), after.get("externalTrafficPolicy")) == ("LoadBalancer", "Local")
+    if is_local and port and old_port and port != old_port:
+        errors.append(forbidden(_SPEC.child("healthCheckNodePort"), "field is immutable"))
     return errors
 
 
