@@ -416,19 +416,19 @@ def explore(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[..., Non
     """
 
     def search(
-        *command: str | Path, only: Sequence[str] = (), jobs: int = 0, budget: float = 0, **options: Any
+        *command: str | Path, only: str | Sequence[str] = (), jobs: int = 0, budget: float = 0, **options: Any
     ) -> None:
         from orchestrator.testing.explore.page import write_files
         from orchestrator.testing.explore.scenario import load_scenario
         from orchestrator.testing.explore.search import Search
 
         scenario = load_scenario(command, request.path.parent, **options)
-        started = Search(scenario, only=only, jobs=jobs, budget=budget)
+        started = Search(scenario, only=[only] if isinstance(only, str) else only, jobs=jobs, budget=budget)
         asyncio.run(started.run())
         write_files(report := started.report, tmp_path)
         text = f"in {scenario.folder}:\n{report.format_text()}\nreport: {tmp_path / 'report.html'}"
         if report.findings or report.problem:
-            pytest.fail(f"{report.problem}\n{text}".lstrip(), pytrace=False)
+            pytest.fail(f"{report.problem or report.findings[0][0].headline}\n{text}", pytrace=False)
         print(text)
 
     return search

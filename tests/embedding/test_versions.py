@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import datetime
+
 import pytest
 
 from orchestrator import Cluster
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import DEVICETAINTRULES
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.pki.certificates import make_ca
 from tests.embedding.manifests import WEB
 from tests.polling import wait_until
 
@@ -147,3 +150,12 @@ async def test_a_cluster_runs_without_optional_groups():
 def test_an_unknown_version_names_the_argument():
     with pytest.raises(ConfigError, match=r"version: expected a Kubernetes version from 1\.34 to 1\.38"):
         Cluster(version="1.20")
+
+
+@pytest.mark.parametrize(("version", "generation"), [("1.37", None), ("1.38", 1)])
+async def test_a_trust_bundle_has_a_generation_from_1_38_on(version, generation):
+    spec = {"trustBundle": make_ca(datetime.datetime.now(datetime.UTC)).certificate.decode()}
+    bundle = {"apiVersion": "certificates.k8s.io/v1", "kind": "ClusterTrustBundle", "metadata": {"name": "a"}}
+    async with Cluster(version=version) as cluster:
+        (created,) = await cluster.apply([bundle | {"spec": spec}])
+    assert created["metadata"].get("generation") == generation

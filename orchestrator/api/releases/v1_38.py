@@ -10,7 +10,7 @@ from functools import partial
 from orchestrator.api.features.fields import CLAIM_SPEC, EMBEDDED_SPECS, POD_SPEC
 from orchestrator.api.groups.devices.names import validate_qualified_name
 from orchestrator.api.pod.update_validation import MUTABLE_FIELDS_MESSAGE
-from orchestrator.api.strategy import Rules
+from orchestrator.api.strategy import Rules, spec_changed
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
@@ -58,6 +58,8 @@ def revise_rules(rules: Rules, gates: frozenset[str]) -> Rules:
             checks.append(partial(_check_init_container_limits, rules.kind))
     if rules.kind in EMBEDDED_SPECS[CLAIM_SPEC]:
         checks.append(partial(_check_requested_capacities, rules.kind))
+    if rules.kind == "ClusterTrustBundle":
+        rules = replace(rules, bumps_generation=spec_changed)
     warn = _warn_empty_device_selector if rules.kind == "DeviceTaintRule" else rules.warn
     return replace(rules, warn=warn, revise_errors=partial(_revise_errors, rules.kind, checks))
 

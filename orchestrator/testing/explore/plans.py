@@ -88,11 +88,19 @@ def _plan_reads(runs: Sequence[RunResult]) -> Iterator[Plan]:
 
 
 def _plan_missed_steps(steps: Sequence[Step], run: RunResult) -> Iterator[Plan]:
-    """An operator that misses step 1 has missed no change: it has never seen the objects."""
-    for step in range(2, len(steps)):
+    """The operator misses two steps, or one step that can delete objects.
+
+    An operator that misses step 1 has missed no change: it has never seen the objects.
+    """
+    for step in range(2, len(steps) + 1):
         finalizes = any(write.step == step and "metadata.finalizers" in write.fields for write in run.writes)
-        if not (finalizes and run.steps[step].terminating):
-            yield _build_plan(Perturbation.MISSED_STEP, step, f"the operator is stopped until after step {step + 1}")
+        if finalizes and run.steps[step].terminating:
+            continue
+        if steps[step - 1].action != "apply" and run.steps[step].changed:
+            yield _build_plan(Perturbation.MISSED_STEP, step, "the operator is stopped", last_step=step)
+        if step < len(steps):
+            text = f"the operator is stopped until after step {step + 1}"
+            yield _build_plan(Perturbation.MISSED_STEP, step, text, last_step=step + 1)
 
 
 def _build_plan(perturbation: Perturbation, step: int, text: str, identity: object = None, **details: Any) -> Plan:

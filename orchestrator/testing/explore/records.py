@@ -40,6 +40,7 @@ class Plan(msgspec.Struct, frozen=True):
     """One fault in ``step``: at the ``nth`` write like ``write``, or for ``resource``, as in ``jobs.batch``.
 
     An old list shows the end of ``old_step``, or with ``terminating`` the moment in it when a deletion began.
+    An operator that is stopped in ``step`` starts again after ``last_step``.
     """
 
     id: str
@@ -51,6 +52,7 @@ class Plan(msgspec.Struct, frozen=True):
     resource: str = ""
     old_step: int = 0
     terminating: bool = False
+    last_step: int = 0
 
 
 NO_FAULT = Plan("no-fault", Perturbation.NONE, "there is no fault")

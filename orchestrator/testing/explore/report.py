@@ -102,7 +102,7 @@ class Report:
         lines = [f"FAIL {first.headline}", *(details if is_upgrade else _abridge(details))]
         lines.append(f"  when {first.plan.description}")
         lines += _abridge([f"  also when {outcome.plan.description}" for outcome in others])
-        if all(outcome.plan.perturbation is Perturbation.MISSED_STEP for outcome in finding):
+        if all(outcome.plan.last_step > outcome.plan.step for outcome in finding):
             lines.append(f"  {MISSED_STEP_NOTE}")
         return "\n".join([*lines, f"  repeat: {self._format_repeat(first.plan)}"])
 

@@ -157,8 +157,8 @@ class Run:
         for number, step in enumerate(scenario.steps, 1):
             self._end_revisions.append(self._journal.revision)
             self._journal.begin_step()
-            if plan.perturbation is Perturbation.MISSED_STEP and number - plan.step in (0, 1):
-                await self._miss_step(step, is_last=number > plan.step)
+            if plan.step <= number <= plan.last_step:
+                await self._miss_step(step, is_last=number == plan.last_step)
             elif number == plan.step:
                 await self._play_faulty_step(step)
             else:

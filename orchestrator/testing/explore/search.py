@@ -62,7 +62,9 @@ class Search:
             async with asyncio.timeout(self._budget or None):
                 await self._search()
         except* TimeoutError:
-            report.notes.append(f"the budget of {self._budget:g} s has ended the search")
+            report.notes.append(
+                f"the budget of {self._budget:g} s has ended the search; a larger budget runs more plans"
+            )
         except* ExploreError as errors:
             report.error = str(errors.exceptions[0])
         finally:

@@ -93,3 +93,13 @@ def test_plans_cover_the_recurring_writes_and_the_reads_that_can_be_stale():
     expected = [*((name, nth) for name in ("crash", "lost", "rejected") for nth in (1, 2)), ("slow", 1)]
     assert list_plans(set()) == expected
     assert list_plans({"pods."}) == sorted([*expected, ("old", 1)])
+
+
+@pytest.mark.parametrize(
+    ("actions", "missed"),
+    [(["apply", "delete", "apply"], [(2, 2), (2, 3)]), (["apply", "run"], [(2, 2)]), (["apply", "apply"], [])],
+)
+def test_the_operator_misses_two_steps_or_one_step_that_can_delete(actions, missed):
+    runs = [RunResult([StepRecord(), *(StepRecord(changed={"pods."}) for _ in actions)])] * 2
+    plans = build_plans([Step(action, "a") for action in actions], runs, learn_reference(runs), rare=False)
+    assert [(plan.step, plan.last_step) for plan in plans] == missed
