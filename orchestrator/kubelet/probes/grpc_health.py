@@ -8,6 +8,7 @@ from multidict import CIMultiDict
 
 from orchestrator.api.codec import wire
 from orchestrator.http.http2.client import Http2Client
+from orchestrator.pki.client_context import create_client_context
 
 CHECK_PATH = "/grpc.health.v1.Health/Check"
 PREFIX_BYTES = 5
@@ -44,9 +45,7 @@ async def is_serving(host: str, port: int, service: str, timeout_seconds: float,
 
 def _create_tls_context() -> ssl.SSLContext:
     """As in Kubernetes, a probe verifies no certificate."""
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname = False
-    context.verify_mode = ssl.CERT_NONE
+    context = create_client_context(verify=False)
     context.set_alpn_protocols(["h2"])
     return context
 

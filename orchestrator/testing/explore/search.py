@@ -62,9 +62,7 @@ class Search:
             async with asyncio.timeout(self._budget or None):
                 await self._search()
         except* TimeoutError:
-            report.notes.append(
-                f"the budget of {self._budget:g} s has ended the search; a larger budget runs more plans"
-            )
+            report.notes.append(f"the budget of {self._budget:g} s has ended the search; raise it to run more plans")
         except* ExploreError as errors:
             report.error = str(errors.exceptions[0])
         finally:
