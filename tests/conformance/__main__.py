@@ -45,7 +45,7 @@ def parse_arguments() -> argparse.Namespace:
 
 
 @contextmanager
-def start_cluster(programs: Path, runtime: str, version: str | None) -> Iterator[Path]:
+def start_cluster(programs: Path, runtime: str, version: str | None = None) -> Iterator[Path]:
     """The kubeconfig of a new cluster with ``NODES`` nodes."""
     with tempfile.TemporaryDirectory(prefix="podium-conformance-") as folder, ExitStack() as stack:
         if runtime == "cri":
