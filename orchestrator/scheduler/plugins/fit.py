@@ -101,7 +101,8 @@ class FitScore(Score):
     def _score_utilization(self, requested: Ints, capacity: Ints) -> Ints:
         match self.scoring.strategy:
             case FitStrategy.LEAST:
-                return np.maximum(capacity - requested, 0) * MAX_SCORE // capacity
+                unused: Ints = np.maximum(capacity - requested, 0)
+                return unused * MAX_SCORE // capacity
             case FitStrategy.MOST:
                 return np.minimum(requested, capacity) * MAX_SCORE // capacity
             case FitStrategy.RATIO:
