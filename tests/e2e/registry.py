@@ -32,6 +32,7 @@ def build_image(author: str) -> tuple[bytes, dict[str, bytes]]:
         link = tarfile.TarInfo("bin/sleep")
         link.type, link.linkname = tarfile.SYMTYPE, "busybox"
         tar.addfile(link)
+        tar.addfile(tarfile.TarInfo(f"author-{author}"))  # An engine does not download a layer that it already has.
     layer = gzip.compress(buffer.getvalue(), 1)
     config = json.dumps(
         {

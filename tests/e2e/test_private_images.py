@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import subprocess
 import threading
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -56,7 +57,7 @@ def test_a_pull_secret_of_the_pod_is_used(cluster: Daemon, host: str) -> None:
 
 def test_a_slow_pull_is_explained_and_ends_well(cluster: Daemon) -> None:
     full_speed = threading.Event()
-    with serve_registry("slow", full_speed=full_speed) as host:
+    with serve_registry(uuid.uuid4().hex, full_speed=full_speed) as host:
         image = f"{host}/team/big:1"
         login = (f"--docker-server={host}", f"--docker-username={USER}", f"--docker-password={PASSWORD}")
         cluster.kubectl("create", "secret", "docker-registry", "slow", *login)

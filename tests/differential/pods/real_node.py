@@ -7,7 +7,7 @@ import os
 import shutil
 from collections import defaultdict
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
 
 import aiohttp
@@ -77,7 +77,12 @@ class RealNode:
 
     async def watch_objects(self, resource: str) -> None:
         query = {"watch": "true", "timeoutSeconds": "86400"}
-        async with self.session.get(f"{PREFIX}/{resource}", params=query, raise_for_status=True) as response:
+        async with AsyncExitStack() as stack:
+            response = await stack.enter_async_context(
+                self.session.get(f"{PREFIX}/{resource}", params=query, raise_for_status=True)
+            )
+            # An orderly end of TLS waits for the server, and the event loop could end first.
+            stack.callback(response.connection.transport.abort)
             async for line in response.content:
                 change = orjson.loads(line)
                 obj = change["object"]
