@@ -59,19 +59,27 @@ def validate_ingress(obj: Object) -> list[FieldError]:
         for number, host in enumerate(tls.get("hosts") or ()):
             errors.extend(_validate_host(host, path.child("hosts").index(number)))
         errors.extend(_validate_optional_name(tls, "secretName", path, check_dns_subdomain))
-    if (name := spec.get("ingressClassName")) is not None:
-        errors.extend(invalid(_SPEC.child("ingressClassName"), name, text) for text in check_dns_subdomain(name))
+    errors.extend(_validate_optional_name(spec, "ingressClassName", _SPEC, check_dns_subdomain))
     return errors
 
 
+def validate_ingress_update(new: Object, old: Object) -> list[FieldError]:
+    """Refuses an empty class name, unless an earlier release has stored it."""
+    name, old_name = ((obj.get("spec") or {}).get("ingressClassName") for obj in (new, old))
+    if name != "" or old_name == "":
+        return []
+    return [invalid(_SPEC.child("ingressClassName"), name, text) for text in check_dns_subdomain(name)]
+
+
 def validate_new_ingress(obj: Object) -> list[FieldError]:
-    """Validates that a new Ingress's legacy class annotation equals ``ingressClassName`` if both are set."""
+    """Validates that ``ingressClassName`` is not empty, and equals the legacy class annotation if both are set."""
+    errors = validate_ingress_update(obj, {})
     annotation = (obj["metadata"].get("annotations") or {}).get(_CLASS_ANNOTATION)
     name = (obj.get("spec") or {}).get("ingressClassName")
     if None in (annotation, name) or annotation == name:
-        return []
+        return errors
     text = "must match `ingressClassName` when both are specified"
-    return [invalid(Path("annotations").child(_CLASS_ANNOTATION), annotation, text)]
+    return [*errors, invalid(Path("annotations").child(_CLASS_ANNOTATION), annotation, text)]
 
 
 def validate_ingress_status(new: Object, old: Object) -> list[FieldError]:

@@ -163,3 +163,10 @@ async def test_a_refused_create_says_that_the_existing_object_is_being_deleted()
         await api.delete("configmaps", "a")
         response = await api.create("configmaps", obj)
     assert body_of(response)["message"] == 'object is being deleted: configmaps "a" already exists'
+
+
+@pytest.mark.parametrize(("stored_class", "is_refused"), [("", False), ("nginx", True)])
+def test_only_an_ingress_that_was_stored_with_an_empty_class_name_can_keep_it(stored_class, is_refused):
+    old = {"spec": {"ingressClassName": stored_class, "rules": [{"host": "a.example.com"}]}}
+    new = {"spec": {"ingressClassName": "", "rules": [{"host": "b.example.com"}]}}
+    assert bool(list_errors("networking.k8s.io/v1", "Ingress", new, old)) == is_refused
