@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import calendar
 import copy
+from itertools import product
 from typing import Any
 
 import pytest
@@ -231,3 +233,13 @@ def test_a_schema_too_deep_is_an_error_and_no_crash() -> None:
     for _ in range(5000):
         deep = {"not": deep}
     assert decode_crd(deep).errors == ["exceeded max depth of 100 objects"]
+
+
+@pytest.mark.parametrize("year", [2026, 2028, 2100])
+def test_a_time_passes_without_the_slow_decoder_on_every_day_and_on_no_other(year: int) -> None:
+    pod_type = load_schema().type("", "v1", "Pod")
+    for month, day in product(range(14), range(33)):
+        pod = {"metadata": {"creationTimestamp": f"{year}-{month:02}-{day:02}T03:04:05Z"}}
+        result = check_and_prune(pod, pod_type)
+        exists = 1 <= month <= 12 and 1 <= day <= calendar.monthrange(year, month)[1]
+        assert (result.obj is pod, not result.errors) == (exists, exists), pod
