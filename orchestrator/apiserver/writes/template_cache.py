@@ -20,6 +20,7 @@ from collections.abc import Hashable
 
 import msgspec
 
+from orchestrator.api.codec.type_check import match_canonical_micro_time
 from orchestrator.api.groups.core.events import MAX_FIELD_BYTES, MAX_NOTE_BYTES
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.meta import generate_name
@@ -54,7 +55,6 @@ _RENEWAL_PREFIX = _encode({"spec": {"renewTime": ""}})[:-1]
 """The MessagePack prefix of a patch that sets only ``spec.renewTime``."""
 _FIND_TIMESTAMPS = re.compile(rb"\xa4time\xb4(.{20})", re.DOTALL).findall
 """The times in encoded managed fields."""
-_MATCH_FRACTION = re.compile(r"\.\d{6}Z", re.ASCII).fullmatch
 
 
 class _OwnerReference(msgspec.Struct):
@@ -93,10 +93,10 @@ def _meets_status_preconditions(
 def _meets_lease_preconditions(
     call: Call, current: Value | None, _metadata: MetadataFields, placeholders: list[str]
 ) -> bool:
-    """Whether the patch only sets ``renewTime``, to a new value within the current second."""
+    """Whether the patch only sets ``renewTime``, to a new value. A busy server gets renewals that are seconds old."""
     timestamp, _, previous_timestamp, *_ = placeholders
-    is_now = timestamp[:19] == rfc3339(call.now)[:-1] and bool(_MATCH_FRACTION(timestamp[19:]))
-    return is_now and timestamp != previous_timestamp and call.request.body.startswith(_RENEWAL_PREFIX)
+    is_valid = match_canonical_micro_time(timestamp) is not None
+    return is_valid and timestamp != previous_timestamp and call.request.body.startswith(_RENEWAL_PREFIX)
 
 
 def _meets_event_preconditions(

@@ -235,15 +235,16 @@ async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
         assert (await renew("n1", timestamp="soon")).code == 422
 
 
-async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(hits: list[str]) -> None:
+@pytest.mark.parametrize("queued_seconds", [0, 3])
+async def test_a_template_of_renewals_outlives_the_second_in_which_it_was_made(hits, queued_seconds) -> None:
     async with start_api_server(clock=FixedStartClock()) as api:
         await api.create("leases", {"metadata": {"name": "n1"}, "spec": {"holderIdentity": "n1"}})
         for count in range(6):
             await api.system.clock.sleep(10.0)
             now = api.system.clock.time()
-            await api.patch("leases", "n1", {"spec": {"renewTime": rfc3339_micro(now)}})
+            await api.patch("leases", "n1", {"spec": {"renewTime": rfc3339_micro(now - queued_seconds)}})
             lease = await api.get("leases", "n1")
-            assert lease["spec"]["renewTime"] == rfc3339_micro(now)
+            assert lease["spec"]["renewTime"] == rfc3339_micro(now - queued_seconds)
             assert [entry["time"] for entry in lease["metadata"]["managedFields"]] == [rfc3339(now)]
             assert len(hits) == max(0, count - 1)
 
