@@ -10,7 +10,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import NAMESPACES, PODS
-from orchestrator.controllers.accounts.quota_usage import compute_usage
+from orchestrator.controllers.accounts.quota_usage import UsageCounter
 from tests.controllers.manifests import (
     LABELS,
     build_container,
@@ -56,7 +56,19 @@ def test_a_pod_that_is_stuck_terminating_frees_its_quota(now: float, used: str) 
     pod = build_pod() | {
         "metadata": {"name": "web", "deletionTimestamp": rfc3339(1000), "deletionGracePeriodSeconds": 30}
     }
-    assert compute_usage({"hard": {"pods": "1"}}, {"pods": [view(pod)]}, now) == {"pods": used}
+    assert UsageCounter({"hard": {"pods": "1"}}).count_usage({"pods": [view(pod)]}, now) == {"pods": used}
+
+
+def test_a_recount_follows_a_pod_that_is_resized_finishes_or_is_replaced() -> None:
+    counter = UsageCounter({"hard": {"requests.cpu": "9"}})
+
+    def count(cpu: str, uid: str = "a", generation: int = 1, phase: str = "Running") -> str:
+        metadata = {"name": "web", "uid": uid, "generation": generation}
+        pod = build_pod(containers=[build_container(cpu=cpu)]) | {"metadata": metadata, "status": {"phase": phase}}
+        return counter.count_usage({"pods": [view(pod)]}, 0.0)["requests.cpu"]
+
+    assert [count("1"), count("1"), count("2", generation=2)] == ["1", "1", "2"]
+    assert [count("3", "b"), count("4", "c"), count("4", "c", phase="Failed")] == ["3", "4", "0"]
 
 
 def test_resources_that_are_still_allocated_are_charged() -> None:

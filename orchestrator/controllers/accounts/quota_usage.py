@@ -18,6 +18,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.pods import is_pod_active
 
 SCOPED_KINDS = {"pods": "Pod", "persistentvolumeclaims": "PersistentVolumeClaim"}
 """The kinds that quotas may have scopes for."""
@@ -40,16 +41,42 @@ def get_counted_resource(name: str) -> str:
     return ""
 
 
-def compute_usage(spec: Object, objects: Mapping[str, Iterable[View]], now: float) -> dict[str, str]:
-    """The usage of each limit of the quota with this ``spec``. ``objects`` are those of its namespace, by resource."""
-    totals = {name: Quantity(0) for name in spec.get("hard") or () if get_counted_resource(name)}
-    for resource, views in objects.items():
-        for view in views:
-            if is_in_quota_scope(spec, SCOPED_KINDS.get(resource, ""), view.spec, view.status):
-                for name, amount in _compute_object_usage(resource, view, now).items():
-                    if name in totals:
-                        totals[name] += amount
-    return {name: str(total) for name, total in totals.items()}
+class UsageCounter:
+    """Counts the usage of the quota with this ``spec``.
+
+    The usage of a running pod whose spec has never changed is constant, so later counts reuse it.
+    """
+
+    def __init__(self, spec: Object) -> None:
+        self.spec = spec
+        self._names = [name for name in spec.get("hard") or () if get_counted_resource(name)]
+        self._usage_by_pod: dict[str, Usage] = {}
+
+    def count_usage(self, objects: Mapping[str, Iterable[View]], now: float) -> dict[str, str]:
+        """The usage of each limit. ``objects`` are those of the quota's namespace, by resource."""
+        totals = dict.fromkeys(self._names, Quantity(0))
+        previous, self._usage_by_pod = self._usage_by_pod, {}
+        for resource, views in objects.items():
+            for view in views:
+                is_constant = resource == "pods" and _has_constant_usage(view)
+                usage = previous.get(view.uid) if is_constant else None
+                if usage is None:
+                    usage = self._measure_object(resource, view, now)
+                if is_constant:
+                    self._usage_by_pod[view.uid] = usage
+                for name, amount in usage.items():
+                    totals[name] += amount
+        return {name: str(total) for name, total in totals.items()}
+
+    def _measure_object(self, resource: str, view: View, now: float) -> Usage:
+        if not is_in_quota_scope(self.spec, SCOPED_KINDS.get(resource, ""), view.spec, view.status):
+            return {}
+        usage = _compute_object_usage(resource, view, now)
+        return {name: usage[name] for name in self._names if name in usage}
+
+
+def _has_constant_usage(pod: View) -> bool:
+    return pod.generation == 1 and is_pod_active(pod)
 
 
 def _compute_object_usage(resource: str, view: View, now: float) -> Usage:

@@ -28,7 +28,7 @@ from orchestrator.client.requests import update_status
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import PartDecoder, View
-from orchestrator.controllers.accounts.quota_usage import compute_usage, get_counted_resource
+from orchestrator.controllers.accounts.quota_usage import UsageCounter, get_counted_resource
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import Outcome, list_failed_writes, requeue_after, retry
@@ -51,6 +51,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
         super().__init__(*args, **options)
         self._kinds = {kind.label: kind for kind in COUNTED_KINDS}
         self._watched_custom_kinds: set[Kind] = set()
+        self._counters: dict[str, UsageCounter] = {}
 
     def watches(self) -> list[WatchedKind]:
         counted = [
@@ -81,6 +82,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
     async def reconcile(self, key: str) -> Outcome:
         quota = self.cache(RESOURCEQUOTAS).get_key(key)
         if quota is None:
+            self._counters.pop(key, None)
             return Outcome()
         hard: Object = quota.spec.get("hard") or {}
         objects: dict[str, list[View]] = {}
@@ -93,7 +95,9 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
             else:
                 self.expect(key, kind, quota.revision)
                 return requeue_after(self.pace_seconds)
-        status = {"hard": hard, "used": compute_usage(quota.spec, objects, self.now())}
+        if key not in self._counters or self._counters[key].spec != quota.spec:
+            self._counters[key] = UsageCounter(quota.spec)
+        status = {"hard": hard, "used": self._counters[key].count_usage(objects, self.now())}
         if status != quota.status:
             failures = list_failed_writes(
                 await self.write(key, RESOURCEQUOTAS, [update_status(RESOURCEQUOTAS, quota, status)])
