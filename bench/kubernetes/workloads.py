@@ -13,7 +13,7 @@ from orchestrator.bench.burner.job import LoadOptions
 from orchestrator.bench.burner.results import JobResult
 from orchestrator.bench.burner.run import CLIENT, RunOptions
 from orchestrator.bench.failure import BenchmarkError
-from orchestrator.cli.bench.job_file import execute_run
+from orchestrator.cli.bench.job_file import execute_run, prepare_run
 
 ROOT = Path(__file__).parents[2]
 CONNECTIONS = 16
@@ -60,7 +60,7 @@ class JobWorkload:
             server_pids={str(pid): pid for pid in server.pids},
         )
         time.sleep(SETTLE_SECONDS)
-        report = execute_run(options)
+        report = execute_run(options, prepare_run(options))
         if report.errors:
             raise BenchmarkError(f"{self.file}: {report.errors[0]}")
         return report.jobs
