@@ -22,7 +22,7 @@ from orchestrator.private_files import write_private_file
 @asynccontextmanager
 async def serve_cluster(config: ClusterConfig, directory: Path) -> AsyncIterator[ClusterRuntime]:
     """Run a cluster on a free port. Its state and its file ``kubeconfig`` are in ``directory``."""
-    if config.place and not hasattr(os, "fork"):
+    if config.workers and not hasattr(os, "fork"):
         raise ConfigError("place", "worker processes need Linux or macOS; on Windows, run the benchmark in WSL 2")
     port = find_free_port()
     config = replace(config, data_dir=directory, listen=("127.0.0.1", port))

@@ -63,6 +63,8 @@ def format_summary(status: Object) -> str:
         format_count(nodes.get("total", 0), "node"),
         format_count(status.get("pods", 0), "pod"),
     ]
+    if status.get("processes", 1) > 1:
+        parts.append(f"{status['processes']} processes")
     return " · ".join(parts)
 
 

@@ -77,7 +77,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--store", metavar="URL", help="etcd://HOST:PORT[,...]: keep the state in an etcd that runs")
     parser.add_argument(
-        "--place", metavar="PART=PROCESS,...", help="run components in worker processes, as scheduler=worker"
+        "--place",
+        metavar="PART=PROCESS,...",
+        help="run components in worker processes, as scheduler=worker, or none (default: one worker from 100 nodes on)",
     )
     parser.add_argument(
         "--join", type=Path, metavar="DIR", help="be the member whose directory podium store member add has made"

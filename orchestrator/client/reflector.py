@@ -16,6 +16,7 @@ from typing import Any, NamedTuple, assert_never
 
 from actors import Actor, Down, ReceiveTimeout, Tell
 from actors.exit import Exit
+from actors.remoting.errors import DISCONNECTED
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.client import requests
@@ -118,6 +119,8 @@ class Reflector(Actor):
                 await self._reopen_watch(message.message)
             case WatchEnded():
                 self._on_watch_ended(message)
+            case Down() if message.reason == DISCONNECTED and self.context.system.remoting.gateway is not None:
+                pass  # This worker process has lost its daemon, and is about to end.
             case Down():
                 await self._reopen_watch(str(message))
             case ReceiveTimeout():

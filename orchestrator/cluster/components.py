@@ -43,12 +43,7 @@ from orchestrator.cluster.metrics import MeasureNow
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.nodes.factory import NodeFactory
-from orchestrator.cluster.placement import (
-    CONTROLLERS_BY_PART,
-    KUBELET_PREFIX,
-    format_worker_node_name,
-    list_worker_processes,
-)
+from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, format_worker_node_name
 from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
@@ -154,8 +149,7 @@ class ComponentFactory:
 
     async def collect_degradations(self, is_starting: bool = False) -> DegradationsByName:
         """The degradations of this process and of its worker processes."""
-        processes = list_worker_processes(self._config.place.values())
-        workers = [format_worker_node_name(self._home, process) for process in processes]
+        workers = [format_worker_node_name(self._home, process) for process in self._config.workers]
         return await add_worker_degradations(self._system, workers, self.group_degradations(is_starting))
 
     def get_factory(self, part: str) -> ActorFactory | None:

@@ -95,7 +95,11 @@ class ClusterConfig:
     """A file with the keys that encrypt Secrets on disk. A missing file is created. By default, nothing is encrypted.
     """
     place: dict[str, str] = field(default_factory=dict)
-    """The components that run in worker processes, such as ``scheduler: worker``. By default, there is one process."""
+    """The components that run in worker processes, such as ``scheduler: worker``, or ``none`` for one process.
+
+    By default, a daemon with 100 nodes or more runs its controllers and its scheduler in a worker process, if a second
+    core is free at the start and the daemon is not one of several members.
+    """
     apiserver: dict[str, Any] = field(default_factory=dict)
     """Settings of the API server, named like the flags of kube-apiserver."""
     kubelet: dict[str, Any] = field(default_factory=dict)
@@ -148,6 +152,11 @@ class ClusterConfig:
     """The ``HOST:PORT`` of a registry for development images, which the daemon announces to Tilt and Skaffold."""
     dns: dict[str, dict[str, list[str]]] = field(default_factory=dict, kw_only=True)
     """Additions to cluster DNS: ``hosts`` maps names to addresses, and ``forward`` maps zones to name servers."""
+
+    @property
+    def workers(self) -> list[str]:
+        """The names of the worker processes."""
+        return list(dict.fromkeys(filter(None, self.place.values())))
 
     def __post_init__(self) -> None:
         if self.place:

@@ -1,12 +1,13 @@
 """Assigns components to processes: ``scheduler=worker`` runs the scheduler in the worker process ``worker``.
 
 Every component except the store and the API server can be placed. Components that are not placed run in the daemon's
-process.
+process. Without any placement, the daemon and the benchmarks choose one when they start.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+import os
+from collections.abc import Callable, Mapping
 
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.controllers.registry import CONTROLLERS
@@ -28,10 +29,26 @@ PART_SPELLINGS = {"door": "http-server"}
 """The documented spelling in ``--place`` of each component whose actor has another name. Both are accepted."""
 GROUPS = {"controllers": CONTROLLER_PARTS, "all": PARTS}
 """Names that each stand for a group of components in ``--place``."""
+ONE_PROCESS = "none"
+"""The value of ``--place`` that assigns every component to the daemon's process, whose name is ""."""
+AUTOMATIC_PLACEMENT = dict.fromkeys(("scheduler", *CONTROLLER_PARTS), "worker")
+"""The kubelets stay in the daemon's process, because simulated containers would end with a worker process. So does the
+HTTP server: in another process, it serves reads and unchanged applies more slowly."""
+LARGE_CLUSTER_NODES = 100
+MIN_FREE_CORES = 1.5
+
+
+def choose_placement(place: dict[str, str], nodes: int, measure_free_cores: Callable[[], float]) -> dict[str, str]:
+    """``place`` if it is set, and else the automatic placement if the cluster is large and a second core is free."""
+    if place or nodes < LARGE_CLUSTER_NODES or not hasattr(os, "fork") or measure_free_cores() < MIN_FREE_CORES:
+        return place
+    return dict(AUTOMATIC_PLACEMENT)
 
 
 def parse_placement(text: str) -> dict[str, str]:
-    """Parse ``component=process,...``. Raises ConfigError."""
+    """Parse ``component=process,...`` or ``none``. Raises ConfigError."""
+    if text.strip() == ONE_PROCESS:
+        return dict.fromkeys(PARTS, "")
     return validate_placement(dict(_parse_assignment(item.strip()) for item in text.split(",") if item.strip()))
 
 
@@ -43,23 +60,18 @@ def validate_placement(placed: Mapping[str, str]) -> dict[str, str]:
         process = placed[part]
         if part not in (*PARTS, *parts_by_spelling, *GROUPS):
             raise ConfigError("place", f"expected one of {', '.join([*GROUPS, *parts_by_spelling])}, found {part!r}")
-        if not process.replace("-", "").isalnum() or process == "podium":
+        if process != "" and (not process.replace("-", "").isalnum() or process == "podium"):
             raise ConfigError("place", f"expected the name of a worker process for {part}, found {process!r}")
         process_by_part.update(dict.fromkeys(GROUPS.get(part, (parts_by_spelling.get(part, part),)), process))
-    if len(list_worker_processes(process_by_part.values())) > MAX_WORKERS:
+    if len(set(process_by_part.values()) - {""}) > MAX_WORKERS:
         raise ConfigError("place", f"expected at most {MAX_WORKERS} worker processes")
     return process_by_part
 
 
-def list_worker_processes(processes: Iterable[str]) -> list[str]:
-    """The distinct worker processes, in order of first use."""
-    return list(dict.fromkeys(processes))
-
-
 def _parse_assignment(item: str) -> tuple[str, str]:
     part, equals, process = item.partition("=")
-    if not equals:
-        raise ConfigError("place", f"expected PART=PROCESS, found {item!r}")
+    if not equals or not process:
+        raise ConfigError("place", f"expected PART=PROCESS or {ONE_PROCESS}, found {item!r}")
     return part, process
 
 

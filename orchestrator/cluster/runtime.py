@@ -29,6 +29,7 @@ from actors import (
     one_for_one,
     rest_for_one,
 )
+from actors.remoting.limits import Limits
 from actors.remoting.placement import Placed
 from actors.remoting.process import NodeProcess
 from actors.system import Tap
@@ -61,12 +62,7 @@ from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.metrics import UsageCollector
 from orchestrator.cluster.nodes.fleet import SimulatedNodeManager
 from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
-from orchestrator.cluster.placement import (
-    KUBELET_PREFIX,
-    format_controller_part,
-    format_worker_node_name,
-    list_worker_processes,
-)
+from orchestrator.cluster.placement import KUBELET_PREFIX, format_controller_part, format_worker_node_name
 from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
 from orchestrator.cluster.status_report import StatusReportBuilder, StatusReporter
 from orchestrator.controllers.registry import CONTROLLERS
@@ -92,6 +88,9 @@ SERVER_LATER = 4096
 """The maximum number of requests that one server actor handles at the same time."""
 EVENTS_MAILBOX = Mailbox(capacity=65_536, overflow=drop_oldest)
 """The mailbox of an event writer. When it is full, the oldest Events are dropped."""
+WORKER_LIMITS = Limits(silence_seconds=120.0)
+"""The limits of a cluster whose only peers are its worker processes. The end of a process is noticed at once. Silence
+means that a process hangs or is merely busy, and a restart would give a busy process even more work."""
 EVENT_SOURCES = {
     "scheduler": "default-scheduler",
     "controllers": "controller-manager",
@@ -109,6 +108,8 @@ class ClusterRuntime:
     """Admission plugins of the API server, besides the built-in ones."""
     is_daemon = False
     """Whether the cluster is a daemon's, which has the add-ons of kind and k3d. Set it before the start."""
+    relays_faults = False
+    """Whether worker processes take their faults from this process."""
 
     def __init__(
         self,
@@ -135,6 +136,7 @@ class ClusterRuntime:
             intensity=RESTARTS,
             given_up=lambda ref, exit: None,  # A component that crashes too often is logged; the others go on.
             network=peering.network if peering else None,
+            limits=None if self.config.member else WORKER_LIMITS,
         )
         self.peers: PeerSettings | None = None
         """How a member reaches the other members; None in a cluster of one. It may be changed before the start."""
@@ -267,7 +269,7 @@ class ClusterRuntime:
 
         Call this once the API server runs and, with ``placed``, once the worker process runs too.
         """
-        if self.config.listen is not None and placed is ("door" in self.config.place):
+        if self.config.listen is not None and placed is bool(self.config.place.get("door")):
             self._before_listen()
             await self.system.spawn(self._build_component_spec("door", "door"))
 
@@ -370,9 +372,7 @@ class ClusterRuntime:
 
     def _build_workers_supervisor(self) -> Supervisor:
         """The worker processes."""
-        return build_supervisor(
-            one_for_one, *map(self._build_worker_spec, list_worker_processes(self.config.place.values()))
-        )
+        return build_supervisor(one_for_one, *map(self._build_worker_spec, self.config.workers))
 
     def _build_control_plane_supervisor(self) -> Supervisor:
         controller_specs = (
@@ -525,7 +525,7 @@ class ClusterRuntime:
         factory = self.components.get_factory(component)
         assert factory is not None, "only what the cluster has is kept"
         process = self.config.place.get(part)
-        if process is None:
+        if not process:
             return build_component_spec(factory, name)
         return build_component_spec(
             Placed, name, self._format_worker_node_name(process), "orchestrator.daemon.worker:member", component
@@ -540,6 +540,7 @@ class ClusterRuntime:
         worker_info = {
             "kernel": self.config.kernel,
             "is_daemon": self.is_daemon,
+            "faults": self.relays_faults,
             "reachable": self.network.services_reachable,
             "node_network": str(self.network.node_network or ""),
             "node_ipv6_network": str(self.network.node_ipv6_network or ""),
@@ -559,6 +560,9 @@ class ClusterRuntime:
 
     def _format_worker_node_name(self, process: str) -> str:
         return format_worker_node_name(self.system.name, process)
+
+    def _list_worker_nodes(self) -> list[str]:
+        return [self._format_worker_node_name(process) for process in self.config.workers]
 
     def _build_metrics_supervisor(self) -> Supervisor:
         names, joined, find = self._local_nodes, self._joined_nodes, self._kubelet_ref_lookup
@@ -595,7 +599,6 @@ class ClusterRuntime:
 
     def _build_reporter_spec(self) -> ChildSpec:
         renewer = self.system.ref(renewal.ACTOR_NAME) if self._build_renewer_specs() else None
-        workers = [self._format_worker_node_name(name) for name in list_worker_processes(self.config.place.values())]
         report = StatusReportBuilder(
             self.system,
             self.store,
@@ -603,7 +606,7 @@ class ClusterRuntime:
             self.system.clock,
             renewer,
             self.components.group_degradations,
-            workers,
+            self._list_worker_nodes(),
             self.config.data_dir,
         )
         return build_component_spec(lambda: StatusReporter(report), "report")

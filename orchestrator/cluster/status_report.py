@@ -136,6 +136,7 @@ class StatusReportBuilder:
             "version": __version__,
             "cluster": describe_identity(*read_identity(self._data_dir)),
             "uptimeSeconds": round(now - self._started_at, 3),
+            "processes": 1 + len(self._workers),
             "revision": store.revision,
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},
             "unready": [*unready, *find_nodes_under_pressure(nodes)][:MAX_UNREADY],

@@ -25,6 +25,7 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.host.ports import open_listener
 from orchestrator.cluster.host.privileges import may_change_network
@@ -165,11 +166,11 @@ def _raise_file_limit() -> None:
 
 
 def _choose_cluster_class(config: ClusterConfig) -> type[ClusterRuntime]:
-    """The cluster class, with or without fault injection, which needs a cluster in one process. Raises StartError."""
-    single_process = not config.place and not config.member
-    if config.faults and not single_process:
-        raise StartError("the setting faults needs a cluster in one process, found place or members")
-    if config.faults or (config.faults is None and single_process and config.runtime == "simulated"):
+    """The cluster class, with or without fault injection. Raises StartError."""
+    supports_faults = not config.place.get("door") and not config.member
+    if config.faults and not supports_faults:
+        raise StartError("the setting faults cannot be combined with members, or with a placed http-server")
+    if config.faults or (config.faults is None and supports_faults and config.runtime == "simulated"):
         from orchestrator.embedding.daemon import FaultyDaemon
 
         return FaultyDaemon
@@ -193,6 +194,7 @@ async def serve_cluster(
 
     ``wait_for_keys`` waits for the keys that a child process creates.
     """
+    from orchestrator.cluster.placement import choose_placement
     from orchestrator.daemon.health_publisher import start_health_publisher
     from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher
 
@@ -202,7 +204,10 @@ async def serve_cluster(
     wait_for_keys()
     check = await check_succession(config)
     pki, kubeconfigs = _load_keys(config, directory), KubeconfigPublisher(directory)
-    cluster = _choose_cluster_class(config)(config, pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
+    place = config.place if config.member else choose_placement(config.place, config.nodes, measure_free_cores)
+    cluster = _choose_cluster_class(config)(
+        replace(config, place=place), pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig)
+    )
     cluster.is_daemon = True
     with explain_start_errors(cluster.system, directory, StartError):
         if not await start_cluster(cluster, control, check):

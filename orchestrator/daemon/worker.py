@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from actors import Actor, Ref, Supervisor, System, one_for_one
 from orchestrator.client.client import Client
@@ -17,14 +17,23 @@ from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.placement import KUBELET_PREFIX
 from orchestrator.cluster.renewal import KeyRenewer
 from orchestrator.cluster.specs import RESTARTS, build_component_spec
 from orchestrator.cluster.status_report import WORKER_REPORTER, WorkerReporter
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.embedding.injection.worker_faults import WORKER_FAULTS_PATH, WorkerFaultActor, WorkerFaults
 
 
-async def set_up(system: System, home: str, document: dict[str, Any], daemon_info: dict[str, Any]) -> ComponentFactory:
+class Worker(NamedTuple):
+    """What the components of a worker process share. ``faults`` is None if the daemon accepts no faults."""
+
+    components: ComponentFactory
+    faults: WorkerFaults | None
+
+
+async def set_up(system: System, home: str, document: dict[str, Any], daemon_info: dict[str, Any]) -> Worker:
     """Prepare this process for components.
 
     ``document`` has the settings; ``daemon_info`` has the values that only the daemon knows.
@@ -37,14 +46,20 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         pki = load_or_create_pki(config, daemon_info["url"], time.time())
         await system.spawn(build_component_spec(partial(KeyRenewer, config, pki), "certificates"))
     informers = await system.spawn(Supervisor(one_for_one, RESTARTS), name="informers")
+    faults = WorkerFaults(system, home) if daemon_info["faults"] else None
 
     async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
-        return await system.spawn(build_component_spec(make, name), parent=informers)
+        def create_informer() -> Actor:
+            kind = name.removeprefix("informer-")
+            return make() if faults is None else faults.wrap_watcher(make(), kind, f"informers/{name}")
+
+        return await system.spawn(build_component_spec(create_informer, name), parent=informers)
 
     mailboxes = MailboxTransportFactory(system.ref("server/apiserver", home))
 
     def client_for(identity: Identity) -> Client:
-        return Client(mailboxes.create_transport(identity))
+        transport = mailboxes.create_transport(identity)
+        return Client(transport if faults is None else faults.wrap_transport(transport, identity))
 
     components = ComponentFactory(
         system,
@@ -54,6 +69,10 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         spawn_informer=spawn_informer,
         pki=pki,
     )
+    if faults is not None:
+        await system.spawn(
+            build_component_spec(WorkerFaultActor, WORKER_FAULTS_PATH, faults, components.nodes.simulation)
+        )
     await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
     group_degradations = partial(components.group_degradations, is_starting=True)  # The daemon checks the rest.
     await system.spawn(build_component_spec(WorkerReporter, WORKER_REPORTER, group_degradations))
@@ -70,11 +89,16 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         await system.spawn(build_component_spec(restorer, "restorer"))
     if daemon_info["kubelets"]:
         await components.nodes.prepare()
-    return components
+    return Worker(components, faults)
 
 
-def member(components: ComponentFactory, part: str) -> Actor:
+def member(worker: Worker, part: str) -> Actor:
     """Create the component ``part`` in this worker process, at the request of its proxy in the daemon's process."""
+    components, faults = worker
     factory = components.get_factory(part)
     assert factory is not None, "only what the cluster has is placed"
-    return factory()
+    if faults is None or not part.startswith(KUBELET_PREFIX):
+        return factory()
+    node = part.removeprefix(KUBELET_PREFIX)
+    components.nodes.simulation.set_clock_skew(node, faults.state.clock_skews.get(node, 0.0))
+    return faults.wrap_watcher(factory(), f"{node}/pods", f"nodes/{node}")

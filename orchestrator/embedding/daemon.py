@@ -2,20 +2,29 @@
 
 from __future__ import annotations
 
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import cached_property
 from typing import Any
 
 from aiohttp import web
 
+from actors import Down, Ref, child
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.client.protocol import ApiRequest, Response
+from orchestrator.cluster.runtime import SERVER_LATER, SERVER_MAILBOX
+from orchestrator.cluster.specs import RESTART_BACKOFF
 from orchestrator.embedding.errors import TimeIsReal
+from orchestrator.embedding.faults import FailStarts, Fault, Heal, Kill
 from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 from orchestrator.embedding.injection.injector import Faults
+from orchestrator.embedding.injection.relay import RELAY_PATH, FaultRelay, FaultState, RelayedWatches
+from orchestrator.embedding.injection.worker_faults import WORKER_FAULTS_PATH, SetFaultState
+
+WORKER_SECONDS = 60.0
+"""How long a busy worker process may take to put a fault into effect."""
 
 
 class DaemonServer(EmbeddedServer):
@@ -33,10 +42,11 @@ class DaemonServer(EmbeddedServer):
 
 
 class FaultyDaemon(FaultyCluster):
-    """A daemon's cluster with fault injection. It runs in real time."""
+    """A daemon's cluster with fault injection. It runs in real time, and may have worker processes."""
 
     http_server_type = DaemonServer
     virtual = False
+    relays_faults = True
 
     @cached_property
     def faults(self) -> Faults:
@@ -50,3 +60,40 @@ class FaultyDaemon(FaultyCluster):
         server = super().make_http_server(*args, **options)
         server.switches = ClusterControlRoutes(self, self.take_fault_warnings)
         return server
+
+    async def _start_api(self) -> None:
+        await super()._start_api()
+        if self.config.workers:
+            watches: RelayedWatches = {}
+            parts = (lambda identity: self.client_for(identity).transport, self._read_fault_state, watches)
+            await self.system.spawn(
+                child(
+                    lambda: FaultRelay(*parts),
+                    name=RELAY_PATH,
+                    mailbox=SERVER_MAILBOX,
+                    backoff=RESTART_BACKOFF,
+                    later=SERVER_LATER,
+                )
+            )
+
+    def is_actor_path(self, path: str) -> bool:
+        return super().is_actor_path(path) or (bool(self.config.workers) and _is_informer_path(path))
+
+    async def inject(self, fault: Fault) -> bool:
+        """Also puts ``fault`` into effect in the worker processes. Each process has informers of its own."""
+        done = await super().inject(fault)
+        for worker in self._list_worker_nodes():
+            actor: Ref[SetFaultState | Kill | FailStarts | Heal] = self.system.ref(WORKER_FAULTS_PATH, worker)
+            with suppress(Down):  # A worker process that restarts reads the state itself.
+                await actor.ask(SetFaultState(self._read_fault_state()), WORKER_SECONDS)
+                if isinstance(fault, Heal) or (isinstance(fault, Kill | FailStarts) and _is_informer_path(fault.path)):
+                    done |= await actor.ask(fault, WORKER_SECONDS)
+        return done
+
+    def _read_fault_state(self) -> FaultState:
+        skews = self.node_factory.simulation.list_clock_skews()
+        return FaultState(not self.links.is_healthy, self.links.lags, sorted(self.off), skews, self._pull_errors)
+
+
+def _is_informer_path(path: str) -> bool:
+    return path.partition("/")[0] == "informers"

@@ -46,6 +46,8 @@ def test_the_report_begins_with_the_rates_and_sums_the_costs_below_one_percent()
         for phase, rate in (("ready", 1200), ("deleted", 30), ("ready", 1500))
     ]
     cell = {"pods": 5, "nodes": 2, "deployments": 1, "normal_events": True}
-    lines = [" ".join(line.split()) for line in format_report({"cell": cell, "rounds": rounds}).splitlines()]
+    report = format_report({"cell": cell, "processes": 2, "rounds": rounds})
+    lines = [" ".join(line.split()) for line in report.splitlines()]
+    assert lines[0] == "5 pods on 2 nodes, 1 Deployments, 2 processes"
     assert lines[1:3] == ["ready: 1,200.0, 1,500.0 pods per second", "deleted: 30.0 pods per second"]
     assert lines[-3:] == ["store 98.0", "kubelet 1.1", "2 below 1% 0.9"]

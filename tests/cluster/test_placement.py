@@ -16,7 +16,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, parse_placement
+from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, choose_placement, parse_placement
 from orchestrator.embedding import Cluster
 from tests.cluster.objects import walk_tree
 from tests.polling import wait_until
@@ -181,6 +181,24 @@ def test_a_placement_is_parsed_and_validated() -> None:
             parse_placement(wrong)
     with pytest.raises(ConfigError, match="found 'apiserver'"):
         ClusterConfig(place={"apiserver": "w"})
+
+
+@pytest.mark.parametrize(
+    ("place", "nodes", "free_cores", "workers"),
+    [
+        ("", 100, 1.9, ["worker"]),
+        ("", 99, 64.0, []),
+        ("", 5000, 1.2, []),
+        ("none", 5000, 64.0, []),
+        ("dns=names", 5000, 64.0, ["names"]),
+        ("dns=names", 1, 0.0, ["names"]),
+    ],
+)
+def test_a_large_cluster_gets_a_worker_if_a_core_is_free_and_nothing_is_placed(place, nodes, free_cores, workers):
+    config = ClusterConfig(place=choose_placement(parse_placement(place), nodes, lambda: free_cores))
+    assert config.workers == workers
+    assert not config.place.get("kubelets")
+    assert ClusterConfig(**settings(document(config))) == config
 
 
 def test_the_settings_of_a_cluster_travel_to_its_workers() -> None:

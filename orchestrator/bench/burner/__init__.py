@@ -6,6 +6,7 @@ In reading order:
 - ``api`` (requests and discovery), ``readiness`` (when an object is ready), ``watcher`` (when each change arrived)
 - ``job`` (sends the requests of one job and waits), ``churn`` (what to replace), ``cleanup`` (deletes objects)
 - ``latency`` (percentiles and thresholds), ``results`` (the records of the JSON report), ``report`` (text and HTML)
-- ``processes`` (operators and their CPU time), ``own_cluster`` and ``cluster_process`` (the temporary cluster)
+- ``processes`` (operators and their CPU time), ``own_cluster`` and ``cluster_process`` (the temporary cluster),
+  ``actor_cpu`` (its CPU time by actor)
 - ``run`` (one whole run)
 """

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import asdict, dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -19,10 +20,14 @@ from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.objects import build_pod
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.client.protocol import Options, PatchType, Request, Verb
+from orchestrator.cluster.host.cores import measure_free_cores
 
 POLL_SECONDS = 0.1
 WORKER_ROLE = {"metadata": {"labels": {"node-role.kubernetes.io/worker": ""}}}
 """Many of kube-burner's workloads select nodes by this label."""
+
+_measure_free_cores_once = cache(measure_free_cores)
+"""All runs of a comparison get the same number of processes."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,9 +68,12 @@ class OwnCluster:
 @asynccontextmanager
 async def start_own_cluster(options: ClusterOptions, directory: Path) -> AsyncIterator[OwnCluster]:
     """Raises ``BenchmarkError``."""
+    free_cores = _measure_free_cores_once()
     process = ChildProcess("orchestrator.bench.burner.cluster_process")
     try:
-        reply = await _exchange_lines(process, {**asdict(options), "directory": str(directory)})
+        reply = await _exchange_lines(
+            process, {**asdict(options), "directory": str(directory), "free_cores": free_cores}
+        )
         if "error" in reply:
             raise BenchmarkError(reply["error"])
         facts = ClusterFacts("", is_temporary=True, config=options.config, **reply)

@@ -21,16 +21,19 @@ EVENTS_SENTENCES = {
 Table = list[list[str]]
 
 
+def describe_processes(count: int) -> str:
+    return "1 process" if count == 1 else f"{count} processes"
+
+
 def describe_conditions(report: RunReport) -> Iterator[str]:
     cluster, machine = report.cluster, report.machine
     if cluster.nodes is not None:
         subject = "A temporary cluster" if cluster.is_temporary else f"The cluster at {cluster.server}"
         nodes = f"{cluster.nodes:,} {'simulated ' if cluster.is_temporary else ''}node{'s' * (cluster.nodes != 1)}"
-        yield f"{subject} with {nodes}. {EVENTS_SENTENCES[cluster.normal_events]}"
+        processes = f" in {describe_processes(cluster.processes)}" if cluster.processes else ""
+        yield f"{subject} with {nodes}{processes}. {EVENTS_SENTENCES[cluster.normal_events]}"
     if cluster.config:
         yield f"The cluster's settings are those of {cluster.config}."
-    if cluster.place:
-        yield f"The worker processes {', '.join(sorted(set(cluster.place.values())))} are not split by actor."
     load = f", load average {machine['load_average'][0]}" if machine["load_average"] else ""
     yield f"Started at {report.started} on {machine['cores']} cores{load}."
     yield from report.notes

@@ -66,6 +66,8 @@ class ClusterFacts(Struct):
     """Whether the kubelets record normal Events. The API of another cluster does not tell."""
     config: str = ""
     place: dict[str, str] = {}
+    processes: int | None = None
+    """The number of processes of a temporary cluster."""
 
 
 class RunReport(Struct):

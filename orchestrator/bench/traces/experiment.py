@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import logging
 import multiprocessing
-import os
 import signal
 import sys
 import time
@@ -23,6 +22,7 @@ from orchestrator.bench.traces.pools import NodePool
 from orchestrator.bench.traces.records import Playback, ReportProgress
 from orchestrator.bench.traces.sizing import PoolSearch, Sizing, WaitGoal
 from orchestrator.bench.traces.trace import TracePod
+from orchestrator.cluster.host.cores import count_usable_cores
 from orchestrator.scheduler.configuration import SchedulerConfiguration
 
 MIN_PARALLEL_PODS = {False: 5000, True: 100}
@@ -102,7 +102,7 @@ class Experiment:
         self, list_candidates: ListCandidates, show: ShowProgress
     ) -> Iterator[tuple[Candidate, Playback]]:
         is_long = len(self.pods) >= MIN_PARALLEL_PODS[self.whole_cluster]
-        processes = self.processes or (_count_cores() if is_long else 1)
+        processes = self.processes or (count_usable_cores() if is_long else 1)
         if len(list_candidates(processes)) > 1:
             yield from self._play_in_processes(list_candidates, show, processes)
         while candidates := list_candidates(1):
@@ -167,7 +167,3 @@ def _play_in_worker(experiment: Experiment, candidate: Candidate, sender: Connec
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent stops its workers.
     with suppress(BrokenPipeError):  # The parent was killed.
         sender.send(experiment.play_candidate(candidate, sender.send))
-
-
-def _count_cores() -> int:
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

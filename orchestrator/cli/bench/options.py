@@ -78,7 +78,7 @@ def add_run_arguments(parser: argparse.ArgumentParser) -> None:
     """Declare the options that describe one configuration."""
     add = parser.add_argument_group("the benchmark's own cluster").add_argument
     add("--nodes", type=parse_count, help="the number of simulated nodes (default 100)")
-    add("--place", metavar="PART=PROCESS,...", help="run components in worker processes, as http-server=edge")
+    add("--place", metavar="PART=PROCESS,...", help="the worker processes, or none, as for `podium up`")
     add("--kubelet-events", choices=("all", "warnings"), help="the Events that kubelets record (default all)")
     add("--config", type=Path, metavar="FILE", help="run and compare: a settings file, as for `podium up`")
     add = parser.add_argument_group("options of run and compare").add_argument

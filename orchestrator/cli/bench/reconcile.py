@@ -16,7 +16,7 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
-from orchestrator.bench.burner.report import EVENTS_SENTENCES
+from orchestrator.bench.burner.report import EVENTS_SENTENCES, describe_processes
 from orchestrator.bench.cell import CELLS, BenchmarkCell
 from orchestrator.bench.cpu_profile import TOTAL
 from orchestrator.bench.machine import describe_machine
@@ -24,7 +24,9 @@ from orchestrator.bench.measure import PhaseProfiles, measure_cell
 from orchestrator.cli.bench.options import RECONCILE_OPTIONS, refuse_options
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import placement
+from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
+from orchestrator.cluster.placement import choose_placement
 from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes
 from orchestrator.daemon.process import configure_logging, tune_process
 
@@ -62,7 +64,7 @@ def _describe_contradiction(cell: BenchmarkCell, place: dict[str, str]) -> str:
         return f"--share {cell.share:g} stops {lost_nodes} of {cell.nodes} nodes, but one must fail and one must remain"
     if cell.rounds > 1:
         return "the failure scenario deletes nodes, so it allows only one round"
-    if any(part.startswith("kubelet") for part in place):
+    if place.get("kubelets"):
         return "the failure scenario cannot stop kubelets that --place has moved to a worker process"
     return ""
 
@@ -70,6 +72,8 @@ def _describe_contradiction(cell: BenchmarkCell, place: dict[str, str]) -> str:
 def run_benchmark(options: argparse.Namespace) -> int:
     place = placement(options.place or "")
     cell = build_cell(options, place)
+    if not options.profile:  # The profile covers only this process.
+        place = choose_placement(place, cell.nodes, measure_free_cores)
     configure_logging()
     tune_process()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as scratch:
@@ -82,6 +86,7 @@ def run_benchmark(options: argparse.Namespace) -> int:
         "machine": describe_machine() | {"memory_max_mb": memory_max_mb},
         "cell": asdict(cell),
         "place": options.place or "",
+        "processes": 1 + len(set(place.values()) - {""}),
         "rounds": records,
     }
     print(format_report(report))
@@ -106,8 +111,8 @@ def report_cpu_profile(profile: PhaseProfiles, path: Path) -> str:
 
 def format_report(report: dict[str, Any]) -> str:
     """The rates, and then one table per phase with one column per round. Only the JSON has all values."""
-    cell = report["cell"]
-    lines = [f"{cell['pods']} pods on {cell['nodes']} nodes, {cell['deployments']} Deployments"]
+    cell, processes = report["cell"], describe_processes(report["processes"])
+    lines = [f"{cell['pods']} pods on {cell['nodes']} nodes, {cell['deployments']} Deployments, {processes}"]
     phases = dict.fromkeys(row["phase"] for row in report["rounds"])
     for phase in phases:
         if rates := [
@@ -115,6 +120,8 @@ def format_report(report: dict[str, Any]) -> str:
         ]:
             lines.append(f"{phase}: {', '.join(f'{rate:,.1f}' for rate in rates)} pods per second")
     lines.append(EVENTS_SENTENCES[cell["normal_events"]])
+    if report["processes"] > 1:
+        lines.append("The costs by hop and by actor are those of the first process; `--place none` shows them all.")
     for phase in phases:
         rows = [flatten_record(row) for row in report["rounds"] if row["phase"] == phase]
         names = list(dict.fromkeys(name for row in rows for name in row))

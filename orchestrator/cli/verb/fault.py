@@ -12,7 +12,10 @@ from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import CommandSession
 
 FAULTS_PATH = "/podium/v1/faults"
-FAULTS_DISABLED_MESSAGE = "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`"
+FAULTS_DISABLED_MESSAGE = (
+    "this cluster takes no faults; a daemon with real containers needs the setting `faults: true`, and a daemon with "
+    "several members or a placed http-server takes none"
+)
 OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message", "fields", "nth")
 NODE_FAULTS = ("kill", "power-off", "revive", "partition", "clock-skew")
 

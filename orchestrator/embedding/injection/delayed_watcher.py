@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from fnmatch import fnmatchcase
 from functools import cache
 from typing import Any
 
@@ -60,6 +61,11 @@ class DelayedWatcher(Actor):
         self._last_due = max(self._last_due, now + seconds)
         self._delayed_frames.append(message)
         self.context.send_after(self._last_due - now, DeliverDelayed())
+
+
+def find_longest_lag(lags: Mapping[str, float], kind: str) -> float:
+    """The longest of the lags whose pattern matches ``kind``; 0 if there is none."""
+    return max((seconds for pattern, seconds in lags.items() if fnmatchcase(kind, pattern)), default=0.0)
 
 
 @cache

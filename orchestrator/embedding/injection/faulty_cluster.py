@@ -62,7 +62,7 @@ from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import RECOVERY_SECONDS, IdleHeartbeats, WakingTransport
-from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
+from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.store import protocol
 
@@ -130,7 +130,8 @@ class FaultyCluster(ClusterRuntime):
         """How many of the next starts of each actor fail."""
         self.rules: tuple[Rule, ...] = ()
         """How containers behave, as ``behave`` has set it."""
-        self._pull_failure_rules: dict[str, Rule] = {}
+        self._pull_errors: dict[str, str] = {}
+        """The message of the failing pulls, by pattern of images."""
         self._disk = disk or (SimulatedDisk() if config.data_dir is None else None)
         if self._disk is not None:
             self.memory = self._disk
@@ -241,6 +242,9 @@ class FaultyCluster(ClusterRuntime):
         key = object_key(target.group, target.resource, target.namespace, target.name)
         await self.store.ask(protocol.Batch([protocol.Change(key, (None, None, None))]))
 
+    def is_actor_path(self, path: str) -> bool:
+        return path in self.system.cells
+
     def node_names(self) -> list[str]:
         return self._list_node_names()
 
@@ -250,8 +254,7 @@ class FaultyCluster(ClusterRuntime):
         self._set_behaviours()
 
     def _set_behaviours(self) -> None:
-        rules = (*self._pull_failure_rules.values(), *self.rules, *self.node_factory.simulation.rules)
-        self.node_factory.simulation.world.behaviours = Behaviours(rules)
+        self.node_factory.simulation.set_behaviours(self.rules, pull_errors=self._pull_errors)
 
     async def inject(self, fault: Fault) -> bool:
         """Put ``fault`` into effect. False: there was nothing to kill or cut.
@@ -346,9 +349,9 @@ class FaultyCluster(ClusterRuntime):
 
     def _fail_pull(self, image: str, message: str) -> None:
         if image:
-            self._pull_failure_rules[image] = Rule(Behaviour(pull_error=message), image=image)
+            self._pull_errors[image] = message
         else:
-            self._pull_failure_rules.clear()
+            self._pull_errors.clear()
         self._set_behaviours()
 
     def _heal_faults(self) -> None:

@@ -49,7 +49,7 @@ class Faults:
         With the taint Kubernetes deletes the node's pods at once; after ``power_off`` the control plane has to detect
         the loss. ``revive`` undoes both.
         """
-        if what in self._cluster.system.cells:
+        if self._cluster.is_actor_path(what):
             return await self.do(faults.Kill(what))
         await self.do(faults.PowerOff(what))
         await self._set_taints(what, lambda taints: [*_without_out_of_service_taint(taints), OUT_OF_SERVICE])

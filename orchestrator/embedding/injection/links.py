@@ -24,6 +24,7 @@ from orchestrator.embedding.injection.active_faults import (
     is_request_still_applied,
 )
 from orchestrator.embedding.injection.client_faults import ClientFaults
+from orchestrator.embedding.injection.delayed_watcher import find_longest_lag
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 
 UNREACHABLE_SECONDS = 5.0
@@ -139,7 +140,7 @@ class SimulatedLinks:
         """The delay in seconds of the next watch frame for ``kind``."""
         if not self.lags:
             return 0.0
-        max_lag = max((amount for pattern, amount in self.lags.items() if fnmatchcase(kind, pattern)), default=0.0)
+        max_lag = find_longest_lag(self.lags, kind)
         if max_lag <= 0.0:
             return 0.0
         self.counts["frame late"] += 1

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ipaddress
 import random
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 import msgspec
@@ -18,7 +19,7 @@ from orchestrator.kubelet.kwok_kubelet import KwokAwareKubelet
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
-from orchestrator.kubelet.runtime.behaviour import Behaviours, read_rule
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule, read_rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.runtime.slow import SlowRuntime
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
@@ -60,10 +61,18 @@ class SimulatedNodeFactory:
         runtime = SimulatedRuntime(self.world, self.world.machine, clock)
         return runtime, SimulatedProber(runtime)
 
+    def set_behaviours(self, rules: Sequence[Rule] = (), *, pull_errors: Mapping[str, str]) -> None:
+        """Let pulls fail by pattern of images, and let ``rules`` take precedence over the configured rules."""
+        failures = (Rule(Behaviour(pull_error=message), image=image) for image, message in pull_errors.items())
+        self.world.behaviours = Behaviours((*failures, *rules, *self.rules))
+
     def forget_node(self, name: str) -> None:
         """Drop a node with its containers."""
         self.runtimes.pop(name).power_off()
         del self._node_clocks[name]
+
+    def list_clock_skews(self) -> dict[str, float]:
+        return {name: clock.skew_seconds for name, clock in self._node_clocks.items() if clock.skew_seconds}
 
     def set_clock_skew(self, name: str, seconds: float) -> None:
         """Set the clock of a node ahead by ``seconds``, or behind when negative."""
