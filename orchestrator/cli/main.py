@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import gc
 import importlib
 import os
 import sys
@@ -94,6 +95,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
         complete_command_line(index_commands(), _add_arguments)
     name, argv = split_command_line(list(sys.argv[1:] if arguments is None else arguments))
     try:
+        if arguments is None:
+            _import_without_collection(name)
         code = _run_command(name, argv)
         _flush_stdout()
     except CommandError as error:
@@ -111,6 +114,15 @@ def main(arguments: Sequence[str] | None = None) -> int:
     except _get_jsonpath_error_class() as error:
         return print_error(str(error), code=2)
     return code
+
+
+def _import_without_collection(name: str) -> None:
+    """Import a command in a process of its own. Modules are never garbage, so the collector need not visit them."""
+    if (command := index_commands().get(name)) and (name not in UNIX_COMMANDS or hasattr(os, "geteuid")):
+        gc.disable()
+        importlib.import_module(f"orchestrator.cli.{command.module}")
+        gc.freeze()
+        gc.enable()
 
 
 def _run_command(name: str, argv: list[str]) -> int:

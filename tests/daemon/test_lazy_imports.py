@@ -18,6 +18,7 @@ LOADED_ON_DEMAND = (
     "orchestrator.apiserver.streaming.ports",
     "orchestrator.client.https",
     "orchestrator.embedding.cluster",
+    "cryptography",
     "numpy",
 )
 IMPORT_COMPONENTS = """
