@@ -1,8 +1,8 @@
 """``make bench-kubernetes``: the same workloads against Kubernetes with KWOK and against Podium, as one table.
 
-Every measurement gets a new cluster with 100 nodes, and only one system runs at a time. The system ``podium`` records
-only warning Events of kubelets, because KWOK records no normal ones. The system ``podium-events`` records all Events,
-and ``podium-worker`` is ``podium`` with its controllers, scheduler and kubelets in a second process.
+Every measurement gets a new cluster with 100 nodes, and only one system runs at a time. Podium has its default
+settings, so its kubelets record all Events, although KWOK records none. The system ``baseline`` is the Podium of
+another checkout.
 """
 
 from __future__ import annotations
@@ -22,17 +22,12 @@ from pathlib import Path
 from bench.api.servers import ApiServerUnderLoad
 from bench.kubernetes.systems import NODES, find_peers, run_kubernetes, run_podium
 from bench.kubernetes.workloads import WORKLOADS, Sample
+from orchestrator.bench.burner.report import describe_processes
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.machine import describe_machine
 from orchestrator.cli.bench.options import parse_count, parse_positive_number
 
-SYSTEM_TITLES = {
-    "kubernetes": "Kubernetes",
-    "podium": "Podium",
-    "podium-events": "Podium with all Events",
-    "podium-worker": "Podium with a worker",
-}
-WORKER_PLACEMENT = "controllers=worker,scheduler=worker,kubelets=worker"
+SYSTEM_TITLES = {"kubernetes": "Kubernetes", "podium": "Podium", "baseline": "Baseline"}
 Samples = dict[str, dict[str, list[Sample]]]
 """The samples by row and system."""
 
@@ -44,20 +39,22 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--scale", type=parse_positive_number, default=1.0, help="the factor for all counts")
     parser.add_argument("--rounds", type=parse_count, default=1, help="the table shows the medians of these rounds")
     parser.add_argument("--workloads", nargs="+", choices=WORKLOADS, default=list(WORKLOADS))
-    parser.add_argument("--systems", nargs="+", choices=SYSTEM_TITLES, default=list(SYSTEM_TITLES))
+    parser.add_argument("--systems", nargs="+", choices=("kubernetes", "podium"), default=["kubernetes", "podium"])
+    parser.add_argument("--baseline", type=Path, help="also measure the Podium of this checkout")
     parser.add_argument("--place", default="", help="Podium's components in worker processes, as for `podium up`")
     parser.add_argument("--json", type=Path, help="write every sample to this file")
     options = parser.parse_args()
     if "kubernetes" in options.systems and not options.peers:
         parser.error("set PEERS to the folder with the programs of Kubernetes, or pass --systems podium")
+    if options.baseline:
+        options.systems.append("baseline")
     return options
 
 
 def measure_workloads(options: argparse.Namespace, samples: Samples) -> None:
     starters: dict[str, Callable[[Path], AbstractContextManager[ApiServerUnderLoad]]] = {
-        "podium": partial(run_podium, normal_events=False, place=options.place),
-        "podium-events": partial(run_podium, normal_events=True, place=options.place),
-        "podium-worker": partial(run_podium, normal_events=False, place=WORKER_PLACEMENT),
+        "podium": partial(run_podium, place=options.place),
+        "baseline": partial(run_podium, checkout=options.baseline),
     }
     if "kubernetes" in options.systems:
         starters["kubernetes"] = partial(run_kubernetes, peers=find_peers(Path(options.peers), options.stages))
@@ -70,6 +67,7 @@ def measure_workloads(options: argparse.Namespace, samples: Samples) -> None:
                 for title, sample in WORKLOADS[workload].measure(server, Path(folder), options.scale).items():
                     samples[title][system].append(sample)
                     figures = f"{sample.per_second:,.1f} per second, {sample.cpu_ms_per_object:.3f} ms of CPU each"
+                    figures += f", {describe_processes(sample.processes)}"
                     print(f"{title}, {SYSTEM_TITLES[system]}: {figures}", file=sys.stderr, flush=True)
 
 

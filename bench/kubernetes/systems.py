@@ -49,10 +49,13 @@ def find_peers(folder: Path, stages: Path | None) -> Peers:
 
 
 @contextmanager
-def run_program(command: list[str], log: Path) -> Iterator[int]:
+def run_program(command: list[str], log: Path, directory: Path | None = None) -> Iterator[int]:
     """Run a program whose home is the folder of ``log``. Its state is discarded, so it is killed at the end."""
     environment = {**os.environ, "HOME": str(log.parent), "KUBECONFIG": str(log.parent / "user-kubeconfig")}
-    with log.open("wb") as output, subprocess.Popen(command, stdout=output, stderr=output, env=environment) as process:
+    with (
+        log.open("wb") as output,
+        subprocess.Popen(command, stdout=output, stderr=output, env=environment, cwd=directory) as process,
+    ):
         try:
             yield process.pid
         finally:
@@ -95,15 +98,15 @@ def _are_nodes_ready(server: ApiServerUnderLoad) -> bool:
 
 
 @contextmanager
-def run_podium(folder: Path, *, normal_events: bool, place: str) -> Iterator[ApiServerUnderLoad]:
+def run_podium(folder: Path, *, place: str = "", checkout: Path | None = None) -> Iterator[ApiServerUnderLoad]:
+    """``python -m`` imports Podium from its working directory, which is ``checkout``."""
     port = free_port()
     server = _describe_server(folder, port)
     (folder / "tokens.csv").write_text(f'{TOKEN},admin,admin-uid,"system:masters"\n')
-    (folder / "podium.yaml").write_text(json.dumps({"kubelet": {"normalEvents": normal_events}}))
     command = [sys.executable, "-m", "orchestrator.cli.main", "up", "--runtime=simulated", f"--nodes={NODES}"]
-    command += [f"--listen=127.0.0.1:{port}", f"--data-dir={folder / 'data'}", f"--config={folder / 'podium.yaml'}"]
+    command += [f"--listen=127.0.0.1:{port}", f"--data-dir={folder / 'data'}"]
     command += [f"--token-auth-file={folder / 'tokens.csv'}", *([f"--place={place}"] if place else [])]
-    with run_program(command, folder / "podium.log") as pid:
+    with run_program(command, folder / "podium.log", checkout) as pid:
         server.pids = (pid,)
         _wait_until(lambda: _are_nodes_ready(server), server, folder)
         yield server

@@ -10,6 +10,7 @@ from pathlib import Path
 from bench.api.servers import ApiServerUnderLoad
 from bench.wrk import run_wrk
 from orchestrator.bench.burner.job import LoadOptions
+from orchestrator.bench.burner.processes import read_process_tree
 from orchestrator.bench.burner.results import JobResult
 from orchestrator.bench.burner.run import CLIENT, RunOptions
 from orchestrator.bench.failure import BenchmarkError
@@ -29,6 +30,7 @@ class Sample:
 
     per_second: float
     cpu_ms_per_object: float
+    processes: int
 
 
 @dataclass(frozen=True)
@@ -48,7 +50,9 @@ class JobWorkload:
         objects, samples = count * self.objects_per_count, {}
         for title, job in zip(self.titles, jobs, strict=True):
             cpu_seconds = sum(seconds for name, seconds in job.cpu_seconds_by_process.items() if name != CLIENT)
-            samples[title.format(count)] = Sample(objects / job.seconds, cpu_seconds * 1000 / objects)
+            samples[title.format(count)] = Sample(
+                objects / job.seconds, cpu_seconds * 1000 / objects, _count_processes(server)
+            )
         return samples
 
     def _run_jobs(self, server: ApiServerUnderLoad, folder: Path, count: int) -> list[JobResult]:
@@ -89,8 +93,12 @@ class RequestWorkload:
             figures = run_wrk(server, ROOT / "bench" / "api" / "load.lua", options, arguments)
             if not figures["per_second"]:
                 raise BenchmarkError(f"{title}: no request has finished; use a larger --scale")
-            samples[title] = Sample(figures["per_second"], figures["cpu_us"] / 1000)
+            samples[title] = Sample(figures["per_second"], figures["cpu_us"] / 1000, _count_processes(server))
         return samples
+
+
+def _count_processes(server: ApiServerUnderLoad) -> int:
+    return sum(len(read_process_tree(pid)) for pid in server.pids)
 
 
 WORKLOADS: dict[str, JobWorkload | RequestWorkload] = {

@@ -21,7 +21,7 @@ MAX_START_POLLS = 1200
 """A process that is still busy after a minute counts as started."""
 
 
-def _read_process_tree(pid: int) -> dict[int, list[str]]:
+def read_process_tree(pid: int) -> dict[int, list[str]]:
     """The fields of ``/proc/PID/stat`` after the name, for a process and its descendants."""
     tree = {}
     with suppress(OSError):
@@ -29,7 +29,7 @@ def _read_process_tree(pid: int) -> dict[int, list[str]]:
         for children in Path(f"/proc/{pid}/task").glob("*/children"):
             with suppress(OSError):
                 for child in children.read_text().split():
-                    tree |= _read_process_tree(int(child))
+                    tree |= read_process_tree(int(child))
     return tree
 
 
@@ -45,7 +45,7 @@ def read_cpu_seconds(pids: Mapping[str, int]) -> dict[str, float]:
     """The CPU time of each process with its descendants. The result is empty on a system without /proc."""
     seconds_by_name = {}
     for name, pid in pids.items():
-        if tree := _read_process_tree(pid):
+        if tree := read_process_tree(pid):
             exited_child_ticks = sum(int(ticks) for fields in tree.values() for ticks in fields[13:15])
             seconds_by_name[name] = sum(map(_read_own_cpu_seconds, tree)) + exited_child_ticks / os.sysconf(
                 "SC_CLK_TCK"
@@ -58,7 +58,7 @@ async def wait_until_idle(pid: int) -> None:
     idle_polls = 0
     for _ in range(MAX_START_POLLS):
         await asyncio.sleep(IDLE_POLL_SECONDS)
-        idle_polls = 0 if any(fields[0] in "RD" for fields in _read_process_tree(pid).values()) else idle_polls + 1
+        idle_polls = 0 if any(fields[0] in "RD" for fields in read_process_tree(pid).values()) else idle_polls + 1
         if idle_polls == IDLE_POLLS:
             return
 

@@ -121,7 +121,7 @@ def format_report(report: dict[str, Any]) -> str:
             lines.append(f"{phase}: {', '.join(f'{rate:,.1f}' for rate in rates)} pods per second")
     lines.append(EVENTS_SENTENCES[cell["normal_events"]])
     if report["processes"] > 1:
-        lines.append("The costs by hop and by actor are those of the first process; `--place none` shows them all.")
+        lines.append("The costs by hop and actor, and the check of the caches, leave out workers; see --place none.")
     for phase in phases:
         rows = [flatten_record(row) for row in report["rounds"] if row["phase"] == phase]
         names = list(dict.fromkeys(name for row in rows for name in row))
