@@ -49,6 +49,28 @@ def test_a_controllers_pods_are_traced_to_the_custom_object(tmp_path):
     options += ["--controller", "databases:Databases", "--json", tmp_path / "report.json"]
     result = run_bench("run", tmp_path / "jobs.yaml", *options, folder=ROOT / "examples/controllers")
     assert result.returncode == 0, result.stderr
-    assert "2 simulated nodes. Kubelets record only warning Events" in result.stdout
+    assert "2 simulated nodes in 1 process. Kubelets record only warning Events" in result.stdout
     (report,) = json.loads((tmp_path / "report.json").read_text())["jobs"]
     assert [row["samples"] for row in report["latencies"] if (row["kind"], row["stage"]) == ("Pod", "Ready")] == [3]
+
+
+def test_a_report_counts_the_processes_and_includes_the_actors_of_a_worker(tmp_path):
+    options = ["--nodes=2", "--place=controllers=worker,scheduler=worker", "--set=jobs.0.jobIterations=40"]
+    result = run_bench("run", "examples/bench/jobs.yaml", *options, "--json", tmp_path / "report.json")
+    assert "2 simulated nodes in 2 processes." in result.stdout, result.stderr
+    (job,) = json.loads((tmp_path / "report.json").read_text())["jobs"]
+    assert job["cpu_seconds_by_actor"].keys() >= {"ApiServer", "JobController"}
+
+
+def test_the_comparison_with_kubernetes_measures_podium_alone(tmp_path):
+    options = [
+        "--systems=podium",
+        "--workloads=jobs",
+        "--scale=0.02",
+        "--place=none",
+        f"--json={tmp_path / 'out.json'}",
+    ]
+    subprocess.run([sys.executable, "-m", "bench.kubernetes", *options], cwd=ROOT, check=True)
+    (sample,) = json.loads((tmp_path / "out.json").read_text())["rows"]["6 different Jobs"]["podium"]
+    assert sample["processes"] == 1
+    assert sample["per_second"] > 0
