@@ -136,7 +136,8 @@ class Placed(Actor):
 
     async def receive(self, message: Any) -> Any:
         if isinstance(message, Down) and message.ref == self._actor:
-            self._on_placed_actor_down(message)
+            if not (message.restarting and await self._is_still_running(message.ref)):
+                self._on_placed_actor_down(message)
             return None
         assert self._actor is not None, "mail is handled after the start"
         self._burst_remaining -= 1
@@ -158,6 +159,14 @@ class Placed(Actor):
             await system.ref(SPAWNER, self._node).ask(Remove(self.context.ref), timeout=REMOVE_SECONDS)
         except ActorError as error:
             self.context.log.warning("a placed actor was not told to stop", node=self._node, error=str(error))
+
+    async def _is_still_running(self, actor: Ref[Any]) -> bool:
+        """Whether a ``Down`` was about an earlier instance, which has the same address. Watches the actor again."""
+        self.context.watch(actor)
+        try:
+            return await self.context.system.ref(SPAWNER, self._node).ask(HowEnded(self.context.ref)) is None
+        except ActorError:
+            return False
 
     async def _count_handled_on_node(self, seconds: float, timers: bool) -> int | None:
         """Ask the other node how many messages the actor has handled, for ``drain``; None if the actor is busy.

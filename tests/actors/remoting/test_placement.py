@@ -13,6 +13,7 @@ from actors import (
     Actor,
     Ask,
     Backoff,
+    Down,
     FrameTooLarge,
     Limits,
     Mailbox,
@@ -144,6 +145,21 @@ async def test_the_messages_of_a_placed_actor_survive_its_restart() -> None:
         await a.stop_actor(table)
         await asyncio.sleep(1.0)
         assert [path for path in b.cells if path.startswith("spawner/")] == []
+
+
+async def test_the_end_of_an_earlier_placed_instance_does_not_end_the_next_one() -> None:
+    async with two_nodes_with_spawner() as (a, b):
+        table = await a.spawn(Table, node="b", name="table")
+        (placed_path,) = (path for path in b.cells if path.startswith("spawner/"))
+        stand_in = a.cells[table.path]
+        a.kill(table.path)
+        while stand_in.actor is not None:  # noqa: ASYNC110
+            await asyncio.sleep(0)
+        # A quick node reports the end before the hook ``stop`` of the stand-in has cancelled its watch.
+        stand_in.hear(Down(a.ref(placed_path, "b"), "killed", "", True))
+        await asyncio.sleep(60.0)
+        assert a.statistics().restarts == 1
+        assert await table.ask(Size(b"ab")) == 2
 
 
 async def test_a_message_over_the_frame_limit_fails_its_sender_alone() -> None:

@@ -57,6 +57,7 @@ async def test_faults_of_requests_and_watches_hit_controllers_in_a_worker():
         await scale_and_wait(cluster, 3)
         assert count_restarts(cluster, "control-plane/controllers/replicaset") == 1
 
+        assert await cluster.faults.kill("control-plane/scheduler")
         await cluster.faults.heal()
         assert await cluster.faults.cut_watches("replicasets")
         await scale_and_wait(cluster, 4)
@@ -65,6 +66,7 @@ async def test_faults_of_requests_and_watches_hit_controllers_in_a_worker():
         assert not await cluster.faults.kill("informers/informer-nothing")
         await scale_and_wait(cluster, 5)
         assert len(await list_pods(cluster)) == 5
+        assert count_restarts(cluster, "control-plane/scheduler") == 1
 
 
 async def test_a_fault_outlasts_the_restart_of_a_worker_and_its_watches_are_forgotten():
