@@ -30,7 +30,7 @@ from orchestrator.bench.burner.plan import (
 from orchestrator.bench.burner.readiness import RULES, Rule, describe_object, describe_unschedulable_pods
 from orchestrator.bench.burner.watcher import KindWatcher, Write
 from orchestrator.bench.failure import BenchmarkError
-from orchestrator.client.kinds import NAMESPACES, PODS, Kind
+from orchestrator.client.kinds import NAMESPACES, PODS, REPLICASETS, Kind
 from orchestrator.client.protocol import Options, PatchType, Request, Verb
 
 PROGRESS_SECONDS = 0.5
@@ -103,6 +103,8 @@ class JobRun:
         """Do everything that is not measured: discovery, the start of the watches, and the first lists."""
         if self._options.watch_pods and self._job.job_type not in ("delete", "read"):
             await self._start_watcher(PODS, "")
+            if self._job.churn_config.is_enabled:  # Churn deletes the link between a Deployment and its pods.
+                await self._start_watcher(REPLICASETS, "")
         for step in self._plan.list_distinct_steps():
             if not self._job.creates_objects:
                 kind = await self._api.require_kind(step.api_version, step.kind)

@@ -22,6 +22,7 @@ from orchestrator.client.protocol import Request, Verb
 
 TIMELINE_POINTS = 100
 FORBIDDEN = 403
+MISSING_OWNERS_NOTE = "Some pods are not counted, because their owners were deleted or cannot be read."
 Stages = dict[str, float]
 """When one object reached each stage."""
 
@@ -41,7 +42,10 @@ class RequestFinder:
 
     def __init__(self, api: ClusterApi, run: JobRun) -> None:
         self._api = api
+        self._watchers = list(run.watchers.values())
         self._written_owners: dict[str, str] = {}
+        self.missing_owners: set[str] = set()
+        """The uids of the owners that could not be read."""
         self._send_times: dict[str, list[float]] = defaultdict(list)
         for write in sorted(run.writes, key=lambda write: write.sent_at):
             self._send_times[write.uid].append(write.sent_at)
@@ -65,11 +69,16 @@ class RequestFinder:
                 self._written_owners[uid] = ""  # Ends the search if the references form a cycle.
                 if owner := await self._fetch_owner(reference, metadata.get("namespace", "")):
                     self._written_owners[uid] = await self.find_written_owner(owner)
+                else:
+                    self.missing_owners.add(uid)
             if self._written_owners[uid]:
                 return self._written_owners[uid]
         return ""
 
     async def _fetch_owner(self, reference: Object, namespace: str) -> Object | None:
+        for watcher in self._watchers:
+            if history := watcher.histories.get(reference["uid"]):
+                return history.latest
         kind = await self._api.find_kind(reference["apiVersion"], reference["kind"])
         if kind is None:
             return None
@@ -150,6 +159,7 @@ async def summarize_job(api: ClusterApi, job: Job, run: JobRun, retries: int) ->
         timeline={name: _count_over_time(values, run.started_at, seconds) for name, values in times.items() if values},
         notes=[
             *sorted(run.notes),
+            *([MISSING_OWNERS_NOTE] if finder.missing_owners else []),
             *(f"The watch of {label} expired, so some latencies are too high." for label in gaps),
         ],
     )

@@ -115,6 +115,13 @@ async def test_churn_replaces_a_share_of_the_objects(cluster, run_jobs, mode, ne
     assert deletions == new_namespaces
 
 
+async def test_the_pods_of_churned_deployments_are_counted(run_jobs):
+    template = {"objectTemplate": str(EXAMPLES / "templates" / "pause.yaml"), "inputVars": {"replicas": 2}}
+    churn = {"cycles": 1, "percent": 100}
+    (job,) = (await run_jobs(build_pod_job(objects=[template], churnConfig=churn))).jobs
+    assert (job.requests, job.ready_pods, len(job.notes)) == (2, 4, 1)
+
+
 async def test_churn_keeps_a_namespace_that_existed_before(cluster, run_jobs):
     await cluster.client.create(NAMESPACES, {"metadata": {"name": "pods-0"}})
     report = await run_jobs(build_pod_job(churnConfig={"cycles": 1}))
