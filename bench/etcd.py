@@ -28,7 +28,7 @@ def measure_and_print(name: str, folder: Path, store: str = "") -> None:
     for phase in ("ready", "deleted"):
         warm = [row for row in rounds if row["phase"] == phase and row["round"]]
         rate, podium_cpu, etcd_cpu = (
-            statistics.median(row[key] for row in warm)
+            statistics.median(row.get(key, 0.0) for row in warm)
             for key in ("pods_per_second", "cpu_microseconds_per_pod", "workers_microseconds_per_pod")
         )
         print(

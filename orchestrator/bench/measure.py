@@ -151,7 +151,7 @@ async def _measure_phase_cost(cluster: ClusterRuntime, phase: PhaseBaseline, pod
     cpu_by_part = {"cpu": cpu, "main_thread": thread}
     if client_cpu is not None:  # Only /proc has the CPU time of other processes.
         cpu_by_part["client"] = client_cpu
-        if cluster.config.workers:
+        if child_cpu:  # These are worker processes, or the etcd of ``bench.etcd``.
             cpu_by_part["workers"] = sum(child_cpu.values())
     cost_per_pod: Object = {}
     if pods:
