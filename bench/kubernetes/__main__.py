@@ -47,6 +47,8 @@ def parse_options() -> argparse.Namespace:
     if "kubernetes" in options.systems and not options.peers:
         parser.error("set PEERS to the folder with the programs of Kubernetes, or pass --systems podium")
     if options.baseline:
+        if not (options.baseline / "orchestrator").is_dir():  # Python would import the installed Podium instead.
+            parser.error(f"--baseline: {options.baseline} is not a checkout of Podium")
         options.systems.append("baseline")
     return options
 

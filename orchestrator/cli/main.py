@@ -117,7 +117,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 
 
 def _import_without_collection(name: str) -> None:
-    """Import a command in a process of its own. Modules are never garbage, so the collector need not visit them."""
+    """Import a command's modules, and hide them from the garbage collector. This affects the whole process."""
     if (command := index_commands().get(name)) and (name not in UNIX_COMMANDS or hasattr(os, "geteuid")):
         gc.disable()
         importlib.import_module(f"orchestrator.cli.{command.module}")

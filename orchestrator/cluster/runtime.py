@@ -136,7 +136,7 @@ class ClusterRuntime:
             intensity=RESTARTS,
             given_up=lambda ref, exit: None,  # A component that crashes too often is logged; the others go on.
             network=peering.network if peering else None,
-            limits=None if self.config.member else WORKER_LIMITS,
+            limits=WORKER_LIMITS if self.config.workers and not self.config.member else None,
         )
         self.peers: PeerSettings | None = None
         """How a member reaches the other members; None in a cluster of one. It may be changed before the start."""

@@ -17,6 +17,7 @@ from orchestrator.client.kinds import DEPLOYMENTS
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, choose_placement, parse_placement
+from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding import Cluster
 from tests.cluster.objects import walk_tree
 from tests.polling import wait_until
@@ -199,6 +200,12 @@ def test_a_large_cluster_gets_a_worker_if_a_core_is_free_and_nothing_is_placed(p
     assert config.workers == workers
     assert not config.place.get("kubelets")
     assert ClusterConfig(**settings(document(config))) == config
+
+
+@pytest.mark.parametrize(("place", "seconds"), [("scheduler=w", 120), ("none", 8), ("", 8)])
+def test_only_a_cluster_with_workers_tolerates_a_long_silence_of_its_peers(place, seconds):
+    cluster = ClusterRuntime(ClusterConfig(runtime="simulated", place=parse_placement(place)))
+    assert cluster.system.remoting.limits.silence_seconds == seconds
 
 
 def test_the_settings_of_a_cluster_travel_to_its_workers() -> None:

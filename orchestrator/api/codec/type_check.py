@@ -23,7 +23,7 @@ _match_canonical_quantity = re.compile(r"0|[1-9][0-9]{0,2}(?:m|k|M|G|T|Ki|Mi|Gi|
 _LEAP_YEAR = r"[0-9]{2}(?:0[48]|[2468][048]|[13579][26])"
 _DAY = r"(?:0[1-9]|1[0-2])-(?:0[1-9]|1[0-9]|2[0-8])|(?:0[13-9]|1[0-2])-(?:29|30)|(?:0[13578]|1[02])-31"
 _DATE = f"(?:[0-9]{{4}}-(?:{_DAY})|{_LEAP_YEAR}-02-29)"
-"""Every date except the leap days of years such as 2000. On a day that did not match, all writes would be slower."""
+"""Every valid date, except February 29 of years that end in 00, which is left to the slower decoder."""
 _CLOCK = r"(?:[01][0-9]|2[0-3]):[0-5][0-9]:[0-5][0-9]"
 _match_canonical_time = re.compile(f"{_DATE}T{_CLOCK}Z").fullmatch
 match_canonical_micro_time = re.compile(rf"{_DATE}T{_CLOCK}\.[0-9]{{6}}Z").fullmatch
