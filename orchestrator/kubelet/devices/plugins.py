@@ -111,9 +111,9 @@ class DevicePlugins:
         self._tasks.start(self._start_grpc_server(self._listener), "device plugins")
 
     async def _start_grpc_server(self, listener: socket.socket) -> None:
-        from grpclib.server import Server
+        from orchestrator.kubelet.devices.grpc_server import DisconnectingServer
 
-        server, duplicate = Server([self]), listener.dup()
+        server, duplicate = DisconnectingServer([self]), listener.dup()
         try:
             await server.start(sock=duplicate)
         except BaseException:  # If the kubelet stops now, grpclib cannot close the server.

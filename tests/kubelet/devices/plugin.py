@@ -9,9 +9,9 @@ from typing import Any
 
 from grpclib.client import Channel, UnaryUnaryMethod
 from grpclib.const import Cardinality, Handler
-from grpclib.server import Server
 
 from orchestrator.kubelet.devices import api_pb2 as api
+from orchestrator.kubelet.devices.grpc_server import DisconnectingServer
 
 RESOURCE = "example.com/gadget"
 
@@ -21,7 +21,7 @@ class FakeDevicePlugin:
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
-        self._server = Server([self])
+        self._server = DisconnectingServer([self])
         self.health = {"a": "Healthy", "b": "Healthy"}
         self.asked: list[list[str]] = []
         self.changed = asyncio.Event()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -56,6 +57,16 @@ async def test_the_node_has_what_the_plugin_lists() -> None:
             plugin.health["b"] = "Unhealthy"
             plugin.changed.set()
             await wait_until(lambda: devices.capacity_and_allocatable() == ({RESOURCE: "2"}, {RESOURCE: "1"}))
+
+
+async def test_closing_disconnects_a_plugin_that_has_kept_its_connection() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        async with start_device_manager(Path(folder)) as devices:
+            reader, writer = await asyncio.open_unix_connection(devices.folder / "kubelet.sock")
+            assert await reader.read(1), "the server sends its settings"
+        await reader.read()
+        assert reader.at_eof()
+        writer.close()
 
 
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
