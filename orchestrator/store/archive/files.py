@@ -20,6 +20,7 @@ from orchestrator.store.archive.blocks import BlockCodec, decode_changes
 from orchestrator.store.archive.protocol import HistoryPoint
 from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.archive.segment import ArchiveSegment
+from orchestrator.store.errors import UnknownFormat
 from orchestrator.store.mvcc.fields import fields_match
 from orchestrator.store.protocol import CommittedChange, Range, RangeReply, Value, take_page
 
@@ -71,6 +72,10 @@ class ArchiveFiles:
                     self._segments.append(segment)
                 else:
                     segment.delete()
+            except UnknownFormat:
+                segment.close()
+                self.close()
+                raise
             except sqlite3.DatabaseError as error:
                 segment.close()
                 if error.sqlite_errorcode & 0xFF in DISK_ERROR_CODES:
