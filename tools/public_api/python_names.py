@@ -11,10 +11,11 @@ import sys
 import tomllib
 import warnings
 from collections.abc import Iterator
+from enum import EnumType
 from functools import cached_property
 from pathlib import Path
 from types import ModuleType, SimpleNamespace
-from typing import Any
+from typing import Any, get_origin
 
 from actors.message import Message
 from tools.public_api.members import PACKAGES, is_own, list_deprecated_members, list_public_members
@@ -95,6 +96,10 @@ def _list_exports(module: ModuleType, mentions: str) -> list[str]:
 
 def _describe_arguments(path: str, function: Any) -> Iterator[str]:
     if not callable(function) or not is_own(function):
+        return
+    if (
+        isinstance(function, EnumType) or get_origin(function) is not None
+    ):  # Each Python has its own signature for these.
         return
     try:
         signature = inspect.signature(function)
