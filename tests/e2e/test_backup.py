@@ -12,7 +12,7 @@ from orchestrator.daemon.datadir import inspect_data_dir
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.machines import create_machines
 from tests.e2e.test_join import wait_for_output
-from tests.e2e.test_upgrade import release_tree  # noqa: F401
+from tests.e2e.test_upgrade import find_source_tree, release_tree  # noqa: F401
 from tests.polling import block_until
 from tests.store import etcd
 
@@ -167,7 +167,7 @@ def test_files_survive_an_upgrade_a_move_a_second_machine_and_a_restore(site, tm
         site.run_in("first", "up", *options)
     shutil.copy(tmp_path / "first/kubeconfig", site.kubeconfig)
     site.create_stateful_set("old")
-    assert "DirectoryOrCreate" in site.podium("get", "pv", "-o", "json"), "the release has provisioned the volume"
+    assert find_source_tree(tmp_path / "first") == release_tree, "the release has provisioned the volume"
     site.run_in("first", "down")
 
     (tmp_path / "first").rename(tmp_path / "moved")
