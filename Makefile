@@ -16,8 +16,8 @@ up: install ## start a cluster in the background and run examples/web.yaml on it
 down: ## stop the cluster
 	@if [ -x $(BIN)/podium ]; then $(BIN)/podium down; else echo "Podium is not installed here, so it is not running"; fi
 
-test: $(DEV) ## run the unit tests; ARGS are passed to pytest
-	@$(BIN)/python -m pytest -q $(ARGS)
+test: $(DEV) ## run the unit tests on up to eight cores; ARGS are passed to pytest, which then uses one core
+	@$(BIN)/python -m pytest -q $(or $(ARGS),--numprocesses auto --maxprocesses 8 --dist worksteal)
 
 check: $(DEV) ## check format, lint, types and import rules
 	@$(BIN)/ruff format --check .
@@ -186,5 +186,5 @@ $(RUNTIME): requirements.lock pyproject.toml | $(VENV)/bin/python
 	@touch $@
 
 $(DEV): requirements-dev.lock $(RUNTIME)
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -r requirements-dev.lock
+	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile -r requirements-dev.lock
 	@touch $@
