@@ -22,7 +22,9 @@ jobs:
           fetch-depth: 0 # Compatibility tests use the commit of an earlier release.
       - uses: actions/setup-python@v6
         with:
-          python-version: "3.11"
+          python-version: | # The last version is the default.
+            3.14
+            3.11
       - run: .ci/run
       - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}

@@ -93,7 +93,7 @@ async def test_a_rollout_of_a_thousand_pods_survives_a_kill_every_50_ms(
 
 @pytest.mark.prove
 @pytest.mark.real_loop
-async def test_a_hundred_rollouts_survive(capsys: pytest.CaptureFixture[str]) -> None:
+async def test_many_rollouts_survive(capsys: pytest.CaptureFixture[str]) -> None:
     total = 0
     for seed in range(TIMES):
         kills, wrong = await roll_out_with_kills(seed)

@@ -14,16 +14,12 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[2]
 SEEDS = (1, 8, 16)
 """Small clusters with kills, a cut link, lost power and lost requests. The runtimes of the last are slow."""
-REQUIRED_IMPORTS = "import aiohttp, aiosqlite, anyio, cryptography, msgspec, numpy, orjson, yaml"
 
 
 def find_interpreters() -> list[str]:
-    """This interpreter, and those of ``make test-full ARGS=python`` that have the packages in ``REQUIRED_IMPORTS``."""
-    interpreters = [sys.executable]
-    for candidate in sorted(ROOT.glob(".venv-pythons/*/bin/python")):
-        if subprocess.run([candidate, "-c", REQUIRED_IMPORTS], capture_output=True).returncode == 0:
-            interpreters.append(str(candidate))
-    return interpreters
+    """This interpreter, and those that ``make test-full ARGS=python`` has installed."""
+    stamps = sorted(ROOT.glob(".venv-pythons/*/.installed-dev"))
+    return [sys.executable, *(str(stamp.parent / "bin/python") for stamp in stamps)]
 
 
 def run_trace(python: str, seed: int, hash_seed: int) -> str:

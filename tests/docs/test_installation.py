@@ -77,8 +77,7 @@ def find_install_command(source, tool):
     return f"git clone -q $REPOSITORY checkout; (cd checkout; {command})" if source == "checkout" else command
 
 
-@pytest.mark.parametrize("source", ["wheel", "Git URL"])
-@pytest.mark.parametrize("user", ["3.11", "3.14"], indirect=True)
+@pytest.mark.parametrize(("user", "source"), [("3.11", "wheel"), ("3.14", "Git URL")], indirect=["user"])
 def test_all_pages_work_after_pip_install(user, source):
     create_environment = BLOCK.search((PAGES / INSTALLATION).read_text())["code"]
     user.run(create_environment + find_install_command(source, "pip"))

@@ -162,7 +162,7 @@ def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: in
 
 
 @pytest.mark.prove
-def test_a_hundred_thousand_clusters_equal_the_reference() -> None:
+def test_many_clusters_equal_the_reference() -> None:
     for seed in range(PROVE_CLUSTERS):
         check_seed(1_000_000 + seed)
     print(f"{PROVE_CLUSTERS} clusters decided as the reference decides")

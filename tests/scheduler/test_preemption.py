@@ -57,7 +57,7 @@ def test_victims_and_the_node_equal_the_reference(block: int) -> None:
 
 
 @pytest.mark.prove
-def test_a_hundred_thousand_preemptions_equal_the_reference() -> None:
+def test_many_preemptions_equal_the_reference() -> None:
     for seed in range(PROVE_CLUSTERS):
         check_seed(3_000_000 + seed)
     print(f"{PROVE_CLUSTERS} preemptions decided as the reference decides")

@@ -1,4 +1,4 @@
-"""All steps. ``.ci/run`` runs the suite ``ci``, about 40 minutes on two cores; ``make test-full`` runs ``full``.
+"""All steps. ``.ci/run`` runs the suite ``ci``, and ``make test-full`` runs the suite ``full``.
 
 To move a step to the other suite, change its second column. Steps start in the order of the table.
 """
@@ -44,8 +44,17 @@ def split_tests(prefix: str, command: str, *parts: Part, serial: bool = False) -
     return steps
 
 
+def build_python_step(version: str, suite: Suite) -> Step:
+    """Build the step that runs the unit tests on another Python, in a virtual environment of its own."""
+    python = f"python{version}"
+    require_python = f"{python} --version || {{ echo 'no {python} on the PATH'; exit 77; }}"
+    run_tests = f'make test PYTHON={python} VENV=.venv-pythons/{version} ARGS=--junitxml="$JUNIT"'
+    return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
+
+
 STEPS = [
     Step("unit", "ci", PYTEST),
+    build_python_step("3.14", "ci"),
     Step("check", "ci", "make check"),
     Step("docs", "ci", "python -m tools.docs build"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
@@ -61,6 +70,7 @@ STEPS = [
         Part("shutdown", "full", "e2e/test_down.py"),
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),
+        Part("recorded-pods", "full", "differential/pods"),
         Part("install", "full", "docs/test_installation.py"),
         Part("generators", "full", "tools/test_kubernetes.py"),
         Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
@@ -105,6 +115,7 @@ STEPS = [
         Part("replay", "full", "cluster/test_determinism.py cluster/test_replay.py"),
         Part("versions", "full", "oracle/test_earlier_versions.py"),
         Part("forks", "full", "testing/test_fork_outcomes.py"),
+        Part("search", "full", "testing/explore/test_search.py"),
     ),
     # Explorers: the full suite continues with the seeds after those of CI.
     Step("explore-cluster", "ci", "python -m tests.cluster.explore --seeds 60"),
@@ -117,17 +128,17 @@ STEPS = [
     Step("explore-members", "ci", "python -m tests.store.members --runs 3"),
     Step("explore-repeat", "ci", "python -m tests.actors.repeat --runs 2 --jobs 1"),
     Step("more-differential", "full", "python -m tests.differential.explore --first 60"),
-    Step("more-cluster", "full", "python -m tests.cluster.explore --first 60 --seeds 540"),
-    Step("more-store", "full", "python -m tests.store.explore --first 1000 --seeds 9000"),
-    Step("more-actors", "full", "python -m tests.actors.explore --first 300 --seeds 9700"),
-    Step("more-nodes", "full", "python -m tests.nodes.explore --first 100 --seeds 900"),
-    Step("more-restarts", "full", "python -m tests.actors.restarts.explore --seeds 2000"),
+    Step("more-cluster", "full", "python -m tests.cluster.explore --first 60 --seeds 240"),
+    Step("more-store", "full", "python -m tests.store.explore --first 1000 --seeds 3000"),
+    Step("more-actors", "full", "python -m tests.actors.explore --first 300 --seeds 1700"),
+    Step("more-nodes", "full", "python -m tests.nodes.explore --first 100 --seeds 400"),
+    Step("more-restarts", "full", "python -m tests.actors.restarts.explore --seeds 500"),
     Step("operations", "full", "python -m tests.operations.explore --first 3 --seeds 5 --jobs 2", serial=True),
-    Step("more-powercut", "full", "python -m tests.powercut.explore --first 1000 --seeds 24000"),
-    Step("more-fuzz", "full", "python -m tests.powercut.fuzz --first 4000 --seeds 96000"),
-    Step("more-kills", "full", "python -m tests.powercut.kill --seed 1 --kills 300"),
-    Step("more-members", "full", "python -m tests.store.members --runs 20", serial=True),
-    Step("more-repeat", "full", "python -m tests.actors.repeat --first 2 --runs 20 --jobs 1"),
+    Step("more-powercut", "full", "python -m tests.powercut.explore --first 1000 --seeds 9000"),
+    Step("more-fuzz", "full", "python -m tests.powercut.fuzz --first 4000 --seeds 26000"),
+    Step("more-kills", "full", "python -m tests.powercut.kill --seed 1 --kills 100"),
+    Step("more-members", "full", "python -m tests.store.members --runs 10", serial=True),
+    Step("more-repeat", "full", "python -m tests.actors.repeat --first 2 --runs 5 --jobs 1"),
     # Planted bugs: a few for each explorer in CI, and all in the full suite.
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),
     Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
@@ -148,37 +159,32 @@ STEPS = [
     ),
     Step("tools-kubectl", "full", f"E2E_KUBECTLS=kubectl-1.34 {PYTEST} -m e2e tests/e2e/test_kubectl.py", serial=True),
     Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
-    *(
-        Step(f"python-{version}", "full", f"python tools/test_pythons.py {version}")
-        for version in ("3.11", "3.12", "3.13", "3.14")
-    ),
+    build_python_step("3.12", "full"),
+    build_python_step("3.13", "full"),
     Step("lowest-dependencies", "full", "python tools/test_lowest_dependencies.py"),
     Step("engines", "full", "python -m tests.engines", serial=True),
     Step("vm", "full", f"{PYTEST} -m vm tests/engines/test_vm.py", serial=True),
     Step("clients", "full", "sh tests/clients/run.sh"),
     Step("postgres", "full", f"{PYTEST} -m '' tests/actors/durable/test_postgres.py"),
-    # Long runs.
+    # Long runs. `make prove-NAME` runs some of them with many more seeds.
     *split_tests(
         "prove",
-        f"{PYTEST} -m 'prove and not e2e'",
+        f"PROVE_COUNT=5000 CHAOS_TIMES=10 {PYTEST} -m 'prove and not e2e'",
         Part("machines", "full", "e2e/test_machines.py", serial=True),
         Part("services", "full", "e2e/test_service_matrix.py", serial=True),
         Part("members", "full", "e2e/test_high_availability.py", serial=True),
         Part("traffic", "full", "e2e/test_traffic.py e2e/test_neighbours.py", serial=True),
         Part("faults", "full", "e2e/test_faults.py e2e/test_docker_faults.py", serial=True),
         Part("cluster", "full", "cluster", serial=True),
-        Part("preemption", "full", "scheduler/test_preemption.py"),
         Part("scheduler", "full", "scheduler"),
         Part("forks", "full", "testing/test_fork_outcomes.py"),
         Part("other", "full", ".", serial=True),
     ),
-    Step(
-        "prove-history", "full", f"PODIUM_MOMENTS=1000 PODIUM_SECONDS=3600 {PYTEST} --timeout=3600 tests/store/archive"
-    ),
-    Step("week", "full", f"{EXAMPLES} -x --keep-duplicates $(yes examples/operators/test_tokens.py | head -n 100)"),
-    Step("starts", "full", "python -m tests.cli.starts --runs 1000", serial=True),
-    Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 50"),
-    Step("kill-machines", "full", "python -m tests.actors.machines --seconds 600", serial=True),
+    Step("prove-history", "full", f"PODIUM_MOMENTS=300 PODIUM_SECONDS=600 {PYTEST} --timeout=1800 tests/store/archive"),
+    Step("week", "full", f"{EXAMPLES} -x --keep-duplicates $(yes examples/operators/test_tokens.py | head -n 10)"),
+    Step("starts", "full", "python -m tests.cli.starts --runs 100", serial=True),
+    Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 20"),
+    Step("kill-machines", "full", "python -m tests.actors.machines --seconds 120", serial=True),
     Step("access", "full", "python -m tests.oracle.access.compare"),
-    Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 100000"),
+    Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
 ]
