@@ -6,10 +6,12 @@ Python mode, because its JSON mode masks secrets and rejects arbitrary bytes. ``
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from copy import copy
 from datetime import date, datetime
 from functools import cache, cached_property, reduce
+from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
 from operator import or_
 from pathlib import PurePath
 from types import UnionType
@@ -36,6 +38,8 @@ VALIDATOR_ERRORS = ("value_error", "assertion_error", "datetime_future", "date_f
 SECRET_TYPES = (Secret, SecretStr, SecretBytes)
 
 _SCALARS = frozenset((type(None), bool, int, float, str, bytes))
+_TEXT_TYPES = (PurePath, IPv4Address, IPv4Network, IPv6Address, IPv6Network)
+"""pydantic 2.11 serializes IP addresses only where an annotation names their type."""
 _any_adapter: TypeAdapter[Any] = TypeAdapter(Any)
 
 
@@ -154,9 +158,9 @@ def _convert_values(value: Any, registered_types: tuple[type, ...]) -> Any:
             )
             for key, item in value.items()
         }
-    if isinstance(value, (list, tuple, set, frozenset)):
+    if isinstance(value, (list, tuple, set, frozenset, deque)):
         return [_convert_values(item, registered_types) for item in value]
-    if isinstance(value, PurePath):
+    if isinstance(value, _TEXT_TYPES):
         return str(value)
     if hasattr(value, "get_secret_value"):
         return _convert_values(value.get_secret_value(), registered_types)
