@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-import signal
+import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -82,21 +82,21 @@ def test_secrets_end_with_their_pod_even_if_the_daemon_crashed(tmp_path: Path, n
         daemon.down("--grace-period", "0")
 
 
-def test_a_pod_of_the_last_release_is_adopted(release_tree: Path, tmp_path: Path, newest_kubectl: Path) -> None:  # noqa: F811
+def test_a_pod_of_an_earlier_release_is_adopted(release_tree: Path, tmp_path: Path, newest_kubectl: Path) -> None:  # noqa: F811
     daemon = Daemon(tmp_path / "data", "process", newest_kubectl)
     options = ("--data-dir", str(daemon.data_dir), "--runtime", "process", "--listen", "127.0.0.1:0")
     script = "echo $PASSWORD; cat db/password"
     try:
         run_python(release_tree, "-m", "orchestrator.cli.main", "up", "--detach", *options)
         space = open_namespace(daemon, "team", "baseline")
-        space.apply(build_pod("app", "echo $$$$; exec sleep 600", securityContext={"runAsUser": 1000}))
+        space.apply(build_pod("app", "date +%N; exec sleep 6001", securityContext={"runAsUser": 1000}))
         space.ready("app")
-        first_pid = int(space.wait("the log", lambda: space("logs", "app")))
+        first_log = space.wait("the log", lambda: space("logs", "app"))
         daemon.kill()
         daemon.up()
         assert space.wait("an exec", lambda: space.exec("app", script)) == "tiger-lily\ntiger-lily"
-        assert int(space("logs", "app")) == first_pid
-        os.kill(first_pid, signal.SIGKILL)
+        assert space("logs", "app") == first_log
+        subprocess.run(["pkill", "-KILL", "--uid", "1000", "--full", "--exact", "sleep 6001"], check=True)
         space("wait", "pod/app", "--for", "jsonpath={.status.containerStatuses[0].restartCount}=1", "--timeout", "60s")
         assert space.wait("an exec", lambda: space.exec("app", script)) == "tiger-lily\ntiger-lily"
     finally:
