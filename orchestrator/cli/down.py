@@ -149,7 +149,7 @@ def wait_for_exit(record: datadir.DaemonRecord, data_dir: Path, deadline: float,
     ``kill_command`` is the command that does so earlier. Raises ``CommandError`` if the daemon makes no progress after
     that.
     """
-    printer = ProgressPrinter(f"{kill_command} kills them")
+    printer = ProgressPrinter(f"{kill_command} kills them" if deadline > time.monotonic() else "")
     progress, last_progress_at, kill_requested = "", deadline, False
     while record.is_alive():
         now = time.monotonic()

@@ -71,7 +71,7 @@ def run(options: argparse.Namespace) -> int:
         print(f"there is no cluster in {directory}")
         return 0
     key_files = _list_key_files(directory, [*directories, *replaced])
-    if not options.yes and not _ask_for_confirmation(directory, key_files):
+    if not options.yes and not _ask_for_confirmation(directory, key_files, replaced):
         return 1
     if container is not None:
         delete_container_and_volume(container)
@@ -80,7 +80,8 @@ def run(options: argparse.Namespace) -> int:
     for data_dir in directories:
         _remove_kubeconfig_entries(data_dir)
     paths = _expand_mount_points([*replaced, *paths] if has_cluster else replaced)
-    notes = [f"kept {path.resolve()}, to which {path} was a link" for path in paths if path.is_symlink()]
+    notes = [f"deleted {path}, which a restore had moved aside" for path in replaced]
+    notes += [f"kept {path.resolve()}, to which {path} was a link" for path in paths if path.is_symlink()]
     containers = 0 if is_container_cluster(directory) else asyncio.run(_delete_pods_and_folders(directories, paths))
     for path in paths:
         path.unlink(missing_ok=True)
@@ -153,10 +154,11 @@ def _expand_mount_points(paths: list[Path]) -> list[Path]:
     ]
 
 
-def _ask_for_confirmation(directory: Path, key_files: list[Path]) -> bool:
+def _ask_for_confirmation(directory: Path, key_files: list[Path], replaced: list[Path]) -> bool:
+    earlier_data = ", including those that a restore has moved aside" if replaced else ""
     keys = ", and the encryption key if Podium has created it for this cluster alone" if key_files else ""
     try:
-        answer = input(f"delete all objects and volumes in {directory}{keys}? [y/N] ")
+        answer = input(f"delete all objects and volumes in {directory}{earlier_data}{keys}? [y/N] ")
     except EOFError:
         print()
         raise CommandError("podium reset: found no answer in the input; --yes deletes without asking") from None

@@ -14,7 +14,7 @@ class ProgressPrinter:
     def __init__(self, hint: str) -> None:
         """Create a printer. ``hint`` tells the user how to speed up the command, and is added to the first progress
         line."""
-        self._hint = f" · {hint}"
+        self._hint = hint and f" · {hint}"
         self._text = ""
         self._next_line_at = time.monotonic() + LINE_SECONDS
 

@@ -5,6 +5,7 @@ import json
 import os
 import socket
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -46,6 +47,13 @@ def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_fi
     assert last_line == "next: kubectl --context podium-dev get pods · podium status dev · podium down dev"
     assert [context["name"] for context in read(user_file)["contexts"]] == ["work", "podium-dev", "podium-test"]
     assert read(user_file)["current-context"] == "podium-test"
+
+
+def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeypatch, capsys):
+    monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
+    monkeypatch.setenv("KUBECONFIG", str(create_cluster("default") / "kubeconfig"))
+    assert main(["up", "dev", "--detach"]) == 0
+    assert f"the context podium-dev is in {Path.home()}/.kube/config" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

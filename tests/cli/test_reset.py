@@ -42,7 +42,9 @@ def test_the_keys_that_a_restore_has_moved_aside_are_deleted(tmp_path, capsys):
         (tmp_path / name).mkdir(parents=True)
     assert run_reset(tmp_path) == 0
     assert sorted(os.listdir(tmp_path)) == ["backups", "replaced-by-me"]
-    assert "backups, replaced-by-me; backups contain the cluster's keys" in capsys.readouterr().out
+    output = capsys.readouterr().out
+    assert "replaced-20270115T030000Z-x1, which a restore had moved aside" in output
+    assert "backups, replaced-by-me; backups contain the cluster's keys" in output
 
 
 def start_with_key(data_dir: Path, key_file: Path) -> None:

@@ -27,5 +27,11 @@ def connect_kubectl(data_dir: Path) -> str:
     except KubeconfigFileError as error:
         print(f"podium up: the cluster has no context in your kubeconfig: {error}", file=sys.stderr)
         return export_command
-    is_read_by_kubectl = target in kubeconfig_files.list_user_kubeconfigs(os.environ)
-    return f"kubectl --context {context} get pods" if is_read_by_kubectl else export_command
+    if target in kubeconfig_files.list_user_kubeconfigs(os.environ):
+        return f"kubectl --context {context} get pods"
+    print(
+        f"podium up: the context {context} is in {target}, because KUBECONFIG names a cluster's own file; "
+        "unset KUBECONFIG to use the context",
+        file=sys.stderr,
+    )
+    return export_command
