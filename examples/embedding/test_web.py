@@ -8,10 +8,10 @@ from orchestrator import Unmet
 async def test_pods_leave_a_dead_node(cluster):
     await cluster.apply("web.yaml")  # beside the test, or in the working directory
     await cluster.wait("deployment/web", "Available")
-    await cluster.faults.kill("node-1")
+    await cluster.faults.power_off("node-1")
     await cluster.advance(minutes=6)
-    nodes = {pod.spec.nodeName for pod in await cluster.list("pods", app="web")}
-    assert nodes == {"node-2", "node-3"}
+    pods = await cluster.list("pods", app="web")
+    assert {pod.spec.nodeName for pod in pods if "deletionTimestamp" not in pod.metadata} == {"node-2", "node-3"}
 
 
 def test_the_same_verbs_block_in_a_test_that_is_not_async(cluster):
