@@ -32,16 +32,27 @@ class BlockCodec:
         random_bytes: Callable[[int], bytes] = os.urandom,
     ) -> None:
         self._keys = keys or Keyring([])
-        self._prefixes = tuple(prefix.encode() for prefix in prefixes) if self._keys.primary_name else ()
+        self.encrypted_prefixes = prefixes if self._keys.primary_name else ()
         self._random_bytes = random_bytes
 
     def pack(self, changes: Sequence[CommittedChange], position: bytes) -> bytes:
         """Encodes a block. Encryption also authenticates ``position``, so that blocks cannot be swapped."""
         data = _encode(sorted(changes, key=_change_sort_key))
         packed: bytes = lz4.block.compress(data)
-        if any(prefix in data for prefix in self._prefixes):
+        return self._encrypt_if_secret(data, packed, position) or PLAIN + packed
+
+    def encrypt_plain_block(self, block: bytes, position: bytes) -> bytes | None:
+        """The encrypted form of a block that was packed without a key; None if the block needs no encryption."""
+        packed = block[len(PLAIN) :]
+        try:
+            return self._encrypt_if_secret(lz4.block.decompress(packed), packed, position)
+        except (lz4.block.LZ4BlockError, ValueError):  # A read of the damaged block reports the error.
+            return None
+
+    def _encrypt_if_secret(self, data: bytes, packed: bytes, position: bytes) -> bytes | None:
+        if any(prefix.encode() in data for prefix in self.encrypted_prefixes):
             return self._keys.encrypt(packed, position, self._random_bytes(NONCE_BYTES))
-        return PLAIN + packed
+        return None
 
     def unpack(self, block: bytes, position: bytes, where: str) -> list[CommittedChange]:
         """The changes in order of their keys, those of one key in order of revisions. Raises ``KeyMissing``."""

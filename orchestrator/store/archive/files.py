@@ -60,7 +60,7 @@ class ArchiveFiles:
         """The files that were set aside when the folder was opened, with the reasons."""
 
     def open(self) -> None:
-        """Loads the segments in the folder and sets damaged files aside.
+        """Loads the segments in the folder, encrypts their Secrets if there is a key, and sets damaged files aside.
 
         Raises ``UnknownFormat``, or ``sqlite3.Error`` if the disk fails.
         """
@@ -69,6 +69,7 @@ class ArchiveFiles:
             segment = ArchiveSegment(path, self._codec)
             try:
                 if segment.load():
+                    segment.encrypt_plain_secrets()
                     self._segments.append(segment)
                 else:
                     segment.delete()

@@ -15,7 +15,7 @@ from itertools import groupby
 from pathlib import Path
 from zlib import crc32
 
-from orchestrator.store.archive.blocks import BlockCodec
+from orchestrator.store.archive.blocks import PLAIN, BlockCodec
 from orchestrator.store.errors import UnknownFormat
 from orchestrator.store.protocol import CommittedChange, Value
 
@@ -159,6 +159,35 @@ class ArchiveSegment:
         self._open_database.execute("UPDATE about SET through = ?", (through,))
         self.through = through
 
+    def encrypt_plain_secrets(self) -> None:
+        """Encrypts the chunks and blocks with Secrets that were recorded before the store had a key."""
+        run = self._open_database.execute
+        is_vacuumed = False
+        for prefix in self._blocks.encrypted_prefixes:
+            for table, first, position in self._list_rows_with_prefix(prefix):
+                row = run(f"SELECT data FROM {table} WHERE first = ? AND substr(data, 1, 1) = ?", (first, PLAIN))
+                for (block,) in row.fetchall():
+                    if encrypted := self._blocks.encrypt_plain_block(block, position):
+                        if not is_vacuumed:  # Free pages hold earlier versions of the blocks.
+                            run("PRAGMA secure_delete = ON")
+                            run("VACUUM")
+                            is_vacuumed = True
+                        run(f"UPDATE {table} SET data = ? WHERE first = ?", (encrypted, first))
+        if is_vacuumed:
+            run("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+
+    def _list_rows_with_prefix(self, prefix: str) -> list[tuple[str, str | int, bytes]]:
+        """The table, primary key and associated data of each chunk and block that may have a key with ``prefix``."""
+        run, bounds = self._open_database.execute, (prefix, prefix + MAX_CHARACTER)
+        keys = run("SELECT key FROM keys WHERE key >= ? AND key < ?", bounds).fetchall()
+        blocks = {
+            row[0] for (key,) in keys for row in run("SELECT block FROM changes WHERE key = ?", (_hash_key(key),))
+        }
+        return [
+            *(("state", first, _chunk_associated_data(first)) for first in self._list_chunks(*bounds)),
+            *(("blocks", first, _block_associated_data(first)) for first in sorted(blocks)),
+        ]
+
     # Reading
 
     def values_at(self, keys: Sequence[str], revision: int) -> dict[str, Value]:
@@ -256,12 +285,16 @@ class ArchiveSegment:
             if change.value.key in chunk_keys
         }
 
-    def _iter_initial_keys(self, low: str, high: str) -> Iterator[str]:
+    def _list_chunks(self, low: str, high: str) -> list[str]:
+        """The first keys of the state's chunks that may have keys from ``low`` to before ``high``."""
         begin = self._open_database.execute("SELECT max(first) FROM state WHERE first <= ?", (low,)).fetchone()[0] or ""
         firsts = self._open_database.execute(
             "SELECT first FROM state WHERE first >= ? AND first < ? ORDER BY first", (begin, high)
         )
-        for (first,) in firsts:
+        return [first for (first,) in firsts]
+
+    def _iter_initial_keys(self, low: str, high: str) -> Iterator[str]:
+        for first in self._list_chunks(low, high):
             yield from (change.value.key for change in self._read_state_chunk(first) if low <= change.value.key < high)
 
     def _read_state_chunk(self, first: str) -> list[CommittedChange]:

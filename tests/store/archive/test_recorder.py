@@ -212,6 +212,27 @@ async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) 
         assert {file.stat().st_mode & 0o777 for file in folder.iterdir()} == {0o600}
 
 
+@pytest.mark.parametrize("is_in_state", [False, True])
+async def test_secrets_that_were_recorded_without_a_key_are_encrypted_at_the_next_start(tmp_path, is_in_state):
+    folder, key, password = tmp_path / "history", "core/secrets/default/db", "q7Zp3xKv9LmT2wRb"
+    log = MemoryLog()
+    for key_file in (None, tmp_path / "keys"):
+        async with System() as system:
+            store = await system.spawn(child(Store, log, name="store"))
+            if key_file is None:
+                revision = await put(store, key, password)
+                if is_in_state:
+                    await store.ask(Compact(revision))
+            recorder = await system.spawn(child(HistoryRecorder, store, folder, ArchiveRetention(), key_file))
+            await recorder.ask(FindHistoryPoint(revision))
+            for number in range(3):  # Each write replaces the last block, whose pages become free.
+                filler = random.Random(number).randbytes(5000).hex()
+                await recorder.ask(FindHistoryPoint(await put(store, "a/x", filler)))
+            assert (await recorder.ask(Get([key], revision))).values[0].parts == (password.encode(),)
+            stored = b"".join(file.read_bytes() for file in folder.iterdir())
+            assert (password.encode() in stored) == (key_file is None)
+
+
 async def test_a_damaged_file_is_set_aside_and_a_newer_format_is_left_alone(tmp_path: Path) -> None:
     log = MemoryLog()
     async with start_recorded_store(log, tmp_path) as (store, recorder):
