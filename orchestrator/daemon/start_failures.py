@@ -47,12 +47,13 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
     from orchestrator.store.etcd_backend.client import PERMISSION_DENIED, EtcdUnavailable
     from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX
+    from orchestrator.store.log.encryption import KeyMissing
 
     cause: BaseException | None = error
     while cause is not None:
         if isinstance(cause, RuntimeFailure):
             return cause.message  # This message is more useful than that of the socket error which caused it.
-        if isinstance(cause, EtcdUnavailable):
+        if isinstance(cause, EtcdUnavailable | KeyMissing):
             return str(cause)
         cause = cause.__cause__
     reason = _describe_root_cause(error)

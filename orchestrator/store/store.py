@@ -163,6 +163,7 @@ class Store(Actor):
         self._snapshot: asyncio.Task[None] | None = None
         # The time at which the next lease may expire, and the alarm for it.
         self._expiry: tuple[float, Alarm] | None = None
+        self._timers: list[KeepAliveTimer] = []
 
     async def start(self) -> None:
         clock = self.context.clock
@@ -188,6 +189,7 @@ class Store(Actor):
             self.context.send_every(self._group.tick_seconds, _RaftTick())
         self._progress_timer = KeepAliveTimer(self.context, PROGRESS_SECONDS, _SendProgress())
         self._compaction_timer = KeepAliveTimer(self.context, self._check_seconds, _CheckCompaction())
+        self._timers = [self._progress_timer, self._compaction_timer]
 
     async def _open_member(self) -> None:
         """Opens the log. After a crash, skips the revisions that clients may have seen on deferred entries."""
@@ -293,8 +295,8 @@ class Store(Actor):
         return None
 
     async def stop(self, exit: Exit) -> None:
-        self._progress_timer.close()
-        self._compaction_timer.close()
+        for timer in self._timers:  # There are none if the log could not be opened.
+            timer.close()
         self._watches.end_all(Refusal.STOPPED, f"the store stops at revision {self._state_machine.revision}")
         await self._replica.close()
 

@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from structlog.testing import capture_logs
 
 from actors import Actor, Refused, System, child, rest_for_one
 from actors.errors import AskTimeout, StartFailed
@@ -14,6 +15,9 @@ from orchestrator.cluster.specs import build_supervisor
 from orchestrator.daemon.process import explain_start_failure
 from orchestrator.daemon.start_failures import explain_start_errors
 from orchestrator.store.errors import LogRolledBack
+from orchestrator.store.log.encryption import KeyMissing
+from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.store import Store
 
 
 def explain_cause(cause, data_dir):
@@ -35,6 +39,20 @@ def test_a_silent_worker_process_is_not_blamed_on_the_data_directory(tmp_path, c
 
 def test_a_file_error_names_the_data_directory(tmp_path):
     assert explain_cause(PermissionError("denied"), tmp_path).startswith(f"cannot use {tmp_path}: denied")
+
+
+def test_encrypted_data_without_a_key_file_names_the_setting(tmp_path):
+    message = explain_cause(KeyMissing("entry 7", b"\1\2", []), tmp_path)
+    assert message == "entry 7 is encrypted with key 0102: found none. Start with the setting encryptionKeys"
+
+
+async def test_a_store_that_cannot_open_its_log_stops_without_a_second_error(tmp_path):
+    (tmp_path / "log").write_bytes(b"no database" * 1000)
+    with capture_logs() as logs:
+        async with System() as system:
+            with pytest.raises(StartFailed):
+                await system.spawn(Store, SqliteLog(tmp_path / "log"))
+    assert "stop crashed" not in [entry["event"] for entry in logs]
 
 
 def test_a_write_that_etcd_refuses_names_the_missing_permission(tmp_path):

@@ -37,7 +37,8 @@ class KeyMissing(LogError):
 
     def __init__(self, where: str, name: bytes, available_keys: list[str]) -> None:
         keys = ", ".join(available_keys) or "none"
-        super().__init__(f"{where} is encrypted with key {name.hex()}: found {keys}. Add it to the key file")
+        remedy = "Add it to the key file" if available_keys else "Start with the setting encryptionKeys"
+        super().__init__(f"{where} is encrypted with key {name.hex()}: found {keys}. {remedy}")
         self.where = where
         self.name = name.hex()
 
