@@ -105,7 +105,7 @@ class FlowControl:
         """The samples of each level, by its name."""
         if self._changed:
             self._reload_configuration()
-        return {name: list(level.collect_samples()) for name, level in self.levels.by_name.items()}
+        return {name: list(map(list, level.collect_samples())) for name, level in self.levels.by_name.items()}
 
     def classify_request(self, identity: Identity, attributes: RequestAttributes) -> FlowTicket:
         """Classify a request."""
