@@ -19,6 +19,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+from packaging.requirements import Requirement
+
 from tests.e2e.binaries import skip_unavailable
 from tests.polling import block_until
 
@@ -34,6 +36,15 @@ exec dockerd --config-file "$0"
 """
 
 
+def list_locked_requirements(lock: Path, python_version: str) -> list[str]:
+    """The pinned packages for another Python. pip would evaluate their markers for the Python that it runs on."""
+    environment = {"python_version": python_version, "python_full_version": f"{python_version}.0"}
+    requirements = [Requirement(line) for line in lock.read_text().splitlines() if line[:1].isalnum()]
+    return [
+        f"{item.name}{item.specifier}" for item in requirements if not item.marker or item.marker.evaluate(environment)
+    ]
+
+
 def build_base_archive() -> Path:
     """A Debian file system with the packages and the wheels that the Dockerfile installs. It is built only once."""
     dockerfile, lock = (ROOT / "orchestrator/cli/container/Dockerfile").read_text(), ROOT / "requirements.lock"
@@ -45,7 +56,8 @@ def build_base_archive() -> Path:
         skip_unavailable("no mmdebstrap (Debian: mmdebstrap)")
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as folder:
-        download = ["download", "--quiet", "--no-deps", "--only-binary=:all:", "--python-version=3.11", "-r", str(lock)]
+        download = ["download", "--quiet", "--no-deps", "--only-binary=:all:", "--python-version=3.11"]
+        download += list_locked_requirements(lock, "3.11")
         subprocess.run([sys.executable, "-m", "pip", *download, "--dest", f"{folder}/wheels"], check=True)
         Path(folder, "pip.conf").write_text("[global]\nno-index = true\nfind-links = /opt/wheels\n")
         hooks = ["copy-in wheels /opt", "copy-in pip.conf /etc", 'rm "$1/etc/apt/sources.list"']
