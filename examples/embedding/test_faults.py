@@ -1,6 +1,7 @@
 """Faults that a test chooses, and faults drawn from a seed."""
 
 import pytest
+from kubernetes import client, config
 
 from orchestrator import Plan
 
@@ -12,6 +13,12 @@ async def test_a_disconnected_node_becomes_ready_again(cluster):
     await cluster.wait("node/node-1", "Ready=Unknown", timeout=120)
     await cluster.faults.heal()
     await cluster.wait("node/node-1", "Ready")
+
+
+def test_the_client_repeats_a_throttled_request(cluster, kubeconfig):
+    cluster.faults.refuse(429, who="podium-admin", verb="list", retry_after=1, times=1)
+    with config.new_client_from_config(str(kubeconfig)) as api:
+        assert len(client.CoreV1Api(api).list_node().items) == 3
 
 
 async def test_failed_pulls_are_retried(cluster):
