@@ -152,6 +152,8 @@ async def _run_on_fork(
             print(f"the copy did not settle within {format_duration(within)} of its time", file=sys.stderr)
         after = await read_workload_pods(cluster)
         change_lines = describe_changes(before, after)
+        if code:
+            print(f"\nthe command has failed with exit status {code}, so the result may be partial")
         if not is_complete:
             print("\nthe copy lacks objects that you may not read, so the cluster may behave differently")
         if change_lines:

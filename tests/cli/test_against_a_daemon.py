@@ -336,7 +336,9 @@ def test_a_fork_shows_what_a_command_would_do(podium: PodiumCli, web: str) -> No
     output = podium.says("fork", "--", *command)
     assert "deployment default/web: 6 ready, 2 before" in output
     assert podium.says("get", "pods", "-o", "name") == before
-    assert podium.run("fork", "--", "false").returncode == 1
+    failed = podium.run("fork", "--", "false")
+    assert failed.returncode == 1
+    assert "the command has failed with exit status 1" in failed.stdout
 
 
 def test_a_fork_begins_at_an_earlier_revision_or_in_a_snapshot(podium: PodiumCli, web: str) -> None:

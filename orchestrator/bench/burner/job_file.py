@@ -223,6 +223,8 @@ def load_job_file(
     """The file, and the fields that only export results or are in ``ignored_names``. Raises ``BenchmarkError``."""
     values = {**os.environ, **(_parse_mapping(user_data, read_text_file(user_data)) if user_data else {})}
     document = _parse_mapping(path, TemplateFile(path).render(values | {"UUID": run_id}, allow_missing=allow_missing))
+    if document.keys() >= {"file", "started", "cluster"}:
+        raise BenchmarkError(f"{path}: expected a job file, found the report of a run")
     for override in overrides:
         _apply_override(document, override)
     dropped = list(_remove_unsupported_fields(document, JobFile, "", ignored_names))

@@ -52,6 +52,11 @@ def test_a_bad_or_unsupported_field_is_refused_by_name(tmp_path, override, messa
         render_objects(tmp_path, override)
 
 
+def test_a_report_is_not_taken_for_a_job_file(tmp_path):
+    with pytest.raises(BenchmarkError, match="found the report of a run"):
+        render_objects(tmp_path, jobs='{"file": "jobs.yaml", "started": "", "cluster": {}, "jobs": []}')
+
+
 def test_a_feature_that_is_off_or_explicitly_ignored_is_accepted(tmp_path):
     assert render_objects(tmp_path, "jobs.0.hooks=[]", "global.gcMetrics=true", ignored_names=["gcMetrics"])
 
