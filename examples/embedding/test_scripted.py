@@ -43,3 +43,11 @@ async def test_a_coroutine_plays_a_container(cluster):
     await cluster.wait("pod/worker", "Ready", timeout=40)
     await cluster.delete("pod/worker")
     await cluster.wait("pod/worker", "deleted")
+
+
+async def test_a_crashing_container_backs_off(cluster):
+    cluster.behave(Rule(Behaviour(run_seconds=1.0, exit_code=3), image="podium/web*"))
+    await cluster.apply("web.yaml")
+    await cluster.advance(seconds=20)
+    pods = await cluster.list("pods", app="web")
+    await cluster.wait(f"pod/{pods[0].metadata.name}", lambda pod: "CrashLoopBackOff" in str(pod.status))
