@@ -1,7 +1,7 @@
 """Tests the explorers (simulations with many seeds) by mutation: each patch adds a bug, which the explorer of its suite
 must find.
 
-    python -m tests.mutants actors                 # each patch of the suite, over the seeds that its header names
+    python -m tests.mutants actors                 # each patch of the suite, first over the seeds that its header names
     python -m tests.mutants actors --full          # over the suite's whole limit, from seed 0
     python -m tests.mutants --patch file.patch     # a reviewer's own, against each suite in turn
 
@@ -69,7 +69,10 @@ def evaluate_mutant(patch: Path, suite: str, *, full: bool = False) -> Verdict:
             return Verdict(
                 patch, suite, False, f"does not apply: {applied.stderr.strip()}", time.monotonic() - started_at
             )
-        caught, message = _run_explorer(tree, suite, *_select_seed_range(patch, suite, full))
+        for first, count in _list_seed_ranges(patch, suite, full):
+            caught, message = _run_explorer(tree, suite, first, count)
+            if caught:
+                break
     return Verdict(patch, suite, caught, message, time.monotonic() - started_at)
 
 
@@ -83,11 +86,11 @@ def _copy_source_tree(tree: Path) -> None:
             shutil.copy(source, tree / name)
 
 
-def _select_seed_range(patch: Path, suite: str, full: bool) -> tuple[int, int]:
-    header_match = SEEDS.search(patch.read_text().split("\ndiff ", 1)[0])
-    if full or header_match is None:
-        return 0, LIMITS[suite]
-    return int(header_match[1]), int(header_match[2])
+def _list_seed_ranges(patch: Path, suite: str, full: bool) -> list[tuple[int, int]]:
+    """The header's range, and then the suite's. The runs of a seed differ between versions of Python."""
+    header_match = None if full else SEEDS.search(patch.read_text().split("\ndiff ", 1)[0])
+    header_ranges = [(int(header_match[1]), int(header_match[2]))] if header_match else []
+    return [*header_ranges, (0, LIMITS[suite])]
 
 
 def _run_explorer(tree: Path, suite: str, first: int, count: int) -> tuple[bool, str]:
