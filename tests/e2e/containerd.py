@@ -147,10 +147,11 @@ async def _remove_pods(socket: Path) -> None:
     """End everything that still runs: it would outlive containerd."""
     from orchestrator.kubelet.runtime.cri import api_pb2 as api
     from orchestrator.kubelet.runtime.cri.client import CriClient
+    from orchestrator.kubelet.runtime.cri.containerd import call_deleting_leaked_tasks
 
     client = CriClient(socket)
     listed = await client.call("ListPodSandbox", api.ListSandboxes(), api.Sandboxes, reason="Test")
     for sandbox in listed.items:
         for method in ("StopPodSandbox", "RemovePodSandbox"):
-            await client.call(method, api.SandboxId(pod_sandbox_id=sandbox.id), api.Empty, reason="Test")
+            await call_deleting_leaked_tasks(client, method, api.SandboxId(pod_sandbox_id=sandbox.id), reason="Test")
     client.close()

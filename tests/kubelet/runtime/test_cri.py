@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions, RunState, SandboxConfig
 from tests.e2e.containerd import Containerd, add_image, start_containerd
 from tests.e2e.images import IMAGE
 from tests.kubelet.runtime_conformance import (
@@ -205,3 +205,32 @@ async def test_a_server_that_listens_on_localhost_alone_is_reached(runtime: CriR
     pid = await runtime.network_pid(UID)
     assert pid is not None
     assert os.readlink(f"/proc/{pid}/ns/net") != os.readlink("/proc/self/ns/net")
+
+
+async def create_task_without_starting_it(socket: Path, container_id: str) -> None:
+    """Leave the state of a start that was interrupted. The two requests are encoded by hand."""
+    from orchestrator.kubelet.runtime.cri import api_pb2 as api
+    from orchestrator.kubelet.runtime.cri.client import CriClient
+    from orchestrator.kubelet.runtime.cri.containerd import NAMESPACE_METADATA, SERVICES_PREFIX
+
+    async def call(method: str, body: bytes) -> bytes:
+        path, request = f"{SERVICES_PREFIX}.{method}", api.Empty.FromString(body)
+        reply = await client.call_path(path, request, api.Empty, reason="Test", metadata=NAMESPACE_METADATA)
+        return reply.SerializeToString()
+
+    def encode_text(field: int, text: str) -> bytes:
+        return bytes([field << 3 | 2, len(text)]) + text.encode()
+
+    with contextlib.closing(CriClient(socket)) as client:
+        mount = await call("snapshots.v1.Snapshots/Mounts", encode_text(1, "overlayfs") + encode_text(2, container_id))
+        await call("tasks.v1.Tasks/Create", encode_text(1, container_id) + bytes([3 << 3 | 2]) + mount[1:])
+
+
+async def test_a_pod_is_removed_although_an_interrupted_start_has_left_a_task(kit: RuntimeKit, socket: Path) -> None:
+    await kit.runtime.start(lambda uid: None)
+    await create_sandbox(kit)
+    image_id = await kit.runtime.ensure_image(IMAGE, "IfNotPresent")
+    container_id = await kit.runtime.create_container(UID, ContainerConfig("app", 0, IMAGE, image_id, FOREVER))
+    await create_task_without_starting_it(socket, container_id)
+    await kit.runtime.remove_pod(UID)
+    assert await kit.runtime.observe(UID) is None

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CriClient
+from orchestrator.kubelet.runtime.cri.containerd import call_deleting_leaked_tasks
 from orchestrator.kubelet.runtime.cri.specification import OWNER_LABEL
 
 MAX_REMOVALS = 8
@@ -25,7 +26,7 @@ async def remove_pods(socket: Path, owner: str) -> int:
     async def remove_sandbox(sandbox: str) -> None:
         async with slots:
             for method in ("StopPodSandbox", "RemovePodSandbox"):
-                await client.call(method, api.SandboxId(pod_sandbox_id=sandbox), api.Empty, reason=REASON)
+                await call_deleting_leaked_tasks(client, method, api.SandboxId(pod_sandbox_id=sandbox), reason=REASON)
 
     try:
         sandboxes = (await client.call("ListPodSandbox", api.ListSandboxes(), api.Sandboxes, reason=REASON)).items

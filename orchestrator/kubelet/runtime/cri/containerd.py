@@ -1,4 +1,4 @@
-"""What containerd offers besides CRI: events of tasks, and images without a registry."""
+"""What containerd offers besides CRI: events and leaked tasks, and images without a registry."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import json
 import platform
 import re
 from collections.abc import AsyncIterator, Mapping
+from typing import Any
 from uuid import uuid4
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
@@ -23,6 +24,7 @@ NAMESPACE = "k8s.io"
 NAMESPACE_METADATA = {"containerd-namespace": NAMESPACE}
 EXIT_TOPIC = "/tasks/exit"
 TASK_EVENT_FILTER = 'topic~="^/tasks/(start|exit)$",namespace==k8s.io'
+LEAKED_TASK = re.compile(r"cannot delete running task (\w+)")
 CHUNK_BYTES = 1024 * 1024
 IMPORT_VISIBLE_SECONDS = 10.0
 """How long CRI may take to notice an image that was imported into containerd."""
@@ -44,6 +46,27 @@ async def watch_task_events(client: CriClient) -> AsyncIterator[tuple[str, bool]
         # An exec process also causes an exit event, but its id differs from the container's.
         if not ended or event.id == event.container_id:
             yield event.container_id, ended
+
+
+async def call_deleting_leaked_tasks(client: CriClient, method: str, request: Any, *, reason: str) -> None:
+    """Call a method of CRI that has no reply, and delete each task that makes it fail. Raises ``CallFailure``.
+
+    If a start is interrupted, containerd can keep a task that never runs, and CRI then cannot remove the container
+    (containerd issue 11037). containerd refuses to delete a task that does run.
+    """
+    deleted_tasks: set[str] = set()
+    while True:
+        try:
+            await client.call(method, request, api.Empty, reason=reason)
+        except CallFailure as failure:
+            leaked = LEAKED_TASK.search(failure.message)
+            if leaked is None or leaked[1] in deleted_tasks:
+                raise
+            deleted_tasks.add(leaked[1])
+            path, task = f"{SERVICES_PREFIX}.tasks.v1.Tasks/Delete", api.ContainerId(container_id=leaked[1])
+            await client.call_path(path, task, api.Empty, reason=reason, metadata=NAMESPACE_METADATA)
+        else:
+            return
 
 
 def read_sandbox_image(info: Mapping[str, str]) -> str:

@@ -338,7 +338,7 @@ class CriRuntime:
     async def _call_ignoring_missing(self, method: str, request: Any, *, reason: str) -> None:
         """Call a method without a reply. It is no error if its object is gone."""
         try:
-            await self._connected_client.call(method, request, api.Empty, reason=reason)
+            await containerd.call_deleting_leaked_tasks(self._connected_client, method, request, reason=reason)
         except CallFailure as failure:
             if not failure.is_missing:
                 raise
