@@ -78,6 +78,8 @@ def test_coredns_answers_while_it_runs_behind_the_service(daemon, client):
 
     def is_resolved_to(expected):
         reply = DNSRecord.parse(DNSRecord.question("db.example.test").send(address, timeout=2))
+        if not reply.rr:  # The pod is ready before CoreDNS listens.
+            return False
         return str(reply.a.rdata) == client("getent ahostsv4 db.example.test.").split()[0] == expected
 
     daemon.apply(f"{SERVICE % address}---\n{json.dumps(pod)}")
