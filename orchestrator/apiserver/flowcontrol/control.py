@@ -11,7 +11,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
-from orchestrator.apiserver.flowcontrol.levels import FlowSample, PriorityLevel, PriorityLevelSet, RequestCounts
+from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet, RequestCounts
 from orchestrator.apiserver.flowcontrol.schemas import FlowSchema, match_flow_schema, read_schema
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.client.protocol import Identity
@@ -101,11 +101,11 @@ class FlowControl:
         if before is None or after is None or before.get("spec") != after.get("spec"):
             self._changed = True
 
-    def collect_metrics(self) -> dict[str, list[FlowSample]]:
-        """The samples of each level, by its name."""
+    def collect_metrics(self) -> Object:
+        """The samples of each level, by its name. A sample is a list, because a message would turn a tuple into one."""
         if self._changed:
             self._reload_configuration()
-        return {name: list(map(list, level.collect_samples())) for name, level in self.levels.by_name.items()}
+        return {name: [[*sample] for sample in level.collect_samples()] for name, level in self.levels.by_name.items()}
 
     def classify_request(self, identity: Identity, attributes: RequestAttributes) -> FlowTicket:
         """Classify a request."""
