@@ -42,6 +42,25 @@ def find_missing_requirement() -> str:
 
 
 def ensure_root() -> None:
+    install_packages()
+    install_interpreter()
+
+
+def install_interpreter() -> None:
+    """Copy the links that lead from the virtual environment to Python, such as one in ``/usr/local/bin``."""
+    link, interpreter = Path(sys.executable), Path(sys.executable).resolve()
+    if sys.base_prefix == "/usr":
+        shutil.copy2(interpreter, ROOT / interpreter.relative_to("/"))
+    while link.is_symlink():
+        if not any(link.is_relative_to(path) for path in list_shared_paths()):
+            link_in_root = ROOT / link.relative_to("/")
+            link_in_root.parent.mkdir(parents=True, exist_ok=True)
+            link_in_root.unlink(missing_ok=True)
+            link_in_root.symlink_to(interpreter)
+        link = link.parent / link.readlink()
+
+
+def install_packages() -> None:
     """Install the packages, unless a complete installation of the same packages exists."""
     stamp, package_list = CACHE / "packages", ",".join(PACKAGES)
     if stamp.exists() and stamp.read_text() == package_list:
@@ -71,11 +90,6 @@ def build_root_command(command: Sequence[str], scratch: Path, *, own_network: bo
     The directories in which engines and tests store data are below ``scratch``. The command has its own PID namespace,
     so every process that it starts ends with it.
     """
-    if sys.base_prefix == "/usr":
-        interpreter = Path(sys.executable).resolve()
-        shutil.copy2(interpreter, ROOT / interpreter.relative_to("/"))
-        (ROOT / "usr/bin/python3").unlink(missing_ok=True)
-        (ROOT / "usr/bin/python3").symlink_to(interpreter.name)
     steps = [
         ["mount", "--bind", ROOT, ROOT],
         ["mount", "-t", "proc", "proc", ROOT / "proc"],
