@@ -149,7 +149,11 @@ class Forwarder:
                 )
             except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
                 raise RequestNotSent from error  # the endpoint has just stopped, and its address may be gone too
-            except aiohttp.ServerDisconnectedError as error:
+            except (
+                aiohttp.ServerDisconnectedError,
+                aiohttp.ClientOSError,
+                aiohttp.ClientConnectionResetError,
+            ) as error:
                 if retryable:
                     raise RequestNotSent from error
                 raise
