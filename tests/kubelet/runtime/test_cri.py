@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import subprocess
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -21,6 +22,7 @@ from tests.kubelet.runtime_conformance import (
     UID,
     Guarantee,
     RuntimeKit,
+    a_command_without_a_terminal_outlives_its_session,
     a_session_ends_with_its_program_even_if_input_is_left,
     create_sandbox,
     find_container,
@@ -76,6 +78,10 @@ does not report the end."""
     ids=lambda guarantee: guarantee.__name__,
 )
 async def test_it_passes_the_conformance_suite(promise: Guarantee, kit: RuntimeKit) -> None:
+    if promise is a_command_without_a_terminal_outlives_its_session:
+        version = subprocess.check_output(["containerd", "--version"], text=True)  # noqa: ASYNC221
+        if "containerd/v2" in version:
+            pytest.skip("containerd 2 kills a command whose client has disconnected")
     await promise(kit)
 
 
