@@ -148,6 +148,8 @@ async def test_a_sandbox_that_was_disconnected_is_not_ready(kit: RuntimeKit) -> 
 
 
 async def test_a_disconnected_sandbox_is_reported(kit: RuntimeKit) -> None:
+    if is_podman():
+        pytest.skip("the runtime does not follow Podman's network events")
     changed = asyncio.Event()
     await kit.runtime.start(lambda uid: changed.set())
     created = await kit.runtime.create_sandbox(SandboxConfig(UID, "default", "pod", 0))
