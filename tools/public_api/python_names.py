@@ -97,10 +97,8 @@ def _list_exports(module: ModuleType, mentions: str) -> list[str]:
 def _describe_arguments(path: str, function: Any) -> Iterator[str]:
     if not callable(function) or not is_own(function):
         return
-    if (
-        isinstance(function, EnumType) or get_origin(function) is not None
-    ):  # Each Python has its own signature for these.
-        return
+    if isinstance(function, EnumType) or get_origin(function) is not None:
+        return  # Each Python has its own signature for enumerations and type aliases.
     try:
         signature = inspect.signature(function)
     except ValueError:  # The class inherits a built-in constructor.

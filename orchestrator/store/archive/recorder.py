@@ -79,6 +79,8 @@ class HistoryRecorder(Actor):
         self._folder = folder
         self._retention = retention
         self._key_file = key_file
+        self._files = ArchiveFiles(folder, retention)
+        """``start`` replaces this value when it has read the keys. ``stop`` also runs if the keys cannot be read."""
         self._through = 0
         self._fetched_at = float("-inf")
         # One thread at a time may use the files, even if the task that waited for it has ended.

@@ -11,7 +11,7 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from heapq import merge
-from itertools import groupby
+from itertools import chain, groupby
 from pathlib import Path
 from zlib import crc32
 
@@ -162,19 +162,23 @@ class ArchiveSegment:
     def encrypt_plain_secrets(self) -> None:
         """Encrypts the chunks and blocks with Secrets that were recorded before the store had a key."""
         run = self._open_database.execute
-        is_vacuumed = False
+        rows = self._iter_newly_encrypted_rows()
+        if (first_row := next(rows, None)) is None:
+            return
+        run("PRAGMA secure_delete = ON")
+        run("VACUUM")  # Free pages hold earlier versions of the blocks.
+        for table, first, encrypted in chain([first_row], rows):
+            run(f"UPDATE {table} SET data = ? WHERE first = ?", (encrypted, first))
+        run("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+
+    def _iter_newly_encrypted_rows(self) -> Iterator[tuple[str, str | int, bytes]]:
+        """The table, primary key and encrypted data of each chunk and block that holds a Secret in plaintext."""
         for prefix in self._blocks.encrypted_prefixes:
             for table, first, position in self._list_rows_with_prefix(prefix):
-                row = run(f"SELECT data FROM {table} WHERE first = ? AND substr(data, 1, 1) = ?", (first, PLAIN))
-                for (block,) in row.fetchall():
-                    if encrypted := self._blocks.encrypt_plain_block(block, position):
-                        if not is_vacuumed:  # Free pages hold earlier versions of the blocks.
-                            run("PRAGMA secure_delete = ON")
-                            run("VACUUM")
-                            is_vacuumed = True
-                        run(f"UPDATE {table} SET data = ? WHERE first = ?", (encrypted, first))
-        if is_vacuumed:
-            run("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+                query = f"SELECT data FROM {table} WHERE first = ? AND substr(data, 1, 1) = ?"
+                rows = self._open_database.execute(query, (first, PLAIN)).fetchall()
+                if rows and (encrypted := self._blocks.encrypt_plain_block(rows[0][0], position)):
+                    yield table, first, encrypted
 
     def _list_rows_with_prefix(self, prefix: str) -> list[tuple[str, str | int, bytes]]:
         """The table, primary key and associated data of each chunk and block that may have a key with ``prefix``."""
