@@ -33,7 +33,7 @@ nav:
       - Develop locally:
           - guides/clusters.md
           - guides/switch.md
-          - guides/command-line.md
+          - guides/deploy.md
           - guides/images.md
           - guides/expose-services.md
           - guides/storage.md

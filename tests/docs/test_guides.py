@@ -1,4 +1,4 @@
-"""The first example of a guide works as written, on a simulated cluster."""
+"""The examples of the guides work as written."""
 
 import os
 import re
@@ -13,31 +13,32 @@ from tests.docs.pages import BLOCK, ROOT, run_script
 pytestmark = pytest.mark.e2e
 
 
-def run_first_example(guide, folder, *, manifest=None, cleanup=""):
-    """Run the first commands of a guide. Its first YAML block is saved as ``manifest``."""
-    blocks = list(BLOCK.finditer((ROOT / f"docs/guides/{guide}.md").read_text()))
-    first_blocks = {block["language"]: block["code"] for block in reversed(blocks)}
-    if manifest:
-        (folder / manifest).write_text(first_blocks["yaml"])
+def list_blocks(guide, language):
+    blocks = BLOCK.finditer((ROOT / f"docs/guides/{guide}.md").read_text())
+    return [block["code"] for block in blocks if block["language"] == language]
+
+
+def run_on_cluster(script, folder, runtime="simulated"):
     (folder / "examples").symlink_to(ROOT / "examples")
     environment = {
         "HOME": str(folder),
         "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
         "PYTHONPATH": str(ROOT),
     }
-    script = f"trap '{cleanup}' EXIT\n{first_blocks['sh']}"
-    return run_script(f"podium test -- bash -ec {shlex.quote(script)}", folder, environment)
+    return run_script(f"podium test --runtime {runtime} -- bash -ec {shlex.quote(script)}", folder, environment)
 
 
-def test_a_manifest_is_deployed_and_deleted(tmp_path):
-    assert re.search(
-        "(?s)successfully rolled out.*web scaled.*web deleted", run_first_example("command-line", tmp_path)
-    )
+def test_an_application_is_deployed_and_operated(tmp_path):
+    script = "".join(block for block in list_blocks("deploy", "sh") if "podium up" not in block)
+    output = run_on_cluster(script, tmp_path, "process")
+    assert re.search("(?s)web scaled.*web rolled back.*# Three replicas.*web autoscaled.*nightly created", output)
 
 
 def test_a_claim_is_bound(tmp_path):
-    assert re.search(r"notes +Bound", run_first_example("storage", tmp_path, manifest="notes.yaml"))
+    (tmp_path / "notes.yaml").write_text(list_blocks("storage", "yaml")[0])
+    assert re.search(r"notes +Bound", run_on_cluster(list_blocks("storage", "sh")[0], tmp_path))
 
 
 def test_a_controller_creates_its_secret(tmp_path):
-    assert re.search(r"web +Opaque", run_first_example("write-a-controller", tmp_path, cleanup="kill $!; wait"))
+    script = f"trap 'kill $!; wait' EXIT\n{list_blocks('write-a-controller', 'sh')[0]}"
+    assert re.search(r"web +Opaque", run_on_cluster(script, tmp_path))

@@ -63,6 +63,7 @@ def test_pods_end_with_their_hook_and_grace_period_and_run_again(own: Daemon) ->
     start_database(own)
     output = own.down()
     assert "pods still run, such as default/database" in output
+    assert f"podium down --grace-period 0 --data-dir {own.data_dir}" in output
     assert read_database_log(own) == ["began", "hook", "flushed"]
     own.up()
     own.wait("the next start", lambda: read_database_log(own) == ["began", "hook", "flushed", "began"])

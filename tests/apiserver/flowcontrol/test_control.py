@@ -7,6 +7,7 @@ from functools import partial
 
 import aiohttp
 import pytest
+from structlog.testing import capture_logs
 
 from actors import System
 from orchestrator.apiserver.bootstrap.flow_control import AUTO_UPDATE
@@ -64,6 +65,17 @@ async def test_a_response_names_schema_and_level(api: ApiServerHarness, path: st
             assert (
                 'apiserver_flowcontrol_dispatched_requests_total{flow_schema="jane",priority_level="jane"} 1.0' in lines
             )
+    await api.system.stop_actor(actor)
+
+
+async def test_a_scrape_logs_no_warning(api, monkeypatch):
+    monkeypatch.setattr("actors.log._warned", set())
+    server = HttpServer(api.api, ServerConfig(authorize=False))
+    actor = await api.system.spawn(partial(lambda: server), name="door")
+    with capture_logs() as entries:
+        async with aiohttp.ClientSession() as session, session.get(f"http://127.0.0.1:{server.port}/metrics") as reply:
+            assert "apiserver_flowcontrol_" in await reply.text()
+    assert [entry for entry in entries if entry["log_level"] == "warning"] == []
     await api.system.stop_actor(actor)
 
 
