@@ -9,6 +9,7 @@ import random
 import statistics
 from collections.abc import Callable, Sequence
 from dataclasses import asdict
+from functools import partial
 from pathlib import Path
 
 from orchestrator.bench.burner.report import describe_conditions
@@ -33,15 +34,17 @@ def run_benchmark(options: argparse.Namespace) -> int:
         raise CommandError(f"podium bench: --pairs must be between {MIN_PAIRS} and {MAX_PAIRS}", code=2)
     reports: list[list[RunReport]] = [[], []]
 
-    def show_progress(text: str) -> None:
-        progress.show(text and f"pair {min(map(len, reports)) + 1} of at most {max_pairs}: {text}")
+    def show_progress(side: int, text: str) -> None:
+        progress.show(text and f"pair {len(reports[side]) + 1} of at most {max_pairs}, {NAMES[side]}: {text}")
 
     def measure_side(side: int) -> float:
-        show_progress(f"running {NAMES[side]}")
+        show_progress(side, "starting")
         reports[side].append(execute_run(configurations[side], BenchmarkRun(configurations[side])))
         return read_metric(reports[side][-1], metric, NAMES[side])
 
-    configurations = [parse_configuration(text, options, show_progress) for text in options.operands]
+    configurations = [
+        parse_configuration(text, options, partial(show_progress, side)) for side, text in enumerate(options.operands)
+    ]
     for configuration in configurations:
         prepare_run(configuration)  # An invalid file is refused before the first run.
     pairs, verdict = run_pairs(measure_side, max_pairs, random.Random())
