@@ -52,7 +52,7 @@ def check_revision_order(changes: Sequence[LoggedChange]) -> Iterator[str]:
 def check_pod_quota(changes: Sequence[LoggedChange]) -> Iterator[str]:
     """No pod is created in a namespace that has as many pods as its quota allows."""
     hard: dict[str, int] = {}
-    pods: dict[str, dict[str, bool]] = {}
+    charged_until: dict[str, dict[str, float]] = {}
     for change in changes:
         if change.resource == "resourcequotas":
             limits = change.object().get("spec", {}).get("hard", {})
@@ -61,15 +61,21 @@ def check_pod_quota(changes: Sequence[LoggedChange]) -> Iterator[str]:
             elif "pods" in limits:
                 hard[change.namespace] = int(limits["pods"])
         elif change.resource == "pods":
-            active_pods = pods.setdefault(change.namespace, {})
+            pod, active_pods = change.object(), charged_until.setdefault(change.namespace, {})
             active_pods.pop(change.key, None)
-            if not change.deleted and _pod_phase(change.object()) not in TERMINAL_PHASES:
-                active_pods[change.key] = True
-            if change.created and len(active_pods) > hard.get(change.namespace, len(active_pods)):
-                yield (
-                    f"quota exceeded: {len(active_pods)} pods in {change.namespace}, "
-                    f"its quota is {hard[change.namespace]}"
-                )
+            if not change.deleted and _pod_phase(pod) not in TERMINAL_PHASES:
+                active_pods[change.key] = _compute_end_of_charge(pod["metadata"])
+            if change.created and change.namespace in hard:
+                count = sum(change.at < end for end in active_pods.values())
+                if count > hard[change.namespace]:
+                    yield f"quota exceeded: {count} pods in {change.namespace}, its quota is {hard[change.namespace]}"
+
+
+def _compute_end_of_charge(metadata: Object) -> float:
+    """As in Kubernetes, a terminating pod counts towards a quota until one grace period after its deletion time."""
+    if "deletionTimestamp" not in metadata:
+        return math.inf
+    return parse_time(metadata["deletionTimestamp"]) + float(metadata.get("deletionGracePeriodSeconds", math.inf))
 
 
 def check_owner_references(changes: Sequence[LoggedChange]) -> Iterator[str]:
