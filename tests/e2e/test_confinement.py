@@ -96,7 +96,7 @@ def test_a_pod_of_an_earlier_release_is_adopted(release_tree: Path, tmp_path: Pa
         daemon.up()
         assert space.wait("an exec", lambda: space.exec("app", script)) == "tiger-lily\ntiger-lily"
         assert space("logs", "app") == first_log
-        subprocess.run(["pkill", "-KILL", "--uid", "1000", "--full", "--exact", "sleep 6001"], check=True)
+        subprocess.run(["pkill", "-KILL", "--full", "--exact", "sleep 6001"], check=True)
         space("wait", "pod/app", "--for", "jsonpath={.status.containerStatuses[0].restartCount}=1", "--timeout", "60s")
         assert space.wait("an exec", lambda: space.exec("app", script)) == "tiger-lily\ntiger-lily"
     finally:
