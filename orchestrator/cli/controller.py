@@ -40,11 +40,9 @@ def run(options: argparse.Namespace) -> int:
     except KubeconfigError as error:
         raise CommandError(str(error)) from error
     access = apply_impersonation(access, options)
-    print(
-        f"running {', '.join(controller.__name__ for controller in classes)} against {access.server} · Ctrl-C stops it",
-        flush=True,
-    )
+    names = ", ".join(controller.__name__ for controller in classes)
     with contextlib.suppress(KeyboardInterrupt):
+        print(f"running {names} against {access.server} · Ctrl-C stops it", flush=True)
         asyncio.run(run_controllers(*classes, access=access, lease=options.lease))
     return 0
 

@@ -245,9 +245,9 @@ def _wait_for_daemon(container: DaemonContainer) -> DaemonRecord:
 
 def _follow_until_interrupted(container: DaemonContainer) -> int:
     """Print the daemon's output until the container ends, and stop the container at Ctrl-C or SIGTERM."""
-    print("Ctrl-C stops it", flush=True)
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
+        print("Ctrl-C stops it", flush=True)
         for line in container.engine.stream("logs", "--follow", "--tail=0", container.name):
             print(line, file=sys.stderr)
     except KeyboardInterrupt:
