@@ -32,6 +32,7 @@ from tests.kubelet.runtime_conformance import (
     run_container,
     wait_for_state,
 )
+from tests.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 
@@ -240,12 +241,16 @@ async def test_the_termination_message_is_read(kit: RuntimeKit) -> None:
     await kit.runtime.remove_pod(UID)
 
 
+def list_container_ids():
+    return set(subprocess.check_output(["docker", "ps", "--all", "--quiet"]).split())
+
+
 async def test_a_server_that_listens_on_localhost_alone_is_reached(kit: RuntimeKit) -> None:
     assert isinstance(kit.runtime, DockerRuntime)
     await kit.runtime.start(lambda uid: None)
     await create_sandbox(kit)
     await run_container(kit, "/bin/busybox", "httpd", "-f", "-p", "127.0.0.1:5000", "-h", "/bin")
-    received = b""
+    pod_containers, received = list_container_ids(), b""
     async with asyncio.timeout(60):
         while not received:
             session = await kit.runtime.open_localhost(UID, 5000)
@@ -253,6 +258,8 @@ async def test_a_server_that_listens_on_localhost_alone_is_reached(kit: RuntimeK
             received = b"".join([data async for _, data in session.output()])
             await session.close()
     assert b"404 Not Found" in received
+    # The engine removes a relay after it has exited. Until then, Podman refuses to remove the sandbox.
+    await wait_until(lambda: list_container_ids() <= pod_containers, interval_seconds=0.2)
 
 
 PRIVILEGED_SCRIPT = """
