@@ -5,7 +5,6 @@ its API returned for the user's objects shortly before.
 """
 
 import json
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -13,6 +12,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.apiserver.authorization.rbac import PolicyRule, find_uncovered_permissions
 from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
+from tests.archives import extract_archive
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
 VOLATILE_METADATA = {"resourceVersion", "generation", "annotations"}
@@ -50,8 +50,7 @@ def find_missing_rules(stored: dict, default: dict) -> list[PolicyRule]:
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_a_released_data_directory_opens_whole(tmp_path: Path) -> None:
-    with tarfile.open(ARCHIVE) as archive:
-        archive.extractall(tmp_path, filter="data")
+    extract_archive(ARCHIVE, tmp_path)
     written = json.loads((tmp_path / "objects.json").read_text())
     assert len(written) > 30
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
@@ -67,8 +66,7 @@ async def test_a_released_data_directory_opens_whole(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_the_roles_of_a_released_data_directory_get_the_permissions_of_this_release(tmp_path: Path) -> None:
-    with tarfile.open(ARCHIVE) as archive:
-        archive.extractall(tmp_path, filter="data")
+    extract_archive(ARCHIVE, tmp_path)
     async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
         for default in build_roles_and_bindings():
             name = f"{default['kind']}/{default['metadata']['name']}"

@@ -6,7 +6,6 @@ such objects, one of which made her an administrator of the cluster. ``objects.j
 
 import asyncio
 import json
-import tarfile
 from functools import partial
 
 import pytest
@@ -22,6 +21,7 @@ from orchestrator.client.protocol import ApiRequest, Identity, Verb
 from orchestrator.embedding.forks.forking import decode_store_objects
 from orchestrator.store.protocol import Batch, Change, Get, Range, SetQuota
 from tests.apiserver.harness import request, start_api_server
+from tests.archives import extract_archive
 from tests.grants import build_binding
 from tests.store.test_released_data import ARCHIVE, stable_fields
 
@@ -43,8 +43,7 @@ def list_findings(data_dir):
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_a_released_data_directory_loses_only_its_misplaced_objects(tmp_path, open_umask):
-    with tarfile.open(ARCHIVE.with_name("misplaced-objects.tar.xz")) as archive:
-        archive.extractall(tmp_path, filter="data")
+    extract_archive(ARCHIVE.with_name("misplaced-objects.tar.xz"), tmp_path)
     for _ in ("first start", "second start"):
         async with Cluster(data_dir=tmp_path, nodes=2) as cluster:
             assert not MISPLACED_KEYS & {value.key for value in (await cluster._runtime.store.ask(Range(""))).values}

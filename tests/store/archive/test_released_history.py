@@ -7,7 +7,6 @@ every value, and the revisions of a Deployment that was deleted in the end.
 from __future__ import annotations
 
 import json
-import tarfile
 from hashlib import sha256
 from pathlib import Path
 
@@ -16,6 +15,7 @@ import pytest
 from orchestrator.store.archive.files import ArchiveFiles
 from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.protocol import Range
+from tests.archives import extract_archive
 
 RELEASED = Path(__file__).parent.parent / "released"
 WEB = "apps/deployments/default/web"
@@ -23,8 +23,7 @@ WEB = "apps/deployments/default/web"
 
 @pytest.mark.parametrize("name", ["history-1"])
 def test_a_released_history_can_be_read(tmp_path: Path, name: str) -> None:
-    with tarfile.open(RELEASED / f"{name}.tar.xz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    extract_archive(RELEASED / f"{name}.tar.xz", tmp_path)
     expected = json.loads((tmp_path / "expected.json").read_text())
     files = ArchiveFiles(tmp_path / "history", ArchiveRetention())
     files.open()
