@@ -19,7 +19,7 @@ def test_a_person_is_added_and_removed(tmp_path_factory):
     configurations = [block["code"] for block in blocks if block["language"] == "yaml"][:2]
     for name, text in zip(("config.yaml", "login.yaml"), configurations, strict=True):
         (home / name).write_text(text)
-    *adding, removing = (block["code"] for block in blocks if block["language"] == "sh")
+    *adding, removing, using_a_token = (block["code"] for block in blocks if block["language"] == "sh")
     script = [
         f"trap '{STOP_CLUSTERS}' EXIT",
         "podium up --detach --runtime simulated --listen 127.0.0.1:0 --config config.yaml",
@@ -30,6 +30,7 @@ def test_a_person_is_added_and_removed(tmp_path_factory):
         "kubectl delete csr ann",
         "kubectl --kubeconfig ann.kubeconfig get configmaps || true",
         'kubectl --kubeconfig /dev/null -s "$SERVER" --certificate-authority ca.crt --token "$TOKEN" auth whoami',
+        using_a_token.replace("https://127.0.0.1:6443", '"$SERVER"'),
     ]
     environment = {
         "HOME": str(home),
@@ -39,3 +40,4 @@ def test_a_person_is_added_and_removed(tmp_path_factory):
     }
     output = run_script("\n".join(script), home, environment)
     assert re.search('(?s)configmap/greeting created.*User "ann" cannot list.*serviceaccount:shop:default', output)
+    assert '"PodList"' in output
