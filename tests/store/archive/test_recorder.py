@@ -12,8 +12,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
-from actors import Mailbox, Ref, Refused, System, child
+from actors import Mailbox, Ref, Refused, StartFailed, System, child
 from orchestrator.store.archive import files
 from orchestrator.store.archive import recorder as recorder_module
 from orchestrator.store.archive.protocol import NOT_KEPT, FindHistoryPoint
@@ -231,6 +232,15 @@ async def test_secrets_that_were_recorded_without_a_key_are_encrypted_at_the_nex
             assert (await recorder.ask(Get([key], revision))).values[0].parts == (password.encode(),)
             stored = b"".join(file.read_bytes() for file in folder.iterdir())
             assert (password.encode() in stored) == (key_file is None)
+
+
+async def test_unusable_keys_are_the_only_error_of_a_failed_start(tmp_path: Path) -> None:
+    (tmp_path / "keys").touch()
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        with capture_logs() as entries, pytest.raises(StartFailed, match="an empty file"):
+            await system.spawn(child(HistoryRecorder, store, tmp_path, ArchiveRetention(), tmp_path / "keys"))
+    assert [entry["event"] for entry in entries if entry["log_level"] == "error"] == []
 
 
 async def test_a_damaged_file_is_set_aside_and_a_newer_format_is_left_alone(tmp_path: Path) -> None:
