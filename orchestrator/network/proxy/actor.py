@@ -51,6 +51,8 @@ if TYPE_CHECKING:
 
 RETRY_SECONDS = 5.0
 """Delay before service ports that could not be opened, because the port is in use, are tried again."""
+ROUTE_WAIT_SECONDS = 15.0
+"""How long a missing route to a pod may take to appear, after a start or after another program has removed it."""
 SERVICE_RULES = BackgroundWork(
     "service-rules",
     "the daemon forwards the traffic of Services itself, so NetworkPolicies do not hold for Service addresses",
@@ -150,6 +152,8 @@ class ServiceProxy(Actor):
         self._reported_hiding: set[str] = set()
         """The Services that have got an Event because their load balancer hides the addresses of clients."""
         self._hiding: set[str] = set()
+        self._route_deadlines: dict[str, float] = {}
+        """When this machine stops waiting for routes and takes the address, by address of a load balancer."""
         self._routed_addresses: set[str] = set()
         self._last_rules_error = ""
         """The last error from installing the DNAT rules, kept so that it is logged only once."""
@@ -330,12 +334,23 @@ class ServiceProxy(Actor):
             SERVICE_ROUTES.report_success()
 
     def _choose_balancer_addresses(self) -> set[str]:
-        """The addresses of load balancers for which this machine answers. Updates ``_hiding``."""
+        """The addresses of load balancers for which this machine answers. Updates ``_hiding``.
+
+        The machine does not take an address from a neighbour just because a route is missing for a moment. Clients
+        would stay with this machine after it has given the address back, for as long as it forwards their traffic.
+        """
         get_routes, chosen, self._hiding = cache(read_routes), set(), set()
+        now, deadlines, self._route_deadlines = self.context.clock.monotonic(), self._route_deadlines, {}
         for key, ports_by_address in self._balancer_ports.items():
             for address, ports in ports_by_address.items():
                 is_in_pool = any(_is_in_network(address, network) for network in self._pool)
                 role = choose_balancer_role(ports, lambda ip: find_interface(ip, get_routes()), is_in_pool=is_in_pool)
+                if role is BalancerRole.AWAITS_ROUTES:
+                    deadline = self._route_deadlines[address] = deadlines.get(address, now + ROUTE_WAIT_SECONDS)
+                    if now < deadline and address not in self._routed_addresses:
+                        self._schedule_retry()
+                        continue
+                    role = BalancerRole.HIDES_CLIENTS
                 if role is not BalancerRole.SILENT:
                     chosen.add(address)
                 if role is BalancerRole.HIDES_CLIENTS:

@@ -18,6 +18,8 @@ class BalancerRole(Enum):
     ANSWERS = auto()
     HIDES_CLIENTS = auto()
     """The machine answers, but cannot preserve the addresses of clients as the Service asks."""
+    AWAITS_ROUTES = auto()
+    """As ``HIDES_CLIENTS``, but an endpoint has no route of its own, and may yet turn out to be on a neighbour."""
 
 
 def choose_balancer_role(
@@ -34,5 +36,7 @@ def choose_balancer_role(
     interface = find_interface(service_ports[0].frontend.address)
     if not all(policy.masquerade for policy in policies):
         return BalancerRole.ANSWERS if is_in_pool or interface else BalancerRole.SILENT
-    has_neighbour = bool(interface) and interface in map(find_interface, pod_addresses)
-    return BalancerRole.HIDES_CLIENTS if is_in_pool and not has_neighbour else BalancerRole.SILENT
+    pod_interfaces = set(map(find_interface, pod_addresses))
+    if not is_in_pool or (interface and interface in pod_interfaces):
+        return BalancerRole.SILENT
+    return BalancerRole.AWAITS_ROUTES if interface and "" in pod_interfaces else BalancerRole.HIDES_CLIENTS

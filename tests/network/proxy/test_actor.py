@@ -9,10 +9,13 @@ from dataclasses import replace
 from functools import partial
 from ipaddress import IPv4Network
 
+import pytest
+
 from actors import child
 from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, PODS, SERVICES
 from orchestrator.health import list_lasting_failures
+from orchestrator.network.proxy import actor
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses
 from orchestrator.network.proxy.errors import RulesError
@@ -30,13 +33,21 @@ class ProxyHarness(FakeApiHarness):
         spec = {"clusterIP": FRONTEND.address, "ports": [{"name": "http", "port": FRONTEND.port}]}
         await self.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec}, "default")
 
-    async def endpoints(self, name: str, *addresses: str, **fields: str) -> None:
+    async def endpoints(self, name: str, *addresses: str, **fields: object) -> None:
         obj = {
             "metadata": {"name": name, "labels": {"kubernetes.io/service-name": "web"}},
             "ports": [{"name": "http", "port": 8080}],
             "endpoints": [{"addresses": [address], "conditions": {"ready": True}, **fields} for address in addresses],
         }
         await self.client.create(ENDPOINTSLICES, obj, "default")
+
+    async def create_local_balancer(self, address: str) -> None:
+        """Create a LoadBalancer Service with the policy ``Local``, whose only pod is on another machine."""
+        spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "clusterIP": FRONTEND.address}
+        spec["ports"] = [{"name": "http", "port": 80}]
+        status = {"loadBalancer": {"ingress": [{"ip": address}]}}
+        await self.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
+        await self.endpoints("web-1", "10.0.0.1", nodeName="far", targetRef={"kind": "Pod", "name": "web"})
 
     def backend_addresses(self) -> tuple[str, ...]:
         return tuple(endpoint.address for endpoint in self.dataplane.service_ports[FRONTEND].endpoints)
@@ -57,6 +68,15 @@ class FakeDnatInstaller:
 
     async def set_listening(self, is_listening: bool) -> None:
         self.is_listening = is_listening
+
+
+class RecordingAddresses(LoopbackAddresses):
+    def __init__(self) -> None:
+        super().__init__()
+        self.changes: list[set[str]] = []
+
+    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+        self.changes.append(set(addresses))
 
 
 @asynccontextmanager
@@ -131,15 +151,8 @@ async def test_the_address_of_another_load_balancer_need_not_be_one_of_this_mach
 
 
 async def test_this_machine_has_the_addresses_of_its_own_load_balancers() -> None:
-    included: list[set[str]] = []
-
-    class RecordingAddresses(LoopbackAddresses):
-        async def set_extra_addresses(self, addresses: Collection[str]) -> None:
-            included.append(set(addresses))
-
-    async with start_proxy(
-        SimulatedDataplane(), addresses=RecordingAddresses(), pool=parse_address_pool("192.0.2.7")
-    ) as harness:
+    addresses = RecordingAddresses()
+    async with start_proxy(SimulatedDataplane(), addresses=addresses, pool=parse_address_pool("192.0.2.7")) as harness:
         spec = {"type": "LoadBalancer", "clusterIP": FRONTEND.address, "ports": [{"name": "http", "port": 80}]}
         status = {"loadBalancer": {"ingress": [{"ip": "192.0.2.7"}, {"ip": "192.0.2.8"}]}}
         await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
@@ -147,7 +160,7 @@ async def test_this_machine_has_the_addresses_of_its_own_load_balancers() -> Non
         await harness.settle()
         await harness.client.delete(SERVICES, "web", "default")
         await harness.settle()
-    assert included == [{"192.0.2.7"}, set()]
+    assert addresses.changes == [{"192.0.2.7"}, set()]
 
 
 async def test_nothing_listens_for_a_service_without_endpoints() -> None:
@@ -273,12 +286,34 @@ async def test_work_that_keeps_failing_is_reported_until_it_succeeds() -> None:
 
 async def test_a_load_balancer_that_must_hide_its_clients_says_so_once() -> None:
     async with start_proxy(SimulatedDataplane(), pool=parse_address_pool("203.0.113.7"), nodes=(("a", ""),)) as harness:
-        spec = {"type": "LoadBalancer", "externalTrafficPolicy": "Local", "clusterIP": FRONTEND.address}
-        spec["ports"] = [{"name": "http", "port": 80}]
-        status = {"loadBalancer": {"ingress": [{"ip": "203.0.113.7"}]}}
-        await harness.client.create(SERVICES, {"metadata": {"name": "web"}, "spec": spec, "status": status}, "default")
-        await harness.endpoints("web-1", "10.0.0.1", nodeName="far")
+        await harness.create_local_balancer("203.0.113.7")
         await harness.settle(30.0)
         assert [(event["reason"], event["count"]) for event in await harness.objects(EVENTS)] == [
             ("ClientAddressHidden", 1)
         ]
+
+
+@pytest.mark.parametrize(
+    ("pod_interface", "late_pod_interface", "early_changes", "changes"),
+    [
+        (None, "eth0", [], []),
+        (None, "tunnel", [], [{"203.0.113.7"}]),
+        (None, None, [], [{"203.0.113.7"}]),
+        ("tunnel", None, [{"203.0.113.7"}], [{"203.0.113.7"}]),
+    ],
+)
+async def test_the_address_of_a_local_load_balancer_is_not_taken_while_a_route_is_briefly_missing(
+    monkeypatch, pod_interface, late_pod_interface, early_changes, changes
+):
+    interfaces = {"203.0.113.0/24": "eth0", "10.0.0.0/24": pod_interface}
+    monkeypatch.setattr(
+        actor, "read_routes", lambda: [(IPv4Network(network), name) for network, name in interfaces.items() if name]
+    )
+    addresses, pool = RecordingAddresses(), parse_address_pool("203.0.113.7")
+    async with start_proxy(SimulatedDataplane(), addresses=addresses, pool=pool, nodes=(("a", ""),)) as harness:
+        await harness.create_local_balancer("203.0.113.7")
+        await harness.settle(2.0)
+        assert addresses.changes == early_changes
+        interfaces["10.0.0.0/24"] = late_pod_interface
+        await harness.settle(30.0)
+        assert addresses.changes == changes
