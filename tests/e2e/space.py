@@ -13,7 +13,7 @@ from typing import Any
 
 import yaml
 
-from tests.e2e.daemon import Daemon
+from tests.e2e.daemon import CommandFailed, Daemon
 
 SECONDS = 60.0
 
@@ -86,7 +86,11 @@ class NamespaceClient:
         elif self.runtime == "cri":
             os.kill(_find_first_pid(identifier.removeprefix("containerd://")), signal.SIGKILL)
         else:
-            self.exec(pod, "kill -KILL $(cat pid)")  # The number is that of the pod's PID namespace.
+            try:
+                self.exec(pod, "kill -KILL $(cat pid)")  # The number is that of the pod's PID namespace.
+            except CommandFailed as failure:
+                if failure.code != 128 + signal.SIGKILL:  # The end of the container can also end this shell.
+                    raise
 
     def node_port(self, service: str) -> int:
         number: int = self.json("get", "service", service)["spec"]["ports"][0]["nodePort"]
