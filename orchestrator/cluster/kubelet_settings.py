@@ -17,9 +17,11 @@ from orchestrator.cluster.errors import ConfigError
 from orchestrator.kubelet.eviction.pressure import SIGNALS
 from orchestrator.kubelet.settings import (
     CRITICAL_PRIORITY,
+    DEFAULT_LOG_ROTATION,
     DEFAULT_SETTINGS,
     EVICTION_HARD,
     ImagePolicy,
+    LogRotation,
     NodeSettings,
     ShutdownStage,
     SoftEviction,
@@ -36,6 +38,10 @@ NAMESPACED_SYSCTLS = ("kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue.", "n
 SYSTEM_LOG_DIRECTORY = "/var/log"
 MIN_MEMORY_BYTES = 1024**2
 """The smallest accepted ``memory`` value. A smaller one probably lacks its unit, or has m (milli) in place of M."""
+MIN_LOG_BYTES = 1024
+"""The smallest ``containerLogMaxSize``. Docker's notation for megabytes, as in 10m, means less than one byte here."""
+MAX_LOG_FILES = 100
+"""The largest ``containerLogMaxFiles``. A reader of a log keeps all its files open."""
 MAX_SHUTDOWN_SECONDS = 600
 """The most time that a daemon gives its pods when it stops."""
 
@@ -107,6 +113,10 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
         normal_events=values.get("normalEvents", True),
         system_log_directory=SYSTEM_LOG_DIRECTORY if values.get("enableSystemLogHandler") else "",
         system_log_query=values.get("enableSystemLogQuery", False),
+        log_rotation=LogRotation(
+            values.get("containerLogMaxSize", DEFAULT_LOG_ROTATION.max_bytes),
+            values.get("containerLogMaxFiles", DEFAULT_LOG_ROTATION.max_files),
+        ),
     )
 
 
@@ -209,6 +219,12 @@ def _parse_quantity(value: Any) -> Quantity:
     return quantity
 
 
+def _parse_log_size(value: Any) -> int:
+    if (size := _parse_quantity(value).value()) < MIN_LOG_BYTES:
+        raise ValueError(f"expected a size of at least 1Ki, such as 10Mi, found {value!r}")
+    return size
+
+
 def _parse_reserved(value: Any) -> dict[str, int]:
     quantities = {item: _parse_quantity(amount) for item, amount in _parse_mapping(value, RESERVABLE).items()}
     return {item: amount.milli() if item == "cpu" else amount.value() for item, amount in quantities.items()}
@@ -299,6 +315,8 @@ SETTING_PARSERS: dict[str, Callable[[Any], Any]] = {
     "evictionPressureTransitionPeriod": _parse_duration,
     "allowedUnsafeSysctls": _parse_sysctls,
     "crashLoopBackOff": _parse_crash_loop_back_off,
+    "containerLogMaxSize": _parse_log_size,
+    "containerLogMaxFiles": lambda value: _parse_integer(value, low=2, high=MAX_LOG_FILES),
     "staticPodPath": _parse_string,
     "strictConfinement": _parse_boolean,
     "normalEvents": _parse_boolean,

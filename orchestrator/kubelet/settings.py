@@ -40,6 +40,16 @@ class ImagePolicy(msgspec.Struct, frozen=True):
     """The time since its last use after which an image is deleted. 0: images stay while there is room."""
 
 
+class LogRotation(msgspec.Struct, frozen=True):
+    """A container's log begins a new file at ``max_bytes``, and has at most ``max_files``, with the current file."""
+
+    max_bytes: int = 10 * 1024**2
+    max_files: int = 2
+
+
+DEFAULT_LOG_ROTATION = LogRotation()
+
+
 class SoftEviction(msgspec.Struct, frozen=True):
     """Thresholds that evict pods only after they have been crossed for the ``grace_seconds`` of their signal."""
 
@@ -86,6 +96,7 @@ class NodeSettings(msgspec.Struct, frozen=True):
     """The directory whose files the node serves at ``/logs/``. If empty, the node serves no logs of its machine."""
     system_log_query: bool = False
     """Whether ``/logs/`` also answers queries, which can read the journal."""
+    log_rotation: LogRotation = DEFAULT_LOG_ROTATION
 
 
 DEFAULT_SETTINGS = NodeSettings()

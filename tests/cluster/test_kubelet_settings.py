@@ -125,3 +125,11 @@ def test_only_nodes_that_ask_for_it_serve_the_logs_of_their_machine() -> None:
     assert read_node_settings(section, "node-1").system_log_directory == ""
     settings = read_node_settings(section, "node-2")
     assert (settings.system_log_directory, settings.system_log_query) == ("/var/log", True)
+
+
+def test_the_rotation_of_logs_is_read_within_its_limits():
+    rotation = read_node_settings({"containerLogMaxSize": "1Ki", "containerLogMaxFiles": 100}).log_rotation
+    assert (rotation.max_bytes, rotation.max_files) == (1024, 100)
+    for name, value in (("Size", "10m"), ("Size", 1023), ("Files", 1), ("Files", 101)):
+        with pytest.raises(ConfigError, match=f"containerLogMax{name}"):
+            read_node_settings({f"containerLogMax{name}": value})

@@ -8,11 +8,15 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import tempfile
 from collections.abc import Awaitable, Callable
+from pathlib import Path
+from types import SimpleNamespace
 
 import msgspec
 import pytest
 
+from orchestrator.kubelet.logs.publisher import LogPublisher
 from orchestrator.kubelet.runtime.errors import ExecTimeout, ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
@@ -23,6 +27,7 @@ from orchestrator.kubelet.runtime.runtime import (
     RuntimePod,
     SandboxConfig,
 )
+from orchestrator.kubelet.settings import LogRotation
 from tests.polling import wait_until
 
 UID = "aaaaaaaa-0000-4000-8000-000000000001"
@@ -275,6 +280,41 @@ async def a_long_line_is_one_line(kit: RuntimeKit) -> None:
     assert [line.split(b"Z ", 1)[1] for line in stamped] == [b"first\n", long, long]
 
 
+async def long_lines_reach_the_log_directory_once(kit: RuntimeKit) -> None:
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    script = r"""for x in 012 '€' "$(printf '\377\377')"; do
+      for i in 1 2 3 4 5 6 7 8 9 10 11 12 13 14 15 16; do x=$x$x; done; echo first; echo "$x"
+    done"""
+    for tty in (False, True):
+        container_id = await run_container(kit, "sh", "-c", script, name=f"tty-{tty:d}", tty=tty)
+        await wait_for_state(kit, container_id, RunState.EXITED)
+    with tempfile.TemporaryDirectory() as folder:
+        for uid in ("before-restart", "after-restart"):
+            publisher = LogPublisher(kit.runtime, Path(folder, "log"), Path(folder, "pods"), clock=None)
+            await publisher.add_reader(SimpleNamespace(uid=uid, metadata=SimpleNamespace(namespace="a", name="b")))
+        logs = [link.read_bytes() for link in publisher.root.glob("containers/*")]
+    assert len(logs) == 2
+    for log in logs:
+        entries = [line.split(b" ", 3) for line in log.split(b"\n")[:-1]]
+        lines = b"".join(text + b"\n" * (tag == b"F") for _, _, tag, text in entries).decode(errors="replace").split()
+        assert lines[::2] == ["first"] * 3
+        assert (lines[1], lines[5]) == ("012" * 2**16, "\ufffd" * 2**17)
+        assert set(lines[3]) <= {"€", "\ufffd"}, "Docker replaces the characters that it splits"
+
+
+async def logs_are_rotated_by_the_settings(kit: RuntimeKit) -> None:
+    """For the runtimes that rotate a log while they write it."""
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    script = 'i=0; while [ $i -lt 2000 ]; do printf "%01000d\\n" $i; i=$((i+1)); done'
+    container_id = await run_container(kit, "sh", "-c", script, log_rotation=LogRotation(200_000, 5))
+    await wait_for_state(kit, container_id, RunState.EXITED)
+    numbers = [int(line) for line in (await read_log(kit, container_id, LogOptions())).split()]
+    assert 500 < len(numbers) < 1000
+    assert numbers == list(range(2000 - len(numbers), 2000))
+
+
 async def input_ends_with_its_first_client_if_configured(kit: RuntimeKit) -> None:
     await start_runtime(kit)
     await create_sandbox(kit)
@@ -459,6 +499,7 @@ REAL_PROGRAM_GUARANTEES: tuple[Guarantee, ...] = (
     the_exit_status_of_the_program_is_seen,
     logs_are_exactly_what_was_written_to_both_streams,
     a_long_line_is_one_line,
+    long_lines_reach_the_log_directory_once,
     input_ends_with_its_first_client_if_configured,
     followed_logs_end_with_the_container,
     exec_gives_output_and_status,

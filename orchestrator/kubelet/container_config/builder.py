@@ -175,6 +175,7 @@ class ConfigBuilder:
             stop_signal=(container.get("lifecycle") or {}).get("stopSignal") or "",
             termination_message_path=message_path,
             termination_message_policy=container.get("terminationMessagePolicy") or "File",
+            log_rotation=self._config.settings.log_rotation,
         )
 
     async def _allocate_devices(self, pod: Pod, name: str, limits: Object) -> list[DeviceAllocation]:

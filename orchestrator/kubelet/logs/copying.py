@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from typing import NamedTuple
 
-TAIL_SIZES = (2, 128, 8192)
+TAIL_SIZES = (2, 128, 8192, 131_072)
 """The numbers of lines that are fetched in turn, before the whole log is."""
 
 

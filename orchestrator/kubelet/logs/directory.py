@@ -14,13 +14,13 @@ from contextlib import contextmanager, suppress
 from pathlib import Path, PurePath
 
 from orchestrator.kubelet.runtime.process.isolation.beneath import DIRECTORY, create_link_beneath, open_beneath
-from orchestrator.kubelet.runtime.process.shim_log import MAX_LOG_BYTES
+from orchestrator.kubelet.runtime.process.shim_log import list_rotated_logs, rotate_log
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer
+from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 
-MACHINE_LOGS = Path("/var/log")
 PODS, CONTAINERS = PurePath("pods"), PurePath("containers")
 MAX_NAME_LENGTH = 255
-TAIL_BYTES = 64 * 1024
+TAIL_BYTES = 256 * 1024
 """How much of the end of a copy is read to continue it. This holds several lines of the greatest length."""
 
 
@@ -36,19 +36,11 @@ def format_link_path(namespace: str, name: str, container: RuntimeContainer) -> 
 
 
 class LogDirectory:
-    """The directory ``root``. The methods take paths relative to it. A rotated log gets the suffix ``.1``."""
+    """The directory ``root``. The methods take paths relative to it. Rotated logs get numbers as suffixes."""
 
-    def __init__(self, root: Path) -> None:
+    def __init__(self, root: Path, rotation: LogRotation = DEFAULT_LOG_ROTATION) -> None:
         self._root = root
-
-    def translate_host_path(self, path: Path) -> Path | None:
-        """The place of a hostPath in this directory; None if it is elsewhere, or is one of the machine's own logs."""
-        if not path.is_relative_to(MACHINE_LOGS) or ".." in path.parts:
-            return None
-        parts = path.relative_to(MACHINE_LOGS).parts
-        if parts and PurePath(parts[0]) not in (PODS, CONTAINERS) and os.path.lexists(MACHINE_LOGS / parts[0]):
-            return None
-        return self._root.joinpath(*parts)
+        self._rotation = rotation
 
     def create_folder(self, folder: PurePath) -> None:
         with self._enter_folder(folder):
@@ -62,7 +54,7 @@ class LogDirectory:
             if os.path.lexists(file := folder / log.name):
                 if os.path.samestat(file.lstat(), source.stat()):
                     return
-                file.replace(f"{file}.1")
+                rotate_log(str(file), self._rotation.max_files)
             os.link(source, file)
 
     def read_last_lines(self, log: PurePath) -> list[bytes]:
@@ -82,8 +74,8 @@ class LogDirectory:
     def append_lines(self, log: PurePath, lines: Sequence[bytes]) -> None:
         with self._enter_folder(log.parent) as folder:
             file = folder / log.name
-            if lines and os.path.lexists(file) and file.lstat().st_size >= MAX_LOG_BYTES:
-                file.replace(f"{file}.1")
+            if lines and os.path.lexists(file) and file.lstat().st_size >= self._rotation.max_bytes:
+                rotate_log(str(file), self._rotation.max_files)
             with open(file, "ab", opener=_open_in_place) as output:
                 output.writelines(lines)
 
@@ -98,7 +90,7 @@ class LogDirectory:
 
     def remove_entry(self, entry: PurePath) -> None:
         with suppress(FileNotFoundError), self._enter_folder(entry.parent, create="") as folder:
-            for path in (folder / entry.name, folder / f"{entry.name}.1"):
+            for path in (folder / entry.name, *map(Path, list_rotated_logs(str(folder / entry.name)))):
                 if path.is_dir() and not path.is_symlink():
                     shutil.rmtree(path)
                 else:

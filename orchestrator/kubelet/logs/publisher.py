@@ -14,9 +14,11 @@ from actors.patterns.tasks import BackgroundTasks
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.logs.copying import fetch_missing_lines
 from orchestrator.kubelet.logs.directory import CONTAINERS, LogDirectory, format_link_path, format_pod_path
+from orchestrator.kubelet.logs.host_paths import record_legacy_names
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, RuntimePod
+from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 
 POLL_SECONDS = 1.0
 KEEP_SECONDS = 90.0
@@ -66,8 +68,16 @@ class LogStreamRuntime(PodSource, Protocol):
 class LogPublisher:
     """Links or copies the logs of ``runtime`` into ``root``. ``pod_root`` has the directories of the pods."""
 
-    def __init__(self, runtime: LogFileRuntime | LogStreamRuntime, root: Path, pod_root: Path, clock: Clock) -> None:
-        self.directory = LogDirectory(root)
+    def __init__(
+        self,
+        runtime: LogFileRuntime | LogStreamRuntime,
+        root: Path,
+        pod_root: Path,
+        clock: Clock,
+        rotation: LogRotation = DEFAULT_LOG_ROTATION,
+    ) -> None:
+        self.root = root
+        self.directory = LogDirectory(root, rotation)
         self._runtime = runtime
         self._pod_root = pod_root
         self._clock = clock
@@ -81,6 +91,9 @@ class LogPublisher:
         runtime.before_removal = self._publish_last_lines
 
     async def open(self) -> None:
+        if await asyncio.to_thread(self.root.exists):
+            with _report_outcome(""):
+                await asyncio.to_thread(record_legacy_names, self.root)
         if await asyncio.to_thread(lambda: self._has_readers() or self.directory.list_entries()):
             self._is_wanted.set()
         self._tasks.start(self._publish_forever(), "node logs")
@@ -97,6 +110,7 @@ class LogPublisher:
 
     def _mark_reader(self, pod: Pod) -> bool:
         """Returns whether the reader is new."""
+        record_legacy_names(self.root)
         for folder in (CONTAINERS, format_pod_path(pod.metadata.namespace, pod.metadata.name, pod.uid)):
             self.directory.create_folder(folder)
         mark = self._pod_root / pod.uid / READER_MARK

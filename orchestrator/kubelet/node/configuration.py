@@ -30,6 +30,8 @@ def build_kubelet_configuration(config: NodeConfig) -> Object:
         "staticPodPath": settings.static_pod_path,
         "allowedUnsafeSysctls": list(settings.unsafe_sysctls),
         "crashLoopBackOff": {"maxContainerRestartPeriod": format_go_duration(settings.max_restart_seconds)},
+        "containerLogMaxSize": str(settings.log_rotation.max_bytes),
+        "containerLogMaxFiles": settings.log_rotation.max_files,
         "serializeImagePulls": False,
         "imageGCHighThresholdPercent": images.high_percent,
         "imageGCLowThresholdPercent": images.low_percent,

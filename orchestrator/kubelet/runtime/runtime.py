@@ -15,6 +15,7 @@ from typing import Protocol, runtime_checkable
 import msgspec
 
 from orchestrator.client.nodes.usage import CgroupStats
+from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 from orchestrator.kubelet.support import RuntimeSupport
 
 FALLBACK_LINES, FALLBACK_BYTES = 80, 2048
@@ -246,6 +247,8 @@ class ContainerConfig(msgspec.Struct, frozen=True):
     termination_message_path: str = "/dev/termination-log"
     termination_message_policy: str = "File"
     role: ContainerRole = ContainerRole.MAIN
+    log_rotation: LogRotation = DEFAULT_LOG_ROTATION
+    """For the runtimes in which the writer of a log rotates it. CRI leaves the rotation to the node."""
 
 
 class LogOptions(msgspec.Struct, frozen=True):

@@ -11,6 +11,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
+from orchestrator.kubelet.logs.host_paths import is_pod_log_path, translate_host_path
 from orchestrator.kubelet.logs.publisher import LogPublisher
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.resize import get_volume_bytes, spec_resources
@@ -160,7 +161,7 @@ class PodVolumes:
             await asyncio.to_thread(mounts.root.prepare)
             if mounts.csi is not None:
                 mounts.csi.drivers.open()
-        if self.logs is not None and self.logs.directory.translate_host_path(Path(volume["hostPath"]["path"])):
+        if self.logs is not None and is_pod_log_path(Path(volume["hostPath"]["path"])):
             await self.logs.add_reader(pod)
         await asyncio.to_thread(_check_host_path, volume["hostPath"] | {"path": path})
 
@@ -204,7 +205,7 @@ class PodVolumes:
         path: str = volume["hostPath"]["path"]
         if self._plugins is not None and Path(path) == DEFAULT_PLUGIN_FOLDER:
             return str(self._plugins)
-        if self.logs is not None and (log_path := self.logs.directory.translate_host_path(Path(path))):
+        if self.logs is not None and (log_path := translate_host_path(Path(path), self.logs.root)):
             return str(log_path)
         node_path = self.mounts.root.real_path(path) if self.mounts is not None else None
         return path if node_path is None else str(node_path)

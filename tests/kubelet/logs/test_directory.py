@@ -1,25 +1,25 @@
 """The files of a node's /var/log."""
 
 import re
-from pathlib import Path, PurePath
+from pathlib import PurePath
 
 import pytest
 
-from orchestrator.kubelet.logs import directory
 from orchestrator.kubelet.logs.directory import LogDirectory, format_link_path, format_pod_path
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer
+from orchestrator.kubelet.settings import LogRotation
 
 LOG = PurePath("pods/default_web_uid/main/0.log")
 
 
-def test_only_the_existing_logs_of_the_machine_keep_their_paths(tmp_path, monkeypatch):
-    monkeypatch.setattr(directory, "MACHINE_LOGS", tmp_path)
-    for name in ("journal", "pods"):
-        (tmp_path / name).mkdir()
-    translate = LogDirectory(Path("/node")).translate_host_path
-    for name in ("", "pods/x", "containers", "app"):
-        assert translate(tmp_path / name) == Path("/node", name)
-    assert [translate(tmp_path / name) for name in ("journal/x", "pods/../..")] == [None, None]
+def test_a_copy_is_rotated_by_the_settings_and_removed_with_all_its_files(tmp_path):
+    logs = LogDirectory(tmp_path, LogRotation(2, 3))
+    for number in range(5):
+        logs.append_lines(LOG, [b"%d\n" % number])
+    files = {path.name: path.read_text() for path in (tmp_path / LOG.parent).iterdir()}
+    assert files == {"0.log": "4\n", "0.log.1": "3\n", "0.log.2": "2\n"}
+    logs.remove_entry(LOG)
+    assert not any((tmp_path / LOG.parent).iterdir())
 
 
 def test_names_fit_the_file_system_and_the_patterns_of_collectors():

@@ -14,6 +14,7 @@ import pytest
 
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions, RunState, SandboxConfig
+from orchestrator.kubelet.settings import LogRotation
 from tests.e2e.containerd import Containerd, add_image, start_containerd
 from tests.e2e.images import IMAGE
 from tests.kubelet.runtime_conformance import (
@@ -28,6 +29,7 @@ from tests.kubelet.runtime_conformance import (
     find_container,
     read_log,
     run_container,
+    start_runtime,
     wait_for_state,
 )
 from tests.polling import wait_until
@@ -52,10 +54,10 @@ def socket(engine: Containerd) -> Path:
 
 
 @pytest.fixture
-async def runtime(tmp_path: Path, socket: Path) -> AsyncIterator[CriRuntime]:
+async def runtime(tmp_path: Path, socket: Path, request) -> AsyncIterator[CriRuntime]:
     from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 
-    runtime = CriRuntime(f"test-{tmp_path.name}/node-1", tmp_path, socket)
+    runtime = CriRuntime(f"test-{tmp_path.name}/node-1", tmp_path, socket, **getattr(request, "param", {}))
     yield runtime
     for pod in await runtime.pods():
         await runtime.remove_pod(pod.uid)
@@ -240,3 +242,19 @@ async def test_a_pod_is_removed_although_an_interrupted_start_has_left_a_task(ki
     await create_task_without_starting_it(socket, container_id)
     await kit.runtime.remove_pod(UID)
     assert await kit.runtime.observe(UID) is None
+
+
+@pytest.mark.parametrize("runtime", [{"log_rotation": LogRotation(1024, 3)}], indirect=True)
+async def test_logs_are_rotated_by_the_settings(kit, runtime):
+    await start_runtime(kit)
+    await create_sandbox(kit)
+    container_id = await run_container(kit, "cat", stdin=True)
+    log = runtime.locate_log(await find_container(kit, container_id))
+    session = await runtime.attach(container_id, stdin=True)
+    lines = [b"%02000d\n" % number for number in range(4)]
+    for line in lines:
+        await session.write(line)
+        await wait_until(lambda: log.stat().st_size)
+        await runtime._rotate_logs()
+    await session.close()
+    assert await read_log(kit, container_id, LogOptions()) == b"".join(lines[2:])

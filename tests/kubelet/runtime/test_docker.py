@@ -28,6 +28,7 @@ from tests.kubelet.runtime_conformance import (
     RuntimeKit,
     create_sandbox,
     find_container,
+    logs_are_rotated_by_the_settings,
     read_log,
     run_container,
     wait_for_state,
@@ -315,3 +316,9 @@ async def test_a_restarted_kubelet_uses_an_engine_that_was_lost_before_the_resta
         assert (runtime.problem, await runtime.pods()) == ("", [])
     finally:
         await runtime.close()
+
+
+async def test_logs_are_rotated_by_the_settings(kit):
+    if is_podman():
+        pytest.skip("Podman keeps one file")
+    await logs_are_rotated_by_the_settings(kit)

@@ -6,10 +6,13 @@ import pytest
 
 from orchestrator.kubelet.runtime.docker.logs.entries import (
     ENTRY_BYTES,
+    MAX_TEXT_BYTES,
+    REPLACEMENT,
     LineJoiner,
     LogEntry,
     LogEntryParser,
     count_tail_entries,
+    format_cri_lines,
 )
 
 TIME = b"2026-01-02T03:04:05.000000006Z"
@@ -51,3 +54,16 @@ def test_a_line_of_several_entries_has_one_timestamp() -> None:
 def test_the_entries_of_the_last_lines_are_counted() -> None:
     entries = [LogEntry(1, b"", text) for text in (b"a\n", b"b", b"b\n", b"c\n")]
     assert [count_tail_entries(entries, lines) for lines in (1, 2, 3, 4)] == [1, 3, 5, 5]
+
+
+def test_an_entry_of_a_terminal_may_grow_by_replacement_characters():
+    part = b"x" * (ENTRY_BYTES - 1) + REPLACEMENT
+    entries = LogEntryParser(tty=True, timestamps=True)
+    assert entries.feed((TIME + b" " + part) * 2) == [LogEntry(1, TIME, part)]
+    assert entries.flush_full_entry() == [LogEntry(1, TIME, part)]
+
+
+def test_a_line_that_the_engine_has_joined_is_copied_in_parts():
+    part = b"x" * MAX_TEXT_BYTES
+    lines = format_cri_lines(LogEntry(1, TIME, part + b"y\n"))
+    assert lines == [TIME + b" stdout P " + part + b"\n", TIME + b" stdout F y\n"]

@@ -1,6 +1,9 @@
+import os
+
 import pytest
 
 from orchestrator.kubelet.runtime.process.logs import CHUNK_BYTES, read_log
+from orchestrator.kubelet.runtime.process.shim_log import LogWriter, rotate_log
 from orchestrator.kubelet.runtime.runtime import LogOptions
 
 
@@ -16,3 +19,24 @@ async def test_a_long_log_is_read_in_chunks_even_across_a_rotation(tmp_path):
     chunks += [chunk async for chunk in reader]
     assert b"".join(chunks) == b"".join(lines)
     assert max(map(len, chunks)) <= CHUNK_BYTES
+
+
+@pytest.mark.real_loop
+async def test_a_followed_log_loses_nothing_in_several_rotations(tmp_path):
+    writer = LogWriter(str(tmp_path / "log"), 100, 12)
+    lines = [b"%d\n" % number for number in range(24)]
+    writer.write(1, lines[0])
+    reader = read_log(tmp_path / "log", LogOptions(follow=True), lambda: False)
+    chunks = [await anext(reader)]
+    for line in lines[1:]:
+        writer.write(1, line)
+    os.close(writer.file)
+    assert b"".join(chunks + [chunk async for chunk in reader]) == b"".join(lines)
+    assert (tmp_path / "log.11").exists()
+
+
+def test_a_rotation_deletes_the_files_beyond_a_lowered_limit(tmp_path):
+    for name in ("log", "log.1", "log.2", "log.4"):
+        (tmp_path / name).write_text(name)
+    rotate_log(str(tmp_path / "log"), 3)
+    assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"log.1": "log", "log.2": "log.1"}

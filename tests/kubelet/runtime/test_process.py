@@ -28,6 +28,7 @@ from tests.kubelet.runtime_conformance import (
     RuntimeKit,
     create_sandbox,
     find_container,
+    logs_are_rotated_by_the_settings,
     read_log,
     run_container,
     wait_for_state,
@@ -334,3 +335,7 @@ async def test_the_built_in_server_stops_without_traffic(kit: RuntimeKit) -> Non
     await read_first_output(kit, container_id)
     await kit.runtime.stop_container(container_id)
     assert (await wait_for_state(kit, container_id, RunState.EXITED)).exit_code == 0
+
+
+async def test_logs_are_rotated_by_the_settings(kit):
+    await logs_are_rotated_by_the_settings(kit)

@@ -40,6 +40,7 @@ class CriNodeFactory(HostNodeFactory):
             raise ConfigError("runtime", "found no socket of containerd or CRI-O; set containerRuntimeEndpoint")
         store_socket(folder / CRI_DIRECTORY, socket)
         label, mirrors = self._format_node_label(config.name), self.config.registry_mirrors
-        runtime = CriRuntime(label, folder / CRI_DIRECTORY, socket, mirrors, get_pod_ipv6_range(self.config))
+        ipv6, rotation = get_pod_ipv6_range(self.config), config.settings.log_rotation
+        runtime = CriRuntime(label, folder / CRI_DIRECTORY, socket, mirrors, ipv6, log_rotation=rotation)
         images = self._create_image_collector(config, folder, runtime, partial(measure_cri_disk, runtime))
         return NodeRuntime(runtime, images, socket)

@@ -181,7 +181,9 @@ class HostNodeFactory(ABC):
             getattr(node.runtime, "regroup", None),
             local=local,
             shares_memory=MemorySharing(node.runtime, node.engine_socket).is_shared,
-            logs=LogPublisher(node.runtime, folder.absolute() / "log", folder / "volumes", self._clock),
+            logs=LogPublisher(
+                node.runtime, folder.absolute() / "log", folder / "volumes", self._clock, config.settings.log_rotation
+            ),
         )
         machine, profiles = read_machine_info(folder, ""), data_dir / "seccomp"
         builder = ConfigBuilder(config, machine, volumes, sources, profiles, isolate, plugins, node.strictness)

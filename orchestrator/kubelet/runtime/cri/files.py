@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import hashlib
-import os
 from pathlib import Path
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.specification import log_name
+from orchestrator.kubelet.runtime.process.shim_log import list_rotated_logs, rotate_log
+from orchestrator.kubelet.settings import LogRotation
 
 SANDBOX_FILE = "sandbox"
 SOCKET_FILE = "socket"
-MAX_LOG_BYTES = 10 * 1024 * 1024
-"""Size at which a new log file begins. One older file is kept."""
 MAX_MESSAGE_BYTES = 4096
 
 
@@ -61,16 +60,12 @@ def store_seccomp(folder: Path, profile: str) -> str:
     return str(file)
 
 
-def rotated_log_path(log: Path) -> Path:
-    return log.with_name(f"{log.name}.1")
-
-
-def rotate_log_if_full(log: Path) -> bool:
+def rotate_log_if_full(log: Path, rotation: LogRotation) -> bool:
     """Rotate the log if it is too large, and return whether it was rotated. The runtime must then reopen the log."""
     try:
-        if log.stat().st_size < MAX_LOG_BYTES:
+        if log.stat().st_size < rotation.max_bytes:
             return False
-        os.replace(log, rotated_log_path(log))
+        rotate_log(str(log), rotation.max_files)
     except FileNotFoundError:
         return False
     return True
@@ -78,5 +73,5 @@ def rotate_log_if_full(log: Path) -> bool:
 
 def remove_container_files(folder: Path, name: str, attempt: int) -> None:
     log = folder / log_name(name, attempt)
-    for file in (log, rotated_log_path(log), message_file(folder, name, attempt)):
+    for file in (log, *map(Path, list_rotated_logs(str(log))), message_file(folder, name, attempt)):
         file.unlink(missing_ok=True)

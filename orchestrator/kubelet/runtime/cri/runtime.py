@@ -74,6 +74,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     Session,
 )
+from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 
 UNSTARTED_REMOVAL_ATTEMPTS = 40
 UNSTARTED_REMOVAL_RETRY_SECONDS = 0.25
@@ -107,7 +108,14 @@ class CriRuntime:
     """
 
     def __init__(
-        self, owner: str, root: Path, socket: Path, mirrors: Mirrors | None = None, ipv6: IPv6Network | None = None
+        self,
+        owner: str,
+        root: Path,
+        socket: Path,
+        mirrors: Mirrors | None = None,
+        ipv6: IPv6Network | None = None,
+        *,
+        log_rotation: LogRotation = DEFAULT_LOG_ROTATION,
     ) -> None:
         self.name = "cri"
         self.support = SUPPORT
@@ -120,6 +128,7 @@ class CriRuntime:
         self._socket = socket
         self._mirrors = mirrors or {}
         self._ipv6 = ipv6
+        self._log_rotation = log_rotation
         self.cni_folders: network.CniFolders | None = None
         """Known once the runtime has answered and the network of pods is prepared."""
         self._version = ""
@@ -229,7 +238,9 @@ class CriRuntime:
                 listed.metadata.name, listed.metadata.attempt
             )
             try:
-                is_rotated = listed.state == api.RUNNING and await asyncio.to_thread(files.rotate_log_if_full, file)
+                is_rotated = listed.state == api.RUNNING and await asyncio.to_thread(
+                    files.rotate_log_if_full, file, self._log_rotation
+                )
             except OSError as failure:
                 LOG_ROTATION.report_failure(failure, subject=str(file))
                 continue

@@ -15,6 +15,7 @@ from orchestrator.kubelet.runtime.runtime import (
     Relabel,
     SandboxConfig,
 )
+from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 
 OWNER_LABEL = "podium.dev/owner"
 """The label that names a container's data directory and node. A kubelet adopts or removes only its own containers."""
@@ -29,10 +30,7 @@ REPO_DIGEST = "podium.dev/repo-digest"
 MESSAGE_FILE = "podium.dev/termination-message-file"
 MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 SANDBOX_NAME = "POD"
-LOG_CONFIG = {"Type": "json-file", "Config": {"max-size": str(10 * 2**20), "max-file": "2"}}
-"""A log begins a new file at 10 MiB, and one older file is kept. The engine's own default has no limit, and some of its
-drivers cannot be read."""
-COMMON_HOST_CONFIG = {"RestartPolicy": {"Name": "no"}, "LogConfig": LOG_CONFIG, "Init": False}
+COMMON_HOST_CONFIG = {"RestartPolicy": {"Name": "no"}, "Init": False}
 """The settings of all containers and sandboxes, which override the defaults in the engine's ``daemon.json``."""
 RELABEL_OPTIONS = {Relabel.NONE: "", Relabel.PRIVATE: "Z", Relabel.SHARED: "z"}
 EngineSpec = dict[str, Any]
@@ -60,6 +58,7 @@ def build_sandbox_spec(owner: str, pod: SandboxConfig, network: str = "", *, gro
     """
     host: EngineSpec = {
         **COMMON_HOST_CONFIG,
+        "LogConfig": _build_log_config(DEFAULT_LOG_ROTATION),
         "IpcMode": "host" if pod.sharing.host_ipc else "shareable",
         "Sysctls": pod.sysctls,
         "Dns": list(pod.dns_servers),
@@ -150,6 +149,11 @@ def build_container_spec(
     return spec
 
 
+def _build_log_config(rotation: LogRotation) -> EngineSpec:
+    """The engine's own default has no limit, and some of its drivers cannot be read."""
+    return {"Type": "json-file", "Config": {"max-size": str(rotation.max_bytes), "max-file": str(rotation.max_files)}}
+
+
 def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file: str) -> EngineSpec:
     mounts = (*config.mounts, Mount(message_file, config.termination_message_path, relabel=Relabel.PRIVATE))
     host: EngineSpec = {
@@ -157,6 +161,7 @@ def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file
         "IpcMode": "host" if config.sharing.host_ipc else f"container:{joined.sandbox}",
         "PidMode": _pid_mode(config.sharing.processes, joined),
         **COMMON_HOST_CONFIG,
+        "LogConfig": _build_log_config(config.log_rotation),
         "Binds": [_format_bind(mount) for mount in mounts if not _has_colon(mount)],
         "Mounts": [_build_mount(mount) for mount in mounts if _has_colon(mount)],
         "ReadonlyRootfs": config.read_only_root,

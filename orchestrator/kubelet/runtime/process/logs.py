@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import os
 from collections import deque
-from collections.abc import AsyncIterator, Callable
-from contextlib import ExitStack, suppress
+from collections.abc import AsyncIterator, Callable, Iterator
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
+from typing import BinaryIO
 
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.kubelet.runtime.process.shim_log import list_rotated_logs
 from orchestrator.kubelet.runtime.runtime import LogOptions
 
 POLL_SECONDS = 0.1
@@ -78,50 +80,67 @@ class _TailBuffer:
             self._continues = not chunk.endswith(b"\n")
 
 
-def _read_chunk(path: Path, offset: int) -> tuple[bytes, int]:
-    """Read from ``offset``, or from the start if the file has been rotated. Returns the data and the new offset."""
-    try:
-        with path.open("rb") as file:
-            size = file.seek(0, 2)
-            start = offset if offset <= size else 0
-            file.seek(start)
-            data = file.read(CHUNK_BYTES)
-            return data, start + len(data)
-    except FileNotFoundError:
-        return b"", 0
+class _LogFiles:
+    """Reads the files of a log from the oldest to the newest. Open files stay readable when the log is rotated."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = str(path)
+        self._files: list[BinaryIO] = []
+
+    def open_newer_files(self) -> int:
+        """Open the files that follow those that are open. Returns the number of unread bytes."""
+        known = {os.fstat(file.fileno()).st_ino for file in self._files}
+        position, added = len(self._files), set()
+        for name in self._list_names():
+            with suppress(FileNotFoundError), ExitStack() as stack:
+                file = stack.enter_context(open(name, "rb"))
+                if (inode := os.fstat(file.fileno()).st_ino) in known:
+                    break
+                if inode not in added:  # A rotation can show a file again under its next name.
+                    added.add(inode)
+                    self._files.insert(position, file)
+                    stack.pop_all()
+        return sum(os.fstat(file.fileno()).st_size - file.tell() for file in self._files)
+
+    def _list_names(self) -> Iterator[str]:
+        yield self._path
+        yield from list_rotated_logs(self._path)
+
+    async def read_chunk(self) -> bytes:
+        """The next bytes; empty at the end of the last open file."""
+        while self._files:
+            if (data := await asyncio.to_thread(self._files[0].read, CHUNK_BYTES)) or len(self._files) == 1:
+                return data
+            self._files.pop(0).close()
+        return b""
+
+    def close(self) -> None:
+        for file in self._files:
+            file.close()
 
 
 async def read_log(path: Path, options: LogOptions, running: Callable[[], bool]) -> AsyncIterator[bytes]:
     """Yield chunks of whole lines. With ``follow`` it ends when ``running`` is false and everything has been read."""
     lines = _LineFormatter(options)
     tail = _TailBuffer(options.tail_lines)
-    with ExitStack() as stack:
-        files = {}
-        for stored_path in (path.with_name(path.name + ".1"), path):
-            with suppress(FileNotFoundError):  # Open files stay readable if the log is rotated while the client pauses.
-                files[stored_path] = stack.enter_context(stored_path.open("rb"))
-        for file in files.values():
-            size = os.fstat(file.fileno()).st_size
-            while not lines.is_limit_reached and file.tell() < size:
-                if not (data := await asyncio.to_thread(file.read, CHUNK_BYTES)):
-                    break
-                if options.tail_lines is not None:
-                    tail.extend(lines.feed(data))
-                elif text := lines.apply_byte_limit(b"".join(lines.feed(data))):
-                    yield text
-        offset = files[path].tell() if path in files else 0
-    text = lines.apply_byte_limit(b"".join(tail.lines))
-    tail.lines.clear()
-    if text:
-        yield text
-    while options.follow and not lines.is_limit_reached:
-        alive = running()
-        data, offset = await asyncio.to_thread(_read_chunk, path, offset)
-        if data:
-            text = lines.apply_byte_limit(b"".join(lines.feed(data)))
-            if text:
+    with closing(_LogFiles(path)) as files:
+        unread_bytes = files.open_newer_files()
+        while unread_bytes > 0 and not lines.is_limit_reached and (data := await files.read_chunk()):
+            unread_bytes -= len(data)
+            if options.tail_lines is not None:
+                tail.extend(lines.feed(data))
+            elif text := lines.apply_byte_limit(b"".join(lines.feed(data))):
                 yield text
-        elif not alive:
-            return
-        else:
-            await asyncio.sleep(POLL_SECONDS)
+        text = lines.apply_byte_limit(b"".join(tail.lines))
+        tail.lines.clear()
+        if text:
+            yield text
+        while options.follow and not lines.is_limit_reached:
+            alive = running()
+            if data := await files.read_chunk():
+                if text := lines.apply_byte_limit(b"".join(lines.feed(data))):
+                    yield text
+            elif files.open_newer_files() <= 0:
+                if not alive:
+                    return
+                await asyncio.sleep(POLL_SECONDS)

@@ -7,8 +7,6 @@ import time
 
 MAX_LINE = 16384
 """Longer lines are split into partial ones, as CRI runtimes do."""
-MAX_LOG_BYTES = 10 * 1024 * 1024
-"""Size at which the log is rotated. One older file is kept."""
 
 
 def format_timestamp(now: int) -> str:
@@ -17,11 +15,33 @@ def format_timestamp(now: int) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(seconds)) + f".{nanos:09d}Z"
 
 
+def list_rotated_logs(path: str) -> list[str]:
+    """The older files of the log ``path``, newest first. Their suffixes are ``.1``, ``.2`` and so on."""
+    folder, prefix = os.path.split(f"{path}.")
+    try:
+        suffixes = [name.removeprefix(prefix) for name in os.listdir(folder) if name.startswith(prefix)]
+    except FileNotFoundError:
+        return []
+    return [f"{path}.{suffix}" for suffix in sorted(filter(str.isdecimal, suffixes), key=int)]
+
+
+def rotate_log(path: str, max_files: int) -> None:
+    """Move the file ``path`` aside, and delete the oldest files so that a new file makes at most ``max_files``."""
+    for older in reversed(list_rotated_logs(path)):
+        number = int(older.rpartition(".")[2]) + 1
+        if number < max_files:
+            os.rename(older, f"{path}.{number}")
+        else:
+            os.unlink(older)
+    os.rename(path, f"{path}.1")
+
+
 class LogWriter:
     """Appends output line by line and rotates the file."""
 
-    def __init__(self, path: str) -> None:
-        self.path = path
+    def __init__(self, path: str, max_bytes: int = 10 * 1024**2, max_files: int = 2) -> None:
+        """The defaults apply to containers that an earlier release has created."""
+        self.path, self.max_bytes, self.max_files = path, max_bytes, max_files
         self.file = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640)
         self.size = os.fstat(self.file).st_size
         self.partial = {1: b"", 2: b""}
@@ -53,9 +73,9 @@ class LogWriter:
     def append(self, text: bytes) -> None:
         if not text:
             return
-        if self.size + len(text) > MAX_LOG_BYTES and self.size:
+        if self.size + len(text) > self.max_bytes and self.size:
             os.close(self.file)
-            os.rename(self.path, self.path + ".1")
+            rotate_log(self.path, self.max_files)
             self.__init_file()
         os.write(self.file, text)
         self.size += len(text)

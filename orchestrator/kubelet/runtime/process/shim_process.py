@@ -115,7 +115,7 @@ class ShimProcess:
         self.pid = self.ticks = self.finished = self.code = self.signal = 0
         self.reason = self.message = ""
         self.started = time.time_ns()
-        self.log = LogWriter(spec["log"]) if connection is None else None
+        self.log = LogWriter(spec["log"], *spec.get("log_rotation", ())) if connection is None else None
         self.output_fds: dict[int, int] = {}
         self.input: int | None = None
         self.backlog = b""

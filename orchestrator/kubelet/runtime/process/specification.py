@@ -81,6 +81,7 @@ def _describe_process(config: ContainerConfig, *, keeps_capabilities: bool) -> d
         "user": config.user,
         "group": config.group,
         "groups": list(config.supplemental_groups),
+        "log_rotation": [config.log_rotation.max_bytes, config.log_rotation.max_files],
         "tty": config.tty,
         "stdin": config.stdin,
         "stdin_once": config.stdin_once,

@@ -7,10 +7,15 @@ frames. A requested timestamp stands before every entry, also within a line.
 
 from __future__ import annotations
 
+import re
 from typing import NamedTuple
 
 HEADER_BYTES = 8
 ENTRY_BYTES = 16 * 1024
+REPLACEMENT = "\ufffd".encode()
+"""Replaces each byte of an entry that is not valid UTF-8, such as a part of a character that the engine has split."""
+MAX_TEXT_BYTES = ENTRY_BYTES * len(REPLACEMENT)
+TIMESTAMP = re.compile(rb"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d) ")
 
 
 class LogEntry(NamedTuple):
@@ -46,6 +51,10 @@ class LogEntryParser:
         text = self._take_bytes(len(self._buffer))
         return [self._make_entry(1, text)] if text and self._tty else []
 
+    def flush_full_entry(self) -> list[LogEntry]:
+        """For a log that has become silent: a part of a terminal's long line, whose end only the next entry shows."""
+        return self.flush() if self._tty and len(self._buffer) > ENTRY_BYTES else []
+
     def _next_framed_entry(self) -> LogEntry | None:
         end = HEADER_BYTES + int.from_bytes(self._buffer[4:HEADER_BYTES], "big")
         if len(self._buffer) < max(end, HEADER_BYTES):
@@ -54,12 +63,18 @@ class LogEntryParser:
         return self._make_entry(frame[0], frame[HEADER_BYTES:])
 
     def _next_tty_entry(self) -> LogEntry | None:
-        start = self._buffer.find(b" ") + 1 if self._timestamps else 0
-        newline = self._buffer.find(b"\n", start, start + ENTRY_BYTES)
-        if (self._timestamps and not start) or (newline < 0 and len(self._buffer) < start + ENTRY_BYTES):
-            return None
-        end = newline + 1 if newline >= 0 else start + ENTRY_BYTES
-        return self._make_entry(1, self._take_bytes(end))
+        end = self._buffer.find(b"\n") + 1
+        if not self._timestamps:
+            end = end or (ENTRY_BYTES if len(self._buffer) >= ENTRY_BYTES else 0)
+        elif (limit := end or len(self._buffer)) > ENTRY_BYTES:
+            end = self._find_end_of_part(limit) or end
+        return self._make_entry(1, self._take_bytes(end)) if end else None
+
+    def _find_end_of_part(self, limit: int) -> int:
+        """Where the first entry of a long line ends; 0 if it does not end within ``limit`` bytes."""
+        earliest = self._buffer.find(b" ") + 1 + ENTRY_BYTES
+        following = TIMESTAMP.search(self._buffer, earliest, limit)
+        return following.start() if following else 0
 
     def _take_bytes(self, size: int) -> bytes:
         taken = bytes(self._buffer[:size])
@@ -89,10 +104,12 @@ class LineJoiner:
         return entry.time + b" " + entry.text if entry.time and first else entry.text
 
 
-def format_cri_line(entry: LogEntry) -> bytes:
-    """The entry as a line of a log file in the CRI format."""
-    stream, tag = b"stdout" if entry.stream == 1 else b"stderr", b"F" if entry.text.endswith(b"\n") else b"P"
-    return b"%s %s %s %s\n" % (entry.time, stream, tag, entry.text.removesuffix(b"\n"))
+def format_cri_lines(entry: LogEntry) -> list[bytes]:
+    """The entry in the CRI format. It has several lines only if the engine has joined the parts of a long line."""
+    stream, text = b"stdout" if entry.stream == 1 else b"stderr", entry.text.removesuffix(b"\n")
+    parts = [text[start : start + MAX_TEXT_BYTES] for start in range(0, len(text) or 1, MAX_TEXT_BYTES)]
+    tags = [b"P"] * (len(parts) - 1) + [b"F" if entry.text.endswith(b"\n") else b"P"]
+    return [b"%s %s %s %s\n" % (entry.time, stream, tag, part) for tag, part in zip(tags, parts, strict=True)]
 
 
 def count_tail_entries(entries: list[LogEntry], lines: int) -> int:

@@ -15,7 +15,7 @@ from orchestrator.kubelet.runtime.docker.logs.entries import (
     LogEntry,
     LogEntryParser,
     count_tail_entries,
-    format_cri_line,
+    format_cri_lines,
 )
 from orchestrator.kubelet.runtime.docker.logs.position import FollowPosition
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -74,7 +74,7 @@ async def fetch_cri_lines(docker: aiodocker.Docker, container_id: str, count: in
                 for entry in batch:
                     if not entry.time:
                         raise RuntimeFailure("LogFailed", entry.text.decode(errors="replace").strip())
-                    lines.append(format_cri_line(entry))
+                    lines += format_cri_lines(entry)
     return lines
 
 
@@ -174,6 +174,8 @@ class _LogReader:
                         data = await response.content.readany()
                 except TimeoutError:
                     seconds = min(seconds * 2, MAX_SILENT_SECONDS)
+                    if batch := entries.flush_full_entry():
+                        yield batch
                     yield []
                     continue
                 if batch := entries.feed(data):
