@@ -77,7 +77,7 @@ def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
         return stop_starting_daemon(options, data_dir, pid)
     if record is None:
         hint = f"; {orphans_hint}" if was_killed(data_dir) else ""
-        if not hint and has_kept_pods(data_dir):
+        if not hint and datadir.has_kept_pods(data_dir):
             hint = f"; pods that its last stop has kept may still run: `{up}` adopts them, and `{down}` then ends them"
         print(f"Podium is not running in {data_dir}{hint}")
         return 0
@@ -129,13 +129,6 @@ def end_pods_of_former_nodes(data_dir: Path, nodes: int) -> None:
         asyncio.run(remove_orphaned_pods(data_dir.expanduser().absolute()))
     except RuntimeFailure as failure:
         raise CommandError(f"podium down: pods of former nodes may still run: {failure.message}") from failure
-
-
-def has_kept_pods(data_dir: Path) -> bool:
-    """Whether a runtime still has the directory of a pod."""
-    from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY
-
-    return any(any(data_dir.glob(f"nodes/*/{name}/*/")) for name in ("pods", CONTAINERS_DIRECTORY, CRI_DIRECTORY))
 
 
 def was_killed(data_dir: Path) -> bool:

@@ -134,6 +134,11 @@ def run(options: argparse.Namespace) -> int:
             raise JoinError(format_own_cluster_message(data_dir))
         elif (stored_membership := membership_file.read_membership(data_dir)) is None:
             require_token(options)
+        elif changed := list_changed_join_options(stored_membership, options, data_dir):
+            raise JoinError(
+                f"{', '.join(changed)} cannot change at a restart; on the server, label or taint the node, "
+                "or delete the node and join again with a token"
+            )
         elif is_readdressing or options.config:
             membership_file.write_membership(data_dir, update_membership(stored_membership, options, data_dir))
     except (JoinError, ConfigError, StartError) as error:
@@ -157,6 +162,20 @@ def format_running_message(data_dir: Path, running: datadir.DaemonRecord) -> str
 
 def format_own_cluster_message(data_dir: Path) -> str:
     return f"{data_dir} has a cluster of its own; choose another with --data-dir"
+
+
+def list_changed_join_options(membership: Membership, options: argparse.Namespace, data_dir: Path) -> list[str]:
+    """The options of the command that differ from the node's, and that only a join with a token applies."""
+    from orchestrator.daemon.runtime_choice import read_last_runtime
+
+    runtimes = (None, "auto", membership.settings.get("runtime"), read_last_runtime(data_dir))
+    is_unchanged = {
+        "--runtime": options.runtime in runtimes,
+        "--node-name": options.node_name in (None, membership.name),
+        "--labels": options.labels.items() <= membership.labels.items(),
+        "--taints": all(taint in membership.taints for taint in options.taints),
+    }
+    return [option for option, unchanged in is_unchanged.items() if not unchanged]
 
 
 def update_membership(membership: Membership, options: argparse.Namespace, data_dir: Path) -> Membership:

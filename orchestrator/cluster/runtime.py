@@ -148,6 +148,8 @@ class ClusterRuntime:
         """Fields of ``NodeConfig`` for all nodes of this process. They may be set before the start."""
         self.guard_specs: list[ChildSpec] = []
         """Actors that start first, and so also run while a member waits for a majority. Set them before the start."""
+        self.gate_specs: list[ChildSpec] = []
+        """Actors that start when the store serves, before the API server. Set them before the start."""
         self._has_router = False
         self.memory = MemoryLog() if self.config.data_dir is None else None
         self._local_nodes = dict.fromkeys(membership.list_node_names(self.config), "")
@@ -302,6 +304,7 @@ class ClusterRuntime:
         """The store and the API server, which restarts with the store because its caches reflect it."""
         parts = [
             child(self._make_store, name="store", mailbox=SERVER_MAILBOX, backoff=RESTART_BACKOFF, later=SERVER_LATER),
+            *self.gate_specs,
             child(
                 lambda: ApiServer(
                     self.store,

@@ -13,5 +13,6 @@ node of a cluster on another machine), ``memory/`` (the memory policy),
 ``manifests/`` (applies manifest files). Next: ``orchestrator.cluster``, which defines
 the settings and creates the components.
 
+``setting_changes`` and ``service_range_gate`` refuse settings that would break the existing cluster.
 ``start_failures`` explains a failed start, and ``health_publisher`` keeps the record's degradations current.
 """

@@ -257,6 +257,13 @@ def _classify_data_dir(data_dir: Path, *, has_member_dirs: bool) -> DataDirKind:
     return DataDirKind.EXTERNAL if has_lost_log(data_dir) else DataDirKind.EMPTY
 
 
+def has_kept_pods(data_dir: Path) -> bool:
+    """Whether a runtime still has the directory of a pod."""
+    from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY
+
+    return any(any(data_dir.glob(f"nodes/*/{name}/*/")) for name in ("pods", CONTAINERS_DIRECTORY, CRI_DIRECTORY))
+
+
 def has_lost_log(data_dir: Path) -> bool:
     """Whether a daemon has served from ``data_dir``, but the log is missing or empty.
 

@@ -11,6 +11,7 @@ from orchestrator.cluster.host.disk_reserve import DiskReserve
 from orchestrator.daemon import runtime_choice
 from orchestrator.daemon.datadir import DaemonRecord, restrict_private_entries
 from orchestrator.daemon.log_file import DaemonLogFile
+from orchestrator.daemon.setting_changes import check_runtime_endpoint
 from orchestrator.daemon.systemd import ServiceNotifier, WatchdogPinger
 
 if TYPE_CHECKING:
@@ -31,7 +32,9 @@ def prepare_start(config: ClusterConfig, notifier: ServiceNotifier, *, detached:
     with suppress(OSError):
         DaemonLogFile(config.data_dir).append(b"")  # `podium logs --daemon --follow` needs the file.
     seconds = runtime_choice.DETACHED_WAIT_SECONDS if detached else runtime_choice.FOREGROUND_WAIT_SECONDS
-    return asyncio.run(runtime_choice.resume_runtime(config, seconds, report_wait))
+    config = asyncio.run(runtime_choice.resume_runtime(config, seconds, report_wait))
+    check_runtime_endpoint(config)
+    return config
 
 
 async def announce_start(

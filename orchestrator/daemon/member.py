@@ -21,14 +21,17 @@ from orchestrator.cluster.incarnation.fence import REJOIN_HINT
 from orchestrator.cluster.incarnation.record import read_incarnation_record, read_refusal
 from orchestrator.cluster.members.location import locate_member, select_dial_addresses
 from orchestrator.cluster.members.state_file import (
+    FIXED_SETTINGS,
     MemberState,
     apply_member_state,
     read_member_state,
+    select_settings,
     update_member_state,
     write_member_state,
 )
 from orchestrator.daemon.datadir import has_lost_log
 from orchestrator.daemon.restarts import AddressWatcher, RunControl
+from orchestrator.daemon.setting_changes import SettingChangeError
 from orchestrator.daemon.succession import Refusal, SuccessionCheck, SuccessionWatcher
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -46,6 +49,7 @@ def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
     if state is None:
         return config
     check_may_start(config.data_dir)
+    _check_fixed_settings(config, state)
     try:
         address = locate_member(state, config.listen[0]).machine_address
         config = apply_member_state(config, state)
@@ -55,6 +59,13 @@ def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
         return config
     node_address = address if config.node_name else ""
     return replace(config, machine_address=address, node_address=node_address, tls_names=(*config.tls_names, address))
+
+
+def _check_fixed_settings(config: ClusterConfig, state: MemberState) -> None:
+    defaults = select_settings(ClusterConfig(), FIXED_SETTINGS)
+    for name, value in select_settings(config, FIXED_SETTINGS).items():
+        if value not in (defaults[name], state.settings.get(name, value)):
+            raise SettingChangeError(name, state.settings[name], value, "all members must have the same value")
 
 
 def _load_member_state(config: ClusterConfig, data_dir: Path) -> MemberState | None:
@@ -106,10 +117,12 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: Suc
     """
     from orchestrator.cluster.cleanup import remove_orphaned_pods
     from orchestrator.cluster.specs import build_component_spec
+    from orchestrator.daemon.service_range_gate import ServiceRangeGate
 
     config, peers = cluster.config, cluster.peers
     watcher = partial(_create_succession_watcher, cluster, check, control)
     cluster.guard_specs = [build_component_spec(watcher, "succession")]
+    cluster.gate_specs = [build_component_spec(lambda: ServiceRangeGate(cluster.store, config.service_cidr), "range")]
     if peers is None:
         await cluster.__aenter__()
         return True

@@ -56,6 +56,11 @@ from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.daemon.restarts import RunControl
 from orchestrator.daemon.runtime_choice import KEPT_PROCESS_NOTE
+from orchestrator.daemon.setting_changes import (
+    check_setting_changes,
+    describe_surplus_nodes,
+    keep_container_range_if_refused,
+)
 from orchestrator.daemon.start_failures import explain_start_errors
 from orchestrator.daemon.start_failures import explain_start_failure as explain_start_failure
 from orchestrator.daemon.systemd import ServiceNotifier
@@ -89,7 +94,7 @@ def run_daemon(
     try:
         config = _prepare_dir_and_port(config)
         assert config.data_dir is not None
-        with register_process(config.data_dir):
+        with register_process(config.data_dir), keep_container_range_if_refused(config.data_dir):
             is_automatic = config.runtime == "auto"
             config = prepare_start(config, notifier, detached=ready_fd is not None)
             note = KEPT_PROCESS_NOTE if is_automatic and config.runtime == "process" else ""
@@ -113,6 +118,7 @@ def _run_until_stopped(
     from orchestrator.cluster.keys import create_keys_in_subprocess
 
     control, resolved = RunControl(), _resolve_config(config)
+    check_setting_changes(resolved)
     wait_for_keys = create_keys_in_subprocess(resolved, _server_url(config), time.time())
     with asyncio.Runner(loop_factory=create_event_loop) as runner:
         serve = partial(serve_cluster, runtime_note=runtime_note)
@@ -214,7 +220,7 @@ async def serve_cluster(
             return
     try:
         await _start_daemon_actors(cluster, directory, control)
-        note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note)))
+        note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note, await describe_surplus_nodes(cluster))))
         record = _build_record(config, cluster.node_factory.runtime, note, time.monotonic() - start_time)
         collect = cluster.components.collect_degradations
         degradations = await start_health_publisher(cluster.system, directory, collect, kubeconfigs)

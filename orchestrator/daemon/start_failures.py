@@ -30,6 +30,8 @@ def explain_start_errors(system: System, directory: Path, error_type: type[Excep
     except error_type:
         raise
     except (Exception, asyncio.CancelledError) as error:  # A crash cancels the start of the actors that depend on it.
+        if isinstance(root_cause := _find_root_cause(error), error_type):
+            raise root_cause from None
         raise error_type(explain_start_failure(error, directory, first_crash)) from error
     finally:
         system.crash_listeners.remove(record_crash)

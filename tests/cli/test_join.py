@@ -131,3 +131,13 @@ def test_a_damaged_membership_is_named_with_its_remedy(tmp_path: Path, capsys, c
     error = capsys.readouterr().err
     assert f"{tmp_path}/joined/node.json is damaged" in error
     assert "`podium token create`" in error
+
+
+@pytest.mark.parametrize("option", ["--runtime=docker", "--node-name=other", "--labels=a=b", "--taints=a:NoSchedule"])
+def test_a_restart_refuses_the_options_that_it_would_ignore(tmp_path, capsys, option):
+    parser, url = argparse.ArgumentParser(), "https://127.0.0.1:1"
+    join.arguments(parser)
+    cluster = ClusterInfo("authority", url, "10.96.0.0/12", "cluster.local", "0.1.0")
+    write_membership(tmp_path, join.build_membership(parser.parse_args([url]), tmp_path, url, cluster))
+    assert main(["join", "--data-dir", str(tmp_path), option]) == 1
+    assert f"{option.partition('=')[0]} cannot change at a restart" in capsys.readouterr().err

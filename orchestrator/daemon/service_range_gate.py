@@ -1,0 +1,82 @@
+"""Applies a changed ``serviceCIDR`` before the API server starts, or refuses it if Services would stop working."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from ipaddress import ip_address, ip_network
+from typing import Never
+
+from actors import Actor, Ref
+from orchestrator.apimachinery.addresses import parse_networks
+from orchestrator.apimachinery.encoded import encode
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.cause import encode_cause
+from orchestrator.apiserver.keys import object_key, resource_prefix
+from orchestrator.apiserver.registry.allocator import list_cluster_ips
+from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.daemon.setting_changes import SettingChangeError
+from orchestrator.store.protocol import Change, StoreRequest
+
+DEFAULT_RANGE_KEY = object_key("networking.k8s.io", "servicecidrs", "", "kubernetes")
+SERVICES_PREFIX = resource_prefix("", "services")
+API_SERVICE = "default/kubernetes"
+MAX_NAMED_SERVICES = 5
+RETRY_SECONDS = 0.2
+
+
+class ServiceRangeGate(Actor):
+    """This actor's ``start`` updates the default ServiceCIDR to ``service_cidr``, or raises ``SettingChangeError``."""
+
+    def __init__(self, store: Ref[StoreRequest], service_cidr: str) -> None:
+        self._storage = StoreClient(store)
+        self._service_cidr = service_cidr
+
+    async def start(self) -> None:
+        while True:
+            try:
+                return await self._update_default_range()
+            except StatusError as error:  # A member may have lost the majority again.
+                self.context.log.info("the range of Services is not known yet", reason=str(error))
+                await self.context.clock.sleep(RETRY_SECONDS)
+
+    async def receive(self, message: Never) -> None:
+        await super().receive(message)
+
+    async def _update_default_range(self) -> None:
+        [value] = (await self._storage.get([DEFAULT_RANGE_KEY])).values
+        if value is None:
+            return
+        stored, wanted = to_encoded_object(value).decode(), list(map(str, parse_networks(self._service_cidr)))
+        if all(old == new for old, new in zip(stored["spec"]["cidrs"], wanted, strict=False)):
+            return  # The API server handles an IPv6 range that was added or removed.
+        addresses = {
+            service.key.removeprefix(SERVICES_PREFIX): list_cluster_ips(to_encoded_object(service).decode())
+            for service in (await self._storage.range(SERVICES_PREFIX)).values
+        }
+        if check_range_change(stored["spec"]["cidrs"], wanted, addresses):
+            parts, cause = encode(stored | {"spec": {"cidrs": wanted}}).parts(), encode_cause(None, "bootstrap")
+            await self._storage.commit([Change(DEFAULT_RANGE_KEY, parts, expect=value.mod_revision, cause=cause)])
+
+
+def check_range_change(stored: Sequence[str], wanted: Sequence[str], addresses: Mapping[str, list[str]]) -> bool:
+    """Whether the ``wanted`` ranges replace the ``stored`` ranges. Raises ``SettingChangeError``.
+
+    ``addresses`` has the ClusterIPs of each Service.
+    """
+    change = ("serviceCIDR", ",".join(stored), ",".join(wanted))
+    old_first, new_first = (str(ip_network(ranges[0])[1]) for ranges in (stored, wanted))
+    if new_first != old_first:
+        if new_first in addresses.get(API_SERVICE, ()):
+            return False  # An earlier release has let the user move the API, and the stored range serves the rest.
+        raise SettingChangeError(*change, f"pods reach the API at {old_first}, and Services keep their addresses")
+    pairs = list(zip(map(ip_network, stored), map(ip_network, wanted), strict=False))
+    stranded = [
+        name
+        for name, texts in addresses.items()
+        if any(address in old and address not in new for address in map(ip_address, texts) for old, new in pairs)
+    ]
+    if stranded:
+        others = f" and {len(stranded) - MAX_NAMED_SERVICES} more" * (len(stranded) > MAX_NAMED_SERVICES)
+        reason = f"the new range lacks the addresses of {', '.join(stranded[:MAX_NAMED_SERVICES])}{others}"
+        raise SettingChangeError(*change, reason, "start with that value and delete these Services first")
+    return True
