@@ -4,7 +4,8 @@ In reading order:
 
 - ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``released``
   (its deprecated members), ``blocking`` and ``remote`` (for code on another thread)
-- ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors`` (arguments and results of the verbs)
+- ``fields``, ``kind_names``, ``manifests``, ``client_models``, ``goal``, ``errors`` (arguments and results of verbs)
+- ``writing`` (``apply`` and ``patch``), ``watch`` (the result of ``watch``), ``watching`` (its source of changes)
 - ``unmet``, ``evidence``, ``unschedulable``, ``diagnosis`` (explain a failed wait or the state of an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks`` (for HTTPS clients), ``system_pods``
 - ``virtual_time/`` (the clock, and programs that run on it)

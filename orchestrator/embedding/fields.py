@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from yaml.representer import SafeRepresenter
+
+from orchestrator.apimachinery.encoded import Object
+
 
 class Fields(dict[str, Any]):
-    """A dict whose keys are attributes too, at every level.
+    """A dict whose keys are attributes too, at every level. Assigning or deleting an attribute changes the field.
 
-    Fields named like a method of dict (``items``, ``values``) need ``[...]``. A missing field raises
+    Fields named like a method of dict (``items``, ``values``) are read with ``[...]``. A missing field raises
     ``AttributeError``, whose message lists the existing ones; ``.get(name)`` returns None.
     """
 
@@ -16,7 +20,27 @@ class Fields(dict[str, Any]):
         try:
             return self[name]
         except KeyError:
-            raise AttributeError(f"expected a field {name!r}, found {', '.join(self) or 'no field'}") from None
+            raise _build_missing_field_error(self, name) from None
+
+    def __setattr__(self, name: str, value: Any) -> None:
+        self[name] = value if isinstance(value, Fields) else wrap_as_fields(value)
+
+    def __delattr__(self, name: str) -> None:
+        if name not in self:
+            raise _build_missing_field_error(self, name)
+        del self[name]
+
+    def __dir__(self) -> list[str]:
+        return [*super().__dir__(), *filter(str.isidentifier, self)]
+
+    def copy(self) -> Fields:
+        duplicate = Fields(self)
+        vars(duplicate).update(vars(self))
+        return duplicate
+
+
+def _build_missing_field_error(fields: Fields, name: str) -> AttributeError:
+    return AttributeError(f"expected a field {name!r}, found {', '.join(fields) or 'no field'}", name=name, obj=fields)
 
 
 def wrap_as_fields(value: Any) -> Any:
@@ -26,3 +50,30 @@ def wrap_as_fields(value: Any) -> Any:
     if isinstance(value, list):
         return [wrap_as_fields(child) for child in value]
     return value
+
+
+def wrap_object(obj: Object) -> Fields:
+    """A copy of an object of the server that keeps ``obj`` as its original, so that ``apply`` can find the changes."""
+    wrapped: Fields = wrap_as_fields(obj)
+    set_original(wrapped, obj)
+    return wrapped
+
+
+def get_original(obj: Object) -> Object | None:
+    """The state of ``obj`` when it was last read or written back. None if ``obj`` is not the result of a verb."""
+    return vars(obj).get("_original") if isinstance(obj, Fields) else None
+
+
+def set_original(obj: Fields, original: Object) -> None:
+    vars(obj)["_original"] = original
+
+
+def _register_with_yaml(representer: type[SafeRepresenter]) -> None:
+    """Make PyYAML write ``Fields`` as a mapping. A dumper has its own table once a type has been added to it."""
+    if "yaml_representers" in vars(representer):
+        representer.yaml_representers.setdefault(Fields, SafeRepresenter.represent_dict)
+    for subclass in representer.__subclasses__():
+        _register_with_yaml(subclass)
+
+
+_register_with_yaml(SafeRepresenter)

@@ -9,17 +9,17 @@ from typing import Any
 from orchestrator.apimachinery.conditions import is_status_outdated
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.callbacks import require_finished
-from orchestrator.embedding.fields import wrap_as_fields
+from orchestrator.embedding.fields import Fields, wrap_as_fields
 
 GoalPredicate = Callable[[Object | None], bool]
-Goal = str | Callable[[Any], bool]
+Goal = str | Callable[[Any], object]
 """``"Available"``, ``"Ready=False"``, ``"phase=Running"``, ``"exists"``, ``"deleted"``, or a function of the object."""
 
 
 def build_goal_predicate(goal: Goal) -> GoalPredicate:
     """A function that says whether an object meets ``goal``; it gets None for a missing object."""
     if not isinstance(goal, str):
-        return lambda obj: obj is not None and _call_goal(goal, obj)
+        return FunctionGoal(goal)
     if goal == "exists":
         return lambda obj: obj is not None
     if goal == "deleted":
@@ -30,10 +30,34 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
     return lambda obj: obj is not None and _has_current_condition(obj, name, wanted or "True")
 
 
-def _call_goal(goal: Callable[[Any], bool], obj: Object) -> bool:
-    result = goal(obj)
-    require_finished(result, "the goal of wait")
-    return bool(result)
+class FunctionGoal:
+    """A user's function as a goal. The goal is not met while the function fails for a field that is still missing."""
+
+    def __init__(self, function: Callable[[Any], object]) -> None:
+        self._function = function
+        self.error: Exception | None = None
+        """What the latest call raised for a missing field."""
+
+    def __call__(self, obj: Object | None) -> bool:
+        self.error = None
+        try:
+            result = obj is not None and self._function(obj)
+        except Exception as error:
+            if not _is_caused_by_missing_field(error):
+                raise
+            self.error = error
+            return False
+        require_finished(result, "the goal of wait")
+        return bool(result)
+
+
+def _is_caused_by_missing_field(error: Exception) -> bool:
+    """Whether a key or an item was missing, or the None of ``.get(name)`` was used as a value."""
+    if isinstance(error, AttributeError) and (isinstance(error.obj, Fields) or error.obj == {}):
+        return True
+    if isinstance(error, AttributeError | TypeError):
+        return "NoneType" in str(error)
+    return isinstance(error, KeyError | IndexError | StopIteration)
 
 
 def is_condition_goal(goal: Goal) -> bool:

@@ -1,4 +1,4 @@
-"""The manifests that ``apply`` accepts: YAML text, a file, a folder, or objects."""
+"""The manifests that ``apply`` accepts: YAML text, a file, a folder, dicts, or models of client libraries."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from typing import Any
 
 from orchestrator.api.files import manifests
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.embedding.client_models import Model, convert_object
 
-Manifest = str | Path | Mapping[str, Any] | Iterable[Mapping[str, Any]]
+Manifest = str | Path | Mapping[str, Any] | Model | Iterable[Mapping[str, Any] | Model]
 
 
 class ManifestError(ValueError):
@@ -30,8 +31,8 @@ def load_manifests(manifest: Manifest, folder: Path | None = None) -> Iterator[m
 
     Text with a line break or ": " is YAML; other text is a path.
     """
-    if isinstance(manifest, Mapping):
-        yield from _flatten_object(dict(manifest))
+    if isinstance(manifest, Mapping | Model):
+        yield from _flatten_object(convert_object(manifest))
     elif isinstance(manifest, Path) or (isinstance(manifest, str) and not _is_yaml_text(manifest)):
         for path in _find_manifest_files(Path(manifest), folder):
             yield from _parse_documents(path.read_bytes(), str(path))
@@ -39,7 +40,7 @@ def load_manifests(manifest: Manifest, folder: Path | None = None) -> Iterator[m
         yield from _parse_documents(manifest, "the text")
     else:
         for obj in manifest:
-            yield from _flatten_object(dict(obj))
+            yield from _flatten_object(convert_object(obj))
 
 
 def _is_yaml_text(manifest: str) -> bool:

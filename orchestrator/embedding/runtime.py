@@ -8,6 +8,7 @@ from typing import Any
 
 from actors import Clock
 from actors.log import Log
+from actors.patterns.tasks import RequestTasks
 from actors.testing.loop import DeterministicLoop
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
@@ -59,6 +60,8 @@ class EmbeddedRuntime(FaultyCluster):
         """The clock given by the embedder; None: the loop's own."""
         self._system_pods = system_pods
         self.rules = tuple(rules)
+        self.watch_tasks = RequestTasks(Exception)
+        """A task for each open watch of the program. The reader of a watch gets its exception."""
         if isinstance(clock, VirtualClock):
             self.retention = VIRTUAL_TIME_RETENTION
 
@@ -70,6 +73,12 @@ class EmbeddedRuntime(FaultyCluster):
     @property
     def is_virtual(self) -> bool:
         return isinstance(self.injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
+
+    def get_revision(self) -> int:
+        """The store's revision. 0 if it takes a message to find out: the store restarts, or has several members."""
+        read_keys = self.components.local_store.reader
+        reply = None if read_keys is None else read_keys(())
+        return 0 if reply is None else reply.revision
 
     def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
         server = super().make_http_server(*args, **options)
@@ -92,6 +101,7 @@ class EmbeddedRuntime(FaultyCluster):
                 try:
                     await self.guests.stop()
                 finally:
+                    await self.watch_tasks.close()
                     await super()._stop_components()
         finally:
             if isinstance(self.injected_clock, VirtualClock):

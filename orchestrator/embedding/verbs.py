@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import builtins
 from collections import Counter
-from collections.abc import AsyncGenerator, Callable, Coroutine
-from contextlib import aclosing
+from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import cached_property, partial
 from pathlib import Path
 from types import TracebackType
@@ -25,11 +24,13 @@ from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.controllers.framework.reconciler import list_busy_controllers, list_reported_generations
-from orchestrator.embedding import kind_names, watching
+from orchestrator.embedding import kind_names, writing
+from orchestrator.embedding.client_models import Model
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence, has_lost_ready_pods
-from orchestrator.embedding.fields import Fields, wrap_as_fields
+from orchestrator.embedding.fields import Fields, wrap_object
 from orchestrator.embedding.goal import (
+    FunctionGoal,
     Goal,
     build_goal_predicate,
     describe_goal,
@@ -48,7 +49,7 @@ from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.unmet import Evidence, Unmet
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
-from orchestrator.embedding.watching import WatchEvent
+from orchestrator.embedding.watch import Watch
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.store.protocol import Range
@@ -71,8 +72,6 @@ ESTABLISH_SECONDS = 10.0
 """How long a verb waits for the CustomResourceDefinition of its kind to be established."""
 INSTANT_SECONDS = 1e-6
 """The extra time that ``advance`` adds, so that the work that is due at its last instant is done too."""
-FIELD_MANAGER = "podium-embedder"
-"""The field manager of ``apply``."""
 NamespaceSelection = str | None
 
 
@@ -126,8 +125,9 @@ class ClusterVerbs(ReleasedMembers):
     # The verbs of kubectl
 
     async def apply(self, manifest: Manifest, *, namespace: str = "") -> builtins.list[Fields]:
-        """Server-side apply of every object in YAML text, in a file or folder, or given as dicts.
+        """Server-side apply of every object in YAML text, in a file or folder, or given as dicts or models.
 
+        For an object that was read from the cluster and then changed, only the changes are written.
         Raises ``StatusError`` for an object that the server refuses, ``ManifestError`` for an unreadable manifest.
         """
         documents = list(load_manifests(manifest, self.folder))
@@ -145,18 +145,33 @@ class ClusterVerbs(ReleasedMembers):
 
     async def _apply_object(self, obj: Object, namespace: str) -> Fields:
         kind = kind_names.kind_of_object(obj) or await self._find_custom_kind(obj["kind"].lower(), obj["apiVersion"])
-        if kind.namespaced:
-            obj = {**obj, "metadata": {"namespace": namespace, **obj["metadata"]}}
         clock = self.system.clock
         deadline = clock.monotonic() + RESTART_SECONDS
         with self._runtime.request_time_context():
             while True:  # apply is idempotent
                 try:
-                    return _as_fields(await self.client.apply(kind, obj, manager=FIELD_MANAGER))
+                    return wrap_object(await writing.apply_object(self.client, kind, obj, namespace))
                 except TransportError:
                     if clock.monotonic() >= deadline:
                         raise
                     await clock.sleep(POLL_SECONDS)
+
+    async def patch(
+        self,
+        what: str,
+        changes: Mapping[str, Any] | Model | Sequence[Mapping[str, Any]],
+        *,
+        namespace: str = "",
+        subresource: str = "",
+    ) -> Fields:
+        """Change some fields and return the object: ``patch("deployment/web", {"spec": {"replicas": 5}})``.
+
+        A dict is a strategic merge patch, or for a custom kind a merge patch; None removes a field. A list is a JSON
+        patch. Changes of the status go to its subresource. Raises ``StatusError``.
+        """
+        kind, name = await self._resolve_kind_and_name(what, "")
+        scope = namespace or self.namespace
+        return wrap_object(await writing.patch_object(self.client, kind, name, scope, changes, subresource=subresource))
 
     async def get(self, what: str, name: str = "", *, namespace: str = "") -> Fields:
         """Read one object: ``get("deployment/web")`` or ``get("deployment", "web")``.
@@ -164,7 +179,7 @@ class ClusterVerbs(ReleasedMembers):
         Raises ``StatusError``: 404 if it does not exist.
         """
         kind, name = await self._resolve_kind_and_name(what, name)
-        return _as_fields(await self.client.get(kind, name, namespace or self.namespace))
+        return wrap_object(await self.client.get(kind, name, namespace or self.namespace))
 
     async def find(self, what: str, name: str = "", *, namespace: str = "") -> Fields | None:
         """Like ``get``, but returns None if the object does not exist."""
@@ -218,7 +233,7 @@ class ClusterVerbs(ReleasedMembers):
         scope = (namespace or self.namespace) if namespace is not None else None
         label_selector = _join_selectors(selector, labels)
         listing = await self.client.list(kind, scope if kind.namespaced else None, labels=label_selector, fields=fields)
-        return [_as_fields(obj) for obj in listing.objects()]
+        return [wrap_object(obj) for obj in listing.objects()]
 
     async def delete(
         self, what: str, name: str = "", *, namespace: str = "", propagation: str = "", grace_seconds: int | None = None
@@ -230,26 +245,26 @@ class ClusterVerbs(ReleasedMembers):
             options["grace_seconds"] = grace_seconds
         await self.client.delete(kind, name, namespace or self.namespace, **options)
 
-    async def watch(
+    def watch(
         self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", revision: int = 0, **labels: str
-    ) -> AsyncGenerator[WatchEvent, None]:
-        """Every change from now on, or after ``revision``, in order."""
-        kind = await self.kind(what)
-        scope = (namespace or self.namespace) if namespace is not None and kind.namespaced else ""
-        label_selector = _join_selectors(selector, labels)
-        changes = watching.watch_changes(self.system, self.client, WatchQuery(kind, scope, label_selector), revision)
-        with self._runtime.request_time_context():
-            async with aclosing(changes):
-                async for event in changes:
-                    yield event
+    ) -> Watch:
+        """Every change from this call on, or after ``revision``, in order."""
+        scope = "" if namespace is None else namespace or self.namespace
+
+        async def resolve_query() -> WatchQuery:
+            kind = await self.kind(what)
+            return WatchQuery(kind, scope if kind.namespaced else "", _join_selectors(selector, labels))
+
+        return Watch(self._runtime, resolve_query, revision)
 
     async def wait(
         self, what: str, goal: Goal = "Ready", *, namespace: str = "", timeout: float = 60.0
-    ) -> Fields | None:
+    ) -> Fields | Any:  # With ``None`` here, type checkers would demand a check after every goal.
         """Return the object as soon as it meets ``goal``; None for "deleted". ``timeout`` is on the cluster's clock.
 
         ``goal`` is a condition ("Available", "Ready=False"), "phase=Running", "exists", "deleted", or a function of the
-        object. A status counts only if it describes the object's last change. Raises ``Unmet``, which says the cause.
+        object, which may read fields that do not exist yet. A status counts only if it describes the object's last
+        change. Raises ``Unmet``, which says the cause.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
         if kind.label == HORIZONTALPODAUTOSCALERS.label and is_condition_goal(goal):
@@ -278,6 +293,8 @@ class ClusterVerbs(ReleasedMembers):
                     continue
                 await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
             evidence = await gather_evidence(self.client, self._runtime.store, kind, obj)
+        if not obstacle and isinstance(is_met, FunctionGoal) and is_met.error is not None:
+            obstacle = f"it raises {type(is_met.error).__name__}: {is_met.error}"
         evidence = msgspec.structs.replace(evidence, obstacle=obstacle)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 
@@ -286,7 +303,7 @@ class ClusterVerbs(ReleasedMembers):
         # Read first: a controller may report on a generation after the object was read.
         reported = list_reported_generations(self.system, kind, f"{namespace}/{name}" if kind.namespaced else name)
         try:
-            obj = _as_fields(await self.client.get(kind, name, namespace))
+            obj = wrap_object(await self.client.get(kind, name, namespace))
         except (TransportError, StatusError) as error:
             if isinstance(error, TransportError) or error.code >= 500:
                 return None, f"it cannot be read: {error}"
@@ -459,12 +476,6 @@ def get_runtime(cluster: ClusterVerbs) -> EmbeddedRuntime:
 async def read_revisions(cluster: ClusterVerbs) -> dict[str, int]:
     """The revision of each key in the store of ``cluster`` except heartbeats, for Podium's own tools."""
     return await cluster._read_revisions()
-
-
-def _as_fields(obj: Object) -> Fields:
-    wrapped = wrap_as_fields(obj)
-    assert isinstance(wrapped, Fields), "an object is a mapping"
-    return wrapped
 
 
 def _join_selectors(selector: str, labels: dict[str, str]) -> str:

@@ -15,7 +15,7 @@ from orchestrator.apimachinery.errors import StatusError, expired
 from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.reflector import OpenWatch, Reflector, ReflectorMessage, WatchQuery
-from orchestrator.embedding.fields import Fields, wrap_as_fields
+from orchestrator.embedding.fields import Fields, wrap_object
 from orchestrator.store.protocol import Event
 
 
@@ -83,7 +83,7 @@ async def watch_changes(
                         event_type = "DELETED" if event.deleted else "ADDED" if event.created else "MODIFIED"
                         metadata, status, rest = event.value.parts
                         yield WatchEvent(
-                            event_type, wrap_as_fields(decode_parts(metadata, status, rest, event.value.mod_revision))
+                            event_type, wrap_object(decode_parts(metadata, status, rest, event.value.mod_revision))
                         )
                     await subscription.credit(1)
                 case OpenWatch() as postponed:
