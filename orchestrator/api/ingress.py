@@ -43,7 +43,7 @@ _ALL_ADDRESSES = r"0\.0\.0\.0/0(?:, ?::/0)?", ""  # cert-manager sets this on th
 SUPPORTED_VALUES = {
     "allowlist-source-range": _ALL_ADDRESSES,
     "app-root": ("/[!-#%-~]*", "a path"),
-    "backend-protocol": ("(?i:HTTP|GRPC)", "HTTP or GRPC"),
+    "backend-protocol": ("(?i:HTTPS?|GRPCS?)", "HTTP, HTTPS, GRPC or GRPCS"),
     "cors-allow-credentials": _BOOLEAN,
     "cors-allow-headers": _NAMES,
     "cors-allow-methods": _NAMES,
@@ -96,6 +96,11 @@ class IngressOptions:
     @property
     def is_denied(self) -> bool:
         return bool(self.access_control) and self.class_name in BORROWED_CLASSES
+
+    @property
+    def wants_ssl_redirect(self) -> bool:
+        """Whether HTTP is redirected if the host has a certificate."""
+        return self.is_on("ssl-redirect", default=self.class_name == "nginx")
 
     def is_on(self, name: str, *, default: bool = False) -> bool:
         return self.values[name].lower() in ("true", "t", "1") if name in self.values else default
@@ -166,11 +171,14 @@ def list_warnings(ingress: Object) -> list[str]:
     return warnings + list_unusable_paths(ingress, options)
 
 
+def is_canary(ingress: Object) -> bool:
+    return str((ingress["metadata"].get("annotations") or {}).get(f"{NGINX}canary", "")).lower() == "true"
+
+
 def rank_ingress(ingress: Object) -> tuple[bool, str, str, str]:
     """Of two rules for one host and path, that of the lower rank counts: the older, unless it is a canary's."""
     metadata = ingress["metadata"]
-    is_canary = (metadata.get("annotations") or {}).get(f"{NGINX}canary", "").lower() == "true"
-    return is_canary, str(metadata.get("creationTimestamp")), metadata["namespace"], metadata["name"]
+    return is_canary(ingress), str(metadata.get("creationTimestamp")), metadata["namespace"], metadata["name"]
 
 
 def list_shadowed_routes(ingresses: Iterable[Object]) -> Iterator[tuple[str, Object, Object]]:

@@ -18,7 +18,7 @@ IGNORES = "the built-in router ignores"
     [
         ({"cert-manager.io/issuer": "own", "kubernetes.io/ingress.class": "podium", "backend-protocol": "grpc"}, []),
         ({"canary": "true", "konghq.com/strip-path": "true"}, [f"{IGNORES} konghq.com/strip-path, {NGINX}canary"]),
-        ({"backend-protocol": "HTTPS"}, [f"{IGNORES} {NGINX}backend-protocol: expected HTTP or GRPC"]),
+        ({"backend-protocol": "FCGI"}, [f"{IGNORES} {NGINX}backend-protocol: expected HTTP, HTTPS, GRPC or GRPCS"]),
     ],
 )
 def test_each_ignored_annotation_is_named(annotations, warnings):

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from dnslib import AAAA, CNAME, PTR, QTYPE, RCODE, RR, SOA, SRV, TXT, A, DNSRecord
 
-from orchestrator.network.dns.zone import Zone, ZoneEndpoint, ZonePort, ZoneService
+from orchestrator.network.dns.zone import Zone, ZoneEndpoint, ZonePort, ZoneService, find_custom_host
 
 TTL_SECONDS = 5
 VERSION = "1.1.0"
@@ -28,8 +28,8 @@ def resolve_query(query: DNSRecord, zone: Zone, domain: str) -> DNSRecord | None
     question = query.q
     name = str(question.qname).rstrip(".").lower()
     reply = query.reply(ra=1, aa=1)
-    if name in zone.hosts:
-        reply.add_answer(*_resolve_custom_name(name, zone.hosts[name], QTYPE[question.qtype]))
+    if (targets := find_custom_host(zone.hosts, name, (domain, *zone.forwarded_zones))) is not None:
+        reply.add_answer(*_resolve_custom_name(name, targets, QTYPE[question.qtype]))
         return reply
     try:
         if name == domain or name.endswith(f".{domain}"):

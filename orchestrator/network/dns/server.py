@@ -73,6 +73,7 @@ class DnsServer(Actor):
 
     ``port`` 0 chooses a free port. ``upstream`` lists the name servers for names outside ``domain``. With ``sockets``,
     ``host`` is an address of the network container. ``hosts`` and ``servers_by_zone`` are those of the setting ``dns``.
+    The servers of the zone "." replace ``upstream``.
     While a Service at ``host`` has ready endpoints, such as CoreDNS, all queries are forwarded to them.
     """
 
@@ -93,11 +94,11 @@ class DnsServer(Actor):
         self._domain = domain
         self._host = host
         self._port = port
-        self._upstream = UpstreamResolver(upstream)
         self._upstreams_by_zone = {zone: UpstreamResolver(servers) for zone, servers in (servers_by_zone or {}).items()}
+        self._upstream = self._upstreams_by_zone.pop(".", None) or UpstreamResolver(upstream)
         self._replacement_servers: list[str] = []
         self._replacement = UpstreamResolver(self._replacement_servers)
-        self._zone = Zone(hosts)
+        self._zone = Zone(hosts, self._upstreams_by_zone)
         self._questions = self._forwarded = self._failed = 0
         self._connection_table = ConnectionTable(MAX_TCP_CONNECTIONS, MAX_ADDRESS_TCP_CONNECTIONS)
         self._udp: asyncio.DatagramTransport | None = None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 
 import msgspec
 
@@ -41,10 +41,20 @@ class ZoneEndpoint(msgspec.Struct, frozen=True):
         return self.hostname or self.address.replace(".", "-").replace(":", "-")
 
 
+def find_custom_host(hosts: Mapping[str, Sequence[str]], name: str, zones: Container[str]) -> Sequence[str] | None:
+    """The entry for ``name``, or for the longest wildcard. No wildcard reaches into one of ``zones`` from above."""
+    targets = hosts.get(name)
+    while targets is None and name and name not in zones:
+        name = name.partition(".")[2]
+        targets = hosts.get(f"*.{name}")
+    return targets
+
+
 class Zone:
     """All Services and EndpointSlices by key; an update replaces the previous entry."""
 
-    def __init__(self, hosts: Mapping[str, Sequence[str]] | None = None) -> None:
+    def __init__(self, hosts: Mapping[str, Sequence[str]] | None = None, forwarded_zones: Iterable[str] = ()) -> None:
+        self.forwarded_zones = tuple(forwarded_zones)
         self.hosts = hosts or {}
         """Custom names, each with its addresses or with the one name that it stands for."""
         self._services: dict[tuple[str, str], ZoneService] = {}

@@ -6,6 +6,7 @@ controller of another class, such as ingress-nginx, can run beside it.
 | module, in reading order | contents |
 |---|---|
 | ``table`` | pure: which backend serves a host and path |
+| ``host_options`` | pure: the annotations that the Ingresses of a host share |
 | ``certificates`` | the certificate for each host |
 | ``backends`` | the endpoints of a Service, for Gateway API too |
 | ``guard`` | keeps the routers from the machine's loopback and link-local addresses |

@@ -13,6 +13,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.client.view import View
 from orchestrator.http.grpc import is_grpc
+from orchestrator.network.dns.zone import find_custom_host
 from orchestrator.network.ingress.guard import BackendGuard, Network
 from orchestrator.network.ingress.table import ServiceBackend
 from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint, list_port_endpoints
@@ -20,6 +21,8 @@ from orchestrator.network.proxy.service_ports import SERVICE_LABEL, Endpoint, li
 BY_SERVICE = "ingress-service"
 HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
 """Values of a port's ``appProtocol`` that mean HTTP/2 without TLS."""
+TLS_PROTOCOLS = frozenset(("https", "grpcs", "kubernetes.io/wss"))
+"""Values of ``appProtocol`` and of the annotation ``backend-protocol`` that mean TLS."""
 MAX_ALIASES = 8
 
 
@@ -28,6 +31,8 @@ class ClusterNames(NamedTuple):
 
     domain: str = "cluster.local"
     hosts: Mapping[str, Sequence[str]] = {}
+    zones: Sequence[str] = ()
+    """The zones that cluster DNS forwards."""
 
 
 class BackendResolver:
@@ -52,10 +57,17 @@ class BackendResolver:
         """Whether to send a request by HTTP/2. gRPC needs it."""
         if backend.http2 or (request.version.major > 1 and is_grpc(request.headers)):
             return True
+        return self._has_app_protocol(backend, HTTP2_APP_PROTOCOLS)
+
+    def speaks_tls(self, backend: ServiceBackend, protocol: str) -> bool:
+        """Whether to connect by TLS. ``protocol`` is the annotation ``backend-protocol``, which overrides the port."""
+        return protocol.lower() in TLS_PROTOCOLS if protocol else self._has_app_protocol(backend, TLS_PROTOCOLS)
+
+    def _has_app_protocol(self, backend: ServiceBackend, protocols: frozenset[str]) -> bool:
         service = self.services.get(backend.namespace, backend.service)
         ports = () if service is None else service.spec.get("ports") or ()
         return any(
-            port.get("appProtocol", "").lower() in HTTP2_APP_PROTOCOLS
+            port.get("appProtocol", "").lower() in protocols
             for port in ports
             if "appProtocol" in port and backend.port in (port["port"], port.get("name"))
         )
@@ -89,10 +101,8 @@ class BackendResolver:
         if aliases == MAX_ALIASES:
             return ()
         key = name.lower().removesuffix(".")
-        if key in self._names.hosts:
-            return tuple(
-                found for target in self._names.hosts[key] for found in self._follow_name(target, port, aliases + 1)
-            )
+        if (targets := find_custom_host(self._names.hosts, key, (self._names.domain, *self._names.zones))) is not None:
+            return tuple(found for target in targets for found in self._follow_name(target, port, aliases + 1))
         service, _, rest = key.partition(".")
         namespace, _, zone = rest.partition(".")
         if zone in ("svc", f"svc.{self._names.domain}"):

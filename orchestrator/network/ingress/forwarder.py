@@ -6,6 +6,7 @@ Bodies pass through in chunks, in both directions, so their size does not matter
 from __future__ import annotations
 
 import asyncio
+import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, cast
 
@@ -63,6 +64,13 @@ def round_robin(endpoints: Sequence[Endpoint], begin: int) -> Iterator[Endpoint]
     return (endpoints[(begin + offset) % len(endpoints)] for offset in range(len(endpoints)))
 
 
+def _make_http2_tls_context() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    return context
+
+
 class Forwarder:
     """Forwards requests to endpoints. Create and ``close`` it on the event loop."""
 
@@ -72,15 +80,16 @@ class Forwarder:
         self._one_shot_session = make_proxy_session(connect_seconds, limit=0, force_close=True)
         """The session for requests that must not be repeated. It opens a new connection for each, because the server
         may close a pooled one at any moment."""
-        self._http2: Http2Client | None = None
+        self._http2_clients: dict[bool, Http2Client] = {}
+        """The clients with TLS and without."""
         self._mirror_tasks = RequestTasks()
 
     async def close(self) -> None:
         await self._mirror_tasks.close()
         await self._pooled_session.close()
         await self._one_shot_session.close()
-        if self._http2 is not None:
-            await self._http2.close()
+        for client in self._http2_clients.values():
+            await client.close()
 
     async def forward(
         self,
@@ -89,8 +98,12 @@ class Forwarder:
         changes: ForwardingChanges | None = None,
         *,
         http2: bool = False,
+        tls: bool = False,
     ) -> web.StreamResponse:
-        """Try the endpoints in turn until one answers. ``http2``: they speak HTTP/2."""
+        """Try the endpoints in turn until one answers. ``http2``: they speak HTTP/2.
+
+        With ``tls`` their certificates are not verified, as in ingress-nginx: those of pods are mostly self-signed.
+        """
         headers = self._build_forwarded_headers(request)
         target, seconds = request.raw_path, None
         if changes is not None:
@@ -100,7 +113,7 @@ class Forwarder:
         body: Any = request.content if request.body_exists else None
         if changes is not None and changes.mirrors and not get_upgrade_protocol(request.headers):
             body = self._start_mirrors(request, target, headers, changes.mirrors)
-        send = (self._make_http2_sender if http2 else self._make_http1_sender)(request, target, headers, body)
+        send = (self._make_http2_sender if http2 else self._make_http1_sender)(request, target, headers, body, tls=tls)
         for _, endpoint in zip(range(MAX_ATTEMPTS), endpoints, strict=False):
             try:
                 async with asyncio.timeout(seconds):
@@ -132,21 +145,25 @@ class Forwarder:
         return tee_body(request.content.iter_any(), copies) if copies else None
 
     def _make_http1_sender(
-        self, request: web.BaseRequest, target: str, headers: CIMultiDict[str], body: Any
+        self, request: web.BaseRequest, target: str, headers: CIMultiDict[str], body: Any, *, tls: bool = False
     ) -> RequestSender:
         retryable = request.method in RETRYABLE_METHODS and body is None and not get_upgrade_protocol(request.headers)
         session = self._pooled_session if retryable else self._one_shot_session
+        scheme = "https" if tls else "http"
 
         async def send_request(endpoint: Endpoint) -> aiohttp.ClientResponse:
             try:
                 return await session.request(
                     request.method,
-                    URL(f"http://{format_url_host(endpoint.address)}:{endpoint.port}{target}", encoded=True),
+                    URL(f"{scheme}://{format_url_host(endpoint.address)}:{endpoint.port}{target}", encoded=True),
                     headers=headers,
                     data=body,
                     allow_redirects=False,
                     skip_auto_headers=AUTO_HEADERS,
+                    ssl=False,
                 )
+            except aiohttp.ClientSSLError:
+                raise
             except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
                 raise RequestNotSent from error  # the endpoint has just stopped, and its address may be gone too
             except (
@@ -161,12 +178,15 @@ class Forwarder:
         return send_request
 
     def _make_http2_sender(
-        self, request: web.BaseRequest, target: str, headers: CIMultiDict[str], body: Any
+        self, request: web.BaseRequest, target: str, headers: CIMultiDict[str], body: Any, *, tls: bool = False
     ) -> RequestSender:
         from orchestrator.http.http2.body import StreamBody
         from orchestrator.http.http2.client import Http2Client  # most backends speak HTTP/1.1
 
-        client = self._http2 = self._http2 or Http2Client(CONNECT_SECONDS, KEEPALIVE_SECONDS)
+        if tls not in self._http2_clients:
+            context = _make_http2_tls_context() if tls else None
+            self._http2_clients[tls] = Http2Client(CONNECT_SECONDS, KEEPALIVE_SECONDS, context)
+        client = self._http2_clients[tls]
         # A short request has arrived as a whole. It can be sent again if an endpoint ends before it reads it.
         complete_body = body.take_buffered() if isinstance(body, StreamBody) and body.ended else None
         content = b"" if body is None else body if complete_body is None else complete_body
@@ -175,7 +195,7 @@ class Forwarder:
             host_port = endpoint.address, endpoint.port
             try:
                 connection = await client.get_connection(*host_port)
-            except NotHttp2:
+            except (NotHttp2, ssl.SSLError):
                 raise
             except (OSError, TimeoutError) as error:
                 raise RequestNotSent from error

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
 from itertools import count
 from typing import Any
+from urllib.parse import quote
 
 from aiohttp import web
 from multidict import CIMultiDict
@@ -40,8 +41,16 @@ from orchestrator.network.ingress.certificates import CertificateSelector, conte
 from orchestrator.network.ingress.cors import is_preflight
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
 from orchestrator.network.ingress.guard import Network
+from orchestrator.network.ingress.host_options import list_host_warnings
 from orchestrator.network.ingress.listener import IngressListener
-from orchestrator.network.ingress.table import IngressTable, PathMatch, build_table, normalize_path, parse_host_header
+from orchestrator.network.ingress.table import (
+    IngressTable,
+    PathMatch,
+    build_table,
+    is_acme_challenge,
+    normalize_path,
+    parse_host_header,
+)
 from orchestrator.network.ingress.write_queue import Write, WriteQueue
 
 DEFAULT_CLASS_ANNOTATION = "ingressclass.kubernetes.io/is-default-class"
@@ -159,11 +168,13 @@ class IngressRouter(Actor):
         ingresses = [view for view in self._ingresses.list() if not view.deleting and self._has_our_class(view)]
         objects = [view.object for view in ingresses]
         # Compiling many regular expressions would stall the event loop.
-        self._table, warnings = (
+        self._table, warnings, host_warnings = (
             await self.context.blocking(_read_ingresses, objects) if objects else _read_ingresses(())
         )
         self._report_ignored_annotations(ingresses, warnings)
         views = {view.uid: view for view in ingresses}
+        for ingress, text in host_warnings:
+            self._warn_once(views[ingress["metadata"]["uid"]], "SharedHost", text)
         for route, loser, _ in list_shadowed_routes(objects):  # The other Ingress may be hidden from this one's users.
             self._warn_once(
                 views[loser["metadata"]["uid"]], "Shadowed", f"another Ingress gets the requests for {route}"
@@ -259,7 +270,9 @@ class IngressRouter(Actor):
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         table, host, path = self._table, parse_host_header(request.host), normalize_path(request.path)
-        if host in table.redirected_hosts:
+        if is_acme_challenge(path):
+            host = table.redirected_hosts.get(host, host)
+        elif host in table.redirected_hosts:
             port = "".join(request.host.partition(":")[1:])
             return _redirect(308, f"{request.scheme}://{table.redirected_hosts[host]}{port}{request.raw_path}")
         if len(path) * table.pattern_size > MAX_INLINE_STEPS:
@@ -271,14 +284,20 @@ class IngressRouter(Actor):
             return error_response(request, 404, "No Ingress serves this host and path.")
         if (response := self._answer_without_backend(request, match, host, path)) is not None:
             return response
+        return await self._forward_request(request, match, path)
+
+    async def _forward_request(self, request: web.BaseRequest, match: PathMatch, path: str) -> web.StreamResponse:
         backend = match.rule.backend
         endpoints = await self._backends.resolve_endpoints(backend)
         if not endpoints:
             return error_response(request, 503, self._backends.describe_missing_endpoints(backend))
         assert self._forwarder is not None
         http2 = self._backends.speaks_http2(backend, request)
+        tls = self._backends.speaks_tls(backend, match.rule.options.values.get("backend-protocol", ""))
         candidates = round_robin(endpoints, next(self._round_robin))
-        return await self._forwarder.forward(request, candidates, _build_changes(request, match), http2=http2)
+        return await self._forwarder.forward(
+            request, candidates, _build_changes(request, match, path), http2=http2, tls=tls
+        )
 
     def _answer_without_backend(
         self, request: web.BaseRequest, match: PathMatch, host: str, path: str
@@ -286,7 +305,7 @@ class IngressRouter(Actor):
         rule = match.rule
         if rule.options.is_denied:
             return error_response(request, 403, "This Ingress asks for access control that Podium lacks.")
-        if not rule.options.values and not rule.tls_hosts:
+        if not (rule.options.values or rule.tls_hosts) or is_acme_challenge(path):
             return None
         if not request.secure and rule.requires_https(host):
             assert self._listener is not None
@@ -298,20 +317,22 @@ class IngressRouter(Actor):
         return None if redirect is None else _redirect(*redirect)
 
 
-def _read_ingresses(ingresses: Sequence[Object]) -> tuple[IngressTable, list[list[str]]]:
-    return build_table(ingresses), [list_warnings(ingress) for ingress in ingresses]
+def _read_ingresses(ingresses: Sequence[Object]) -> tuple[IngressTable, list[list[str]], list[tuple[Object, str]]]:
+    return build_table(ingresses), list(map(list_warnings, ingresses)), list(list_host_warnings(ingresses))
 
 
 def _redirect(code: int, location: str) -> web.Response:
     return web.Response(status=code, headers={"Location": location})
 
 
-def _build_changes(request: web.BaseRequest, match: PathMatch) -> ForwardingChanges | None:
+def _build_changes(request: web.BaseRequest, match: PathMatch, path: str) -> ForwardingChanges | None:
     rule, target = match.rule, request.raw_path
+    if path != request.path and is_acme_challenge(path):  # The backend must get the path that escaped the redirects.
+        target = quote(path) + "".join(target.partition("?")[1:])
     template = rule.options.values.get("rewrite-target", rule.path)
     if template != rule.path:
         target = rewrite_target(template, match.groups, target)
-    elif rule.cors is None:
+    elif rule.cors is None and target == request.raw_path:
         return None
 
     def add_cors_headers(headers: CIMultiDict[str]) -> None:

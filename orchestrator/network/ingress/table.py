@@ -3,15 +3,24 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
-from orchestrator.api.ingress import IngressOptions, compile_path, list_unusable_paths, rank_ingress, read_options
+from orchestrator.api.ingress import IngressOptions, compile_path, rank_ingress, read_options
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.ingress.actions import build_cors_filter
+from orchestrator.network.ingress.host_options import (
+    HostOptions,
+    collect_host_options,
+    has_unusable_path,
+    list_host_keys,
+    list_rules,
+    list_tls_hosts,
+)
 
 EXACT = "Exact"
+ACME_PREFIX = "/.well-known/acme-challenge/"
 HOST_WIDE_WORDS = ("auth-tls", "server-snippet", "tls.options", "pathmatcher")
 """Parts of the names of ignored annotations with which access control can reach beyond the paths of its Ingress."""
 
@@ -39,13 +48,16 @@ class PathRule:
     """The compiled path, if it is a regular expression."""
     matches_any_suffix: bool = False
     """Set for a denied ImplementationSpecific path, because ``/admin`` protects ``/admin.php`` in other controllers."""
+    matches_literally: bool = True
+    """Unset if the rule's own Ingress makes the path a regular expression. Another Ingress only adds matches."""
 
     def match(self, path: str) -> tuple[str, ...] | None:
         """The groups of the match, if there is one. A prefix matches whole elements: ``/a`` matches ``/a/b`` and not
         ``/ab``."""
-        if self.pattern is not None:
-            match = self.pattern.match(path)
-            return None if match is None else match.groups("")
+        if self.pattern is not None and (match := self.pattern.match(path)) is not None:
+            return tuple(match.groups(""))
+        if not self.matches_literally:
+            return None
         prefix = self.path.rstrip("/")
         if self.matches_any_suffix:
             return () if path.lower().startswith(prefix.lower()) else None
@@ -55,8 +67,7 @@ class PathRule:
     def requires_https(self, host: str) -> bool:
         options = self.options
         return options.is_on("force-ssl-redirect") or (
-            options.is_on("ssl-redirect", default=options.class_name == "nginx")
-            and not self.tls_hosts.isdisjoint(_list_host_keys(host))
+            options.wants_ssl_redirect and not self.tls_hosts.isdisjoint(list_host_keys(host))
         )
 
 
@@ -84,35 +95,37 @@ class IngressTable:
 
         The most specific host wins, then the longest path, then exact before prefix.
         """
-        for rule in next((self.hosts[key] for key in _list_host_keys(host) if key in self.hosts), ()):
+        rules = next((self.hosts[key] for key in list_host_keys(host) if key in self.hosts), [])
+        for rule in rules:
             if (groups := rule.match(path)) is not None:
                 return PathMatch(rule, groups)
+        if path == "/" and (redirecting := [rule for rule in rules if rule.options.values.get("app-root", "/") != "/"]):
+            return PathMatch(min(redirecting, key=lambda rule: rule.options.is_denied))
         return None if self.default is None else PathMatch(self.default)
-
-
-def _list_host_keys(host: str) -> tuple[str, str, str]:
-    return host, f"*.{host.partition('.')[2]}", ""
 
 
 def build_table(ingresses: Iterable[Object]) -> IngressTable:
     """The table of these Ingresses. Of two rules for the same host and path, ``rank_ingress`` chooses one."""
     table, denied_hosts = IngressTable(), {}
-    for ingress in sorted(ingresses, key=rank_ingress):
+    ranked = sorted(ingresses, key=rank_ingress)
+    shared = collect_host_options(ranked)
+    for ingress in ranked:
         options = read_options(ingress)
+        hosts = {host: shared[ingress["metadata"]["namespace"], host] for host, _ in list_rules(ingress)}
         denies_hosts = options.is_denied and (
             any(word in key for key in options.ignored for word in HOST_WIDE_WORDS)
-            or list_unusable_paths(ingress, options)
+            or any(has_unusable_path(rule, hosts[host].extend_options(options)) for host, rule in list_rules(ingress))
         )
-        for host in (rule.get("host", "").lower() for rule in ingress["spec"].get("rules") or ()):
+        for host in hosts:
             table.hosts.setdefault(host, [])
             if host and options.is_on("from-to-www-redirect"):
                 table.redirected_hosts[host[4:] if host.startswith("www.") else f"www.{host}"] = host
-        for key, rule in _parse_rules(ingress, options):
+        for key, rule in _parse_rules(ingress, options, hosts):
             if key is None:
                 table.default = table.default or rule
             elif denies_hosts:
-                denied_hosts[key] = [replace(rule, path="/", exact=False, pattern=None)]
-            elif not isinstance(rule.pattern, str):
+                denied_hosts[key] = [replace(rule, path="/", exact=False, pattern=None, matches_literally=True)]
+            else:
                 table.hosts[key].append(rule)
                 table.pattern_size += 0 if rule.pattern is None else rule.pattern.programsize
     table.hosts |= denied_hosts
@@ -122,20 +135,33 @@ def build_table(ingresses: Iterable[Object]) -> IngressTable:
     return table
 
 
-def _parse_rules(ingress: Object, options: IngressOptions) -> Iterator[tuple[str | None, PathRule]]:
+def _parse_rules(
+    ingress: Object, options: IngressOptions, hosts: Mapping[str, HostOptions]
+) -> Iterator[tuple[str | None, PathRule]]:
     """The rules of an Ingress with their hosts. The host of the default backend is None."""
-    spec, namespace = ingress["spec"], ingress["metadata"]["namespace"]
-    http2, cors = options.values.get("backend-protocol", "").upper() == "GRPC", build_cors_filter(options)
-    tls_hosts = frozenset(host.lower() for tls in spec.get("tls") or () for host in tls.get("hosts") or ("",))
-    default_paths = [{"backend": spec.get("defaultBackend")}]
-    rules = [(rule.get("host", "").lower(), rule.get("http") or {}) for rule in spec.get("rules") or ()]
-    for host, http in ((None, dict[str, Any]()), *rules):
+    namespace, cors, tls_hosts = ingress["metadata"]["namespace"], build_cors_filter(options), list_tls_hosts(ingress)
+    http2 = options.values.get("backend-protocol", "").upper().startswith("GRPC")
+    default_paths = [{"backend": ingress["spec"].get("defaultBackend")}]
+    for host, rule in ((None, dict[str, Any]()), *list_rules(ingress)):
+        shared, http = HostOptions() if host is None else hosts[host], rule.get("http") or {}
+        extended = shared.extend_options(options)
         for entry in http.get("paths") or default_paths:
-            if (backend := _parse_backend(entry.get("backend"), namespace, http2)) is not None:
-                path, is_exact = entry.get("path") or "/", entry.get("pathType") == EXACT
-                pattern = compile_path(path) if http and options.is_regex(entry) else None
-                is_open_ended = options.is_denied and entry.get("pathType") == "ImplementationSpecific"
-                yield host, PathRule(path, is_exact, backend, options, cors, tls_hosts, pattern, is_open_ended)
+            if (backend := _parse_backend(entry.get("backend"), namespace, http2)) is None:
+                continue
+            path = entry.get("path") or "/"
+            pattern = compile_path(path) if http and extended.is_regex(entry) else None
+            path_rule = PathRule(
+                path,
+                entry.get("pathType") == EXACT,
+                backend,
+                extended,
+                cors,
+                tls_hosts | shared.tls_hosts,
+                pattern=None if isinstance(pattern, str) else pattern,
+                matches_any_suffix=options.is_denied and entry.get("pathType") == "ImplementationSpecific",
+                matches_literally=not (http and options.is_regex(entry)),
+            )
+            yield host, path_rule
 
 
 def _parse_backend(source: Object | None, namespace: str, http2: bool) -> ServiceBackend | None:
@@ -152,6 +178,11 @@ def normalize_path(path: str) -> str:
         ending = "/" if path.endswith(("/", "/.", "/..")) else ""
         path = posixpath.normpath(f"/{path.lstrip('/')}").rstrip("/") + ending or "/"
     return path if path.isascii() else path.encode(errors="replace").decode()
+
+
+def is_acme_challenge(path: str) -> bool:
+    """Whether a normalized path is that of an HTTP-01 challenge. Some backends resolve ``..;`` or decode twice."""
+    return path.startswith(ACME_PREFIX) and ".." not in path and "%" not in path
 
 
 def parse_host_header(header: str) -> str:

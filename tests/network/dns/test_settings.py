@@ -49,7 +49,9 @@ async def test_a_query_goes_to_the_servers_of_the_longest_zone(name, code):
 
 
 def test_the_setting_reaches_other_processes():
-    config = load_dns({"hosts": HOSTS, "forward": {"corp.test": ["2001:db8::53", "192.0.2.53:5353"]}})
+    config = load_dns(
+        {"hosts": HOSTS, "upstream": "192.0.2.1", "forward": {"corp.test": ["2001:db8::53", "192.0.2.53:5353"]}}
+    )
     assert settings(document(config))["dns"] == config.dns
 
 
@@ -58,7 +60,11 @@ def test_the_setting_reaches_other_processes():
     [
         ({"zones": {}}, "dns.zones: no such setting"),
         ({"hosts": ["a"]}, "expected a mapping of names"),
-        ({"hosts": {"*.test": "192.0.2.1"}}, "expected a name such as"),
+        ({"hosts": {"a.*.test": "192.0.2.1"}}, "expected a name such as"),
+        ({"hosts": {"*": "192.0.2.1"}}, "expected a name such as"),
+        ({"forward": {"*.test": "192.0.2.1"}}, "includes all names below it"),
+        ({"upstream": "ns.test"}, "dns.upstream: expected a name server"),
+        ({"upstream": "192.0.2.1", "forward": {".": "192.0.2.2"}}, "means the same"),
         ({"hosts": {"a.test": "192.0.2.256"}}, "expected an IP address"),
         ({"hosts": {"a.test": None}}, "expected an IP address"),
         ({"forward": {"a.test": "ns.test"}}, "expected a name server"),
@@ -69,3 +75,31 @@ def test_the_setting_reaches_other_processes():
 def test_mistakes_are_named(section, message):
     with pytest.raises(ConfigError, match=message):
         load_dns(section)
+
+
+@pytest.mark.parametrize(
+    ("name", "expected"),
+    [
+        ("A.b.apps.local", ["192.0.2.2"]),
+        ("apps.local", ["192.0.2.1"]),
+        ("db.apps.local", ["192.0.2.3"]),
+        ("web.default.svc.cluster.local", []),
+        ("a.corp.local", None),
+        ("local", None),
+    ],
+)
+def test_the_most_specific_name_wildcard_or_zone_answers(name, expected):
+    dns = load_dns({"hosts": {"*.local": "192.0.2.1", "*.apps.local": "192.0.2.2", "db.apps.local": "192.0.2.3"}}).dns
+    zones = {"corp.local": []}
+    server = DnsServer(None, domain="cluster.local", host="127.0.0.1", hosts=dns["hosts"], servers_by_zone=zones)
+    _, reply = server.resolve_locally(DNSRecord.question(name).pack())
+    assert (reply and [str(record.rdata) for record in reply.rr]) == expected
+
+
+async def test_the_upstream_server_replaces_those_of_the_machine():
+    async with serve_response_code("NOERROR") as upstream, serve_response_code("NXDOMAIN") as machine:
+        zones = load_dns({"upstream": upstream, "forward": {"corp.test": machine}}).dns["forward"]
+        server = DnsServer(None, domain="cluster.local", host="127.0.0.1", upstream=[machine], servers_by_zone=zones)
+        for name, code in (("a.test", RCODE.NOERROR), ("a.corp.test", RCODE.NXDOMAIN)):
+            query = DNSRecord.question(name)
+            assert DNSRecord.parse(await server.forward_query(query, query.pack(), any_size=False)).header.rcode == code

@@ -21,6 +21,7 @@ from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.daemon.manifests.classes import sync_ingress_classes
 from orchestrator.health import list_lasting_failures
 from orchestrator.network.ingress import listener
+from orchestrator.network.ingress.certificates import make_server_context
 from orchestrator.network.ingress.router import IngressRouter
 from orchestrator.network.ingress.table import IngressTable
 from orchestrator.pki.certificates import make_ca
@@ -43,17 +44,36 @@ def build_ingress(name, annotations, path="/", class_name="podium", **spec):
 
 
 async def echo_target(request):
+    if "Upgrade" in request.headers:
+        await (websocket := web.WebSocketResponse()).prepare(request)
+        async for message in websocket:
+            await websocket.send_bytes(message.data)
+        return websocket
+    if request.path == "/protocol":
+        return web.Response(text=f"{request.scheme} {request.version.major}")
     return web.Response(text=request.raw_path, headers={"Vary": "Accept"})
 
 
 @asynccontextmanager
-async def serve(*ingresses, ports=None):
+async def run_tls_server(pair):
+    server = listener.IngressListener(echo_target, ["127.0.0.1"], make_server_context(*pair))
+    await server.open(tuple(find_free_ports(2)), ())
+    try:
+        yield server.https
+    finally:
+        await server.close()
+
+
+@asynccontextmanager
+async def serve(*ingresses, ports=None, tls=False, app_protocol="http"):
     ports, events = ports or tuple(find_free_ports(2)), []
     now = datetime.now(UTC)
     pair = make_certificate_and_key(make_ca(now), now, "a.test")
-    async with ApiServerHarness.start() as api, run_server(echo_target) as port, aiohttp.ClientSession() as session:
+    backend = run_tls_server(pair) if tls else run_server(echo_target)
+    async with ApiServerHarness.start() as api, backend as port, aiohttp.ClientSession() as session:
         client, informers = api.client, api.create_informers()
         service = {"type": "ExternalName", "externalName": "127.0.0.1", "ports": [{"port": port, "name": "http"}]}
+        service["ports"][0]["appProtocol"] = app_protocol
         await client.create(SERVICES, {"metadata": {"name": "web"}, "spec": service}, "default")
         await sync_ingress_classes(client, ["nginx", "traefik"])
         for ingress in ingresses:
@@ -206,3 +226,69 @@ async def test_the_configured_ports_are_used_and_a_taken_one_is_a_problem():
 async def test_an_ingress_whose_route_another_has_gets_an_event():
     async with serve(build_ingress("first", {}), build_ingress("second", {})) as router:
         assert router.events.count(("Warning", "Shadowed", "another Ingress gets the requests for a.test/")) == 1
+
+
+async def test_the_ingresses_of_a_namespace_share_the_options_of_their_host():
+    first = build_ingress("first", {"app-root": "/app", "rewrite-target": "/$2"}, API, tls=[{"hosts": ["a.test"]}])
+    second = build_ingress("second", {"ssl-redirect": "true"}, "/v[0-9]")
+    async with serve(first, second, build_ingress("third", {"app-root": "/b"}, "/a(")) as router:
+        assert (await router.ask("/"))[:2] == (302, "/app")
+        assert (await router.ask("/v1"))[0] == 308
+        assert (await router.ask("/V1", secure=True))[:2] == (200, "/V1")
+        assert (await router.ask("/a(/b"))[:2] == (200, "/a(/b")
+        assert [text for _, reason, text in router.events if reason == "SharedHost"] == [
+            "another Ingress sets the app-root of a.test",
+            "a.test has regular expressions, but a path that RE2 cannot compile matches literally",
+        ]
+
+
+async def test_other_namespaces_get_warnings_instead_of_the_options_of_a_host():
+    other = build_ingress("other", {"app-root": "/app", "use-regex": "true"}, "/app", tls=[{"hosts": ["a.test"]}])
+    other["metadata"]["namespace"] = "kube-system"
+    moved = build_ingress("moved", {"permanent-redirect": "http://b.test"}, "/v[0-9]")
+    async with serve(other, moved, build_ingress("web", {"ssl-redirect": "true"})) as router:
+        assert [(await router.ask(path))[0] for path in ("/", "/v1")] == [200, 200]
+        warnings = "\n".join(event[2] for event in router.events if event[:2] == ("Warning", "SharedHost"))
+    assert [warnings.count(word) for word in ("app-root", "use-regex", "ssl-redirect", "kube-system")] == [3, 3, 1, 0]
+
+
+async def test_shared_regular_expressions_do_not_open_a_denied_path():
+    admin = build_ingress("admin", PASSWORD, "/a+b/", "nginx")
+    async with serve(admin, build_ingress("web", {"use-regex": "true"})) as router:
+        assert [(await router.ask(path))[0] for path in ("/a+b", "/aab/", "/c")] == [403, 403, 200]
+
+
+async def test_acme_challenges_are_not_redirected():
+    annotations = {"force-ssl-redirect": "true", "from-to-www-redirect": "true", "permanent-redirect": "http://b.test"}
+    challenge = "/.well-known/acme-challenge/token"
+    async with serve(build_ingress("web", annotations)) as router:
+        for host, path in (("a.test", challenge), ("www.a.test", challenge), ("a.test", f"/admin/..{challenge}")):
+            assert (await router.ask(path, Host=host))[:2] == (200, challenge)
+        for rest in ("/../../admin", "/%2e%2e/%2e%2e/admin", "/..;/..;/admin", "/%252e%252e/a", "s/token"):
+            assert (await router.ask(f"/.well-known/acme-challenge{rest}"))[0] == 308
+
+
+@pytest.mark.parametrize(
+    ("protocol", "app_protocol", "tls", "answer"),
+    [
+        ("HTTPS", "http", True, (200, "https 1")),
+        ("GRPCS", "http", True, (200, "https 2")),
+        ("", "https", True, (200, "https 1")),
+        ("HTTP", "https", False, (200, "http 1")),
+        ("HTTPS", "http", False, (502,)),
+    ],
+)
+async def test_a_backend_is_reached_by_its_protocol(protocol, app_protocol, tls, answer):
+    ingress = build_ingress("web", {"backend-protocol": protocol} if protocol else {})
+    async with serve(ingress, tls=tls, app_protocol=app_protocol) as router:
+        assert (await router.ask("/protocol"))[: len(answer)] == answer
+
+
+async def test_a_websocket_reaches_an_https_backend():
+    async with (
+        serve(build_ingress("web", {"backend-protocol": "HTTPS"}), tls=True) as router,
+        aiohttp.ClientSession(headers={"Host": "a.test"}) as session,
+        session.ws_connect(f"http://127.0.0.1:{router.ports[0]}") as websocket,
+    ):
+        await websocket.send_bytes(b"x" * 1_000_000)
+        assert await websocket.receive_bytes() == b"x" * 1_000_000

@@ -83,7 +83,7 @@ async def test_a_name_is_judged_and_replaced_by_its_address(name: str) -> None:
     ("name", "addresses"),
     [
         ("db.shop.svc.cluster.local.", ["192.0.2.1"]),
-        ("alias.test", ["192.0.2.1"]),
+        ("a.alias.test", ["192.0.2.1"]),
         ("local.test", []),
         ("web.default.svc", []),
     ],
@@ -98,7 +98,7 @@ async def test_an_external_name_may_be_a_name_of_cluster_dns(name, addresses):
         for namespace, service, target in (("default", "web", name), ("shop", "db", "machine.test")):
             spec = {"type": "ExternalName", "externalName": target}
             await plane.client.create(SERVICES, {"metadata": {"name": service}, "spec": spec}, namespace)
-        hosts = {"machine.test": ["192.0.2.1"], "alias.test": ["machine.test"], "local.test": ["127.0.0.1"]}
+        hosts = {"machine.test": ["192.0.2.1"], "*.alias.test": ["machine.test"], "local.test": ["127.0.0.1"]}
         resolver = await BackendResolver.from_informers(Informers(plane.client, spawn), (), ClusterNames(hosts=hosts))
         await plane.settle()
         endpoints = await resolver.resolve_endpoints(ServiceBackend("default", "web", 80))
