@@ -10,8 +10,7 @@ import pytest
 from census import census, restart
 from kr8s.asyncio.objects import Deployment, Pod, new_class
 
-from orchestrator import Cluster
-from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
+from podium import Behaviour, Cluster, Rule
 
 pytestmark = [
     pytest.mark.cluster(nodes=2, serve=True),

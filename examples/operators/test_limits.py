@@ -12,8 +12,8 @@ from typing import Any
 import kopf
 import pytest
 
-from orchestrator import StatusError
 from orchestrator.embedding.blocking import BlockingCluster
+from podium import StatusError
 
 pytestmark = pytest.mark.cluster(nodes=0)
 

@@ -14,7 +14,7 @@ from lightkube.models.meta_v1 import ObjectMeta
 from lightkube.resources.core_v1 import ConfigMap
 from mirror import ORIGIN, keep, once
 
-from orchestrator import Cluster
+from podium import Cluster
 
 pytestmark = pytest.mark.cluster(nodes=1, serve=True)
 

@@ -17,8 +17,8 @@ import uvloop
 import yaml
 from kopf.testing import KopfRunner
 
-from orchestrator import Cluster, StatusError
 from orchestrator.embedding.blocking import BlockingCluster
+from podium import Cluster, StatusError
 
 pytestmark = pytest.mark.cluster(nodes=1, shared=True)
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from orchestrator import StatusError
+from podium import StatusError
 
 
 def token(name, **spec):

@@ -179,13 +179,14 @@ async def _explain_waiting_pod(cluster: Cluster, pod: str) -> str:
 
 async def _run_command(cluster: Cluster, command_line: list[str], namespace: str) -> int:
     """Run the command against the copy, whose time passes while the command waits."""
+    from orchestrator.testing.isolation.environment import isolate_environment
     from orchestrator.testing.pacing import advance_time_for_clients
 
     with tempfile.TemporaryDirectory(prefix="podium-fork-") as folder:
         kubeconfig = Path(folder) / "kubeconfig"
         kubeconfig.touch(mode=0o600)
         kubeconfig.write_text(cluster.kubeconfig(namespace=namespace))
-        environment = {**os.environ, "KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(Path(folder) / "cache")}
+        environment = isolate_environment(os.environ, kubeconfig)
         try:
             command = await asyncio.create_subprocess_exec(*command_line, env=environment)
         except OSError as error:

@@ -280,13 +280,10 @@ def _report_cluster_failure(companion: BackgroundCluster, code: int) -> int:
 
 
 def build_environment(kubeconfig: Path, assets: Mapping[str, str], inherited: Mapping[str, str]) -> dict[str, str]:
-    """The environment of the command. ``assets`` are the variables for envtest.
+    """The environment of the command. ``assets`` are the variables for envtest or for the daemon."""
+    from orchestrator.testing.isolation.environment import isolate_environment
 
-    kubectl caches what a server offers by its address, and another cluster may have had this port, so it gets an empty
-    cache.
-    """
-    overrides = {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(kubeconfig.parent / "cache")}
-    return {**inherited, **assets, **overrides}
+    return {**isolate_environment(inherited, kubeconfig), **assets}
 
 
 def _start_command(command_line: list[str], environment: dict[str, str]) -> subprocess.Popen[bytes]:

@@ -3,7 +3,8 @@
 In reading order:
 
 - ``plugin`` (the pytest plugin: fixtures and the mark ``cluster``) with ``shared`` (one cluster for many tests),
-  ``beside`` (runs the program under test) and ``failure`` (the report of a failed test)
+  ``beside`` and ``operators/`` (run the program under test), ``isolation/`` (keeps it away from other clusters) and
+  ``failure`` (the report of a failed test)
 - ``running`` (runs a program reproducibly from a seed), ``record`` (records every message of such a run)
 - ``companion`` (runs a cluster beside a command), ``pacing`` (advances its virtual time), ``envtest/`` (replaces the
   programs of envtest), ``disposable`` (deletes a cluster with real containers after a command)

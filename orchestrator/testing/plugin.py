@@ -13,6 +13,7 @@ import gc
 import inspect
 import warnings
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -21,7 +22,8 @@ import pytest
 
 from actors.testing.seed import parse_seed
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
-from orchestrator.private_files import write_private_file
+from orchestrator.testing.isolation.defaults import ClientDefaults
+from orchestrator.testing.isolation.held_clients import read_address
 from orchestrator.version import DEFAULT_MINOR
 
 VERSION = f"1.{DEFAULT_MINOR}"
@@ -46,7 +48,7 @@ class ClusterSetup:
     shared: bool
     replay: str
     folder: Path
-    kubeconfig: Path | None = None
+    defaults: ClientDefaults | None = None
     sections: list[tuple[str, str]] = field(default_factory=list)
 
 
@@ -76,6 +78,7 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Make async tests start and stop their cluster on the loop that runs them."""
     for item in items:
+        isolate_before_other_fixtures(item)
         if isinstance(item, pytest.Function) and inspect.iscoroutinefunction(item.obj) and uses_cluster(item):
             item.obj = _wrap_async_test(item, item.obj)
 
@@ -147,8 +150,8 @@ class LazyCluster:
         if self._started is None:
             self._started = _create_cluster(self._setup)
             await self._started.__aenter__()
-            if self._setup.kubeconfig is not None:
-                write_private_file(self._setup.kubeconfig, self._started.kubeconfig().encode())
+            if self._setup.defaults is not None:
+                self._setup.defaults.connect(self._started)
         return self._started
 
     async def end(self) -> None:
@@ -293,10 +296,11 @@ def _record_shared_sessions(item: Any, setup: ClusterSetup) -> None:
 
 
 @pytest.fixture
-def cluster(request: pytest.FixtureRequest) -> Iterator[Any]:
+def cluster(request: pytest.FixtureRequest, _podium_defaults: ClientDefaults) -> Iterator[Any]:
     """A cluster for this test alone, or a namespace in a shared one. Its methods block if the test is not async."""
     item = request.node
     setup = get_setup(item)
+    setup.defaults = _podium_defaults
     is_async = inspect.iscoroutinefunction(item.obj)
     if setup.shared:
         from orchestrator.testing.shared import NamespacedCluster
@@ -305,6 +309,7 @@ def cluster(request: pytest.FixtureRequest) -> Iterator[Any]:
         tenants.count += 1
         blocking_cluster = tenants.get_or_start(setup.options)
         tenant = NamespacedCluster(blocking_cluster, f"test-{tenants.count}", awaited=is_async, folder=setup.folder)
+        _podium_defaults.connect(tenant)
         yield tenant
         tenant.delete_own_namespace()
     elif is_async:
@@ -312,6 +317,7 @@ def cluster(request: pytest.FixtureRequest) -> Iterator[Any]:
         _warn_about_faults(lazy._started)
     else:
         with _start_blocking_cluster(setup) as blocking_cluster:
+            _podium_defaults.connect(blocking_cluster)
             yield blocking_cluster
         _warn_about_faults(blocking_cluster.cluster)
 
@@ -369,11 +375,14 @@ def shared_cluster(request: pytest.FixtureRequest, _podium_shared: SharedCluster
 
 
 @pytest.fixture(scope="module")
-def shared_kubeconfig(shared_cluster: Any, tmp_path_factory: pytest.TempPathFactory) -> Path:
+def shared_kubeconfig(shared_cluster: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path]:
     """The kubeconfig of the shared cluster, for programs that run beside all tests of the module."""
     path = tmp_path_factory.mktemp("shared") / "kubeconfig"
-    write_private_file(path, shared_cluster.kubeconfig().encode())
-    return path
+    with ExitStack() as cleanup:
+        defaults = ClientDefaults(cleanup)
+        defaults.isolate(path)
+        defaults.connect(shared_cluster)
+        yield path
 
 
 @pytest.fixture
@@ -382,28 +391,50 @@ def kube_client(request: pytest.FixtureRequest, cluster: Any) -> Any:
     return LazyPart(cluster, "client") if isinstance(cluster, LazyCluster) else cluster.client
 
 
+def isolate_before_other_fixtures(item: Any) -> None:
+    """Make the isolation begin before the test's other fixtures and end after them."""
+    if "_podium_kubeconfig" in (names := getattr(item, "fixturenames", [])):
+        definitions = item._fixtureinfo.name2fixturedefs
+        first = next(name for name in names if name in definitions and definitions[name][-1].scope == "function")
+        names.insert(names.index(first), names.pop(names.index("_podium_defaults")))
+
+
 @pytest.fixture
-def kubeconfig(request: pytest.FixtureRequest, cluster: Any, tmp_path: Path) -> Path:
-    """The path of a kubeconfig for the test's cluster."""
-    path = tmp_path / "kubeconfig"
-    if isinstance(cluster, LazyCluster):
-        get_setup(request.node).kubeconfig = path  # The file is written when the cluster has started.
-    else:
-        write_private_file(path, cluster.kubeconfig().encode())
+def _podium_defaults(request: pytest.FixtureRequest) -> Iterator[ClientDefaults]:
+    with ExitStack() as cleanup:
+        defaults = ClientDefaults(cleanup)
+        if "_podium_kubeconfig" in request.fixturenames:
+            defaults.isolate(request.getfixturevalue("tmp_path") / "kubeconfig")
+        yield defaults
+
+
+@pytest.fixture
+def _podium_kubeconfig(_podium_defaults: ClientDefaults, cluster: Any, tmp_path: Path) -> Path:
+    _podium_defaults.isolate(path := tmp_path / "kubeconfig")  # Another fixture may have changed the defaults.
+    if not isinstance(cluster, LazyCluster):  # A lazy cluster connects when it starts.
+        _podium_defaults.connect(cluster)
     return path
 
 
 @pytest.fixture
+def kubeconfig(_podium_kubeconfig: Path) -> Path:
+    """The path of a kubeconfig for the test's cluster, which client libraries use by default during the test."""
+    return _podium_kubeconfig
+
+
+@pytest.fixture
 def beside(
-    request: pytest.FixtureRequest, cluster: Any, kubeconfig: Path, monkeypatch: pytest.MonkeyPatch
+    request: pytest.FixtureRequest, cluster: Any, _podium_defaults: Any, _podium_kubeconfig: Path, kubeconfig: Any
 ) -> Iterator[Any]:
     """Runs the program under test: ``beside.kopf("operator.py")`` or ``beside.command("./manager")``."""
-    from orchestrator.testing.beside import BackgroundRunner, make_task_runner
+    from orchestrator.testing.beside import BackgroundRunner
 
     if get_setup(request.node).shared:
         raise pytest.UsageError(f"{request.node.nodeid}: a program beside a shared cluster would outlive the test")
-    monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
-    programs = BackgroundRunner(make_task_runner(cluster), request.path.parent)
+    # A project's own fixture ``kubeconfig`` may choose the user, but not another cluster.
+    is_same_cluster = read_address(str(kubeconfig)) == read_address(str(_podium_kubeconfig))
+    _podium_defaults.isolate(Path(kubeconfig) if is_same_cluster else _podium_kubeconfig)
+    programs = BackgroundRunner(cluster, _podium_defaults, request.path.parent)
     yield programs
     programs.end()
 

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from orchestrator.kubelet.runtime.process.isolation.syscalls import CLONE_NEWUSER, call_kernel
 from orchestrator.kubelet.runtime.process.shim_tree import children_of, kill_tree
+from orchestrator.testing.isolation.environment import isolate_environment
 
 CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 0x1
@@ -36,9 +37,7 @@ def enter_network_namespace() -> None:
 
 def start_process(command: Sequence[str], folder: str, kubeconfig: Path, log: Path) -> subprocess.Popen[bytes]:
     """Start a process group whose output is appended to ``log``. Raises ``OSError``."""
-    # With these variables, a client in a pod would prefer the cluster of that pod.
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("KUBERNETES_SERVICE_")}
-    environment |= {"KUBECONFIG": str(kubeconfig), "KUBECACHEDIR": str(kubeconfig.parent / "cache")}
+    environment = isolate_environment(os.environ, kubeconfig)
     environment.pop("PODIUM_DATA_DIR", None)
     with log.open("ab") as output:
         return subprocess.Popen(

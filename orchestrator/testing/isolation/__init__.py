@@ -1,0 +1,10 @@
+"""Keeps code under test away from every cluster but the test's.
+
+In reading order:
+
+- ``environment`` (the variables of a program under test)
+- ``defaults`` (the default configuration of the client libraries in this process)
+- ``patching`` (changes a library when it is imported, and hides the service account of a pod), which ``startup/``
+  loads in Python subprocesses
+- ``held_clients`` (finds the clients that were configured before the test)
+"""

@@ -1,0 +1,120 @@
+"""Points the default lookup of each client library in this process at the cluster of a test."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import sys
+from contextlib import ExitStack, suppress
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from orchestrator.private_files import write_private_file
+from orchestrator.testing.isolation.environment import isolate_environment
+from orchestrator.testing.isolation.held_clients import Address, parse_address, read_address
+from orchestrator.testing.isolation.patching import (
+    SERVICE_ACCOUNT,
+    hide_service_account,
+    patch_module,
+    replace_attribute,
+)
+
+GENERATED_CLIENTS = ("kubernetes", "kubernetes.aio", "kubernetes_asyncio")
+"""These libraries copy ``KUBECONFIG`` into ``LOCATION`` at their import, and keep a default configuration."""
+LOCATION = "KUBE_CONFIG_DEFAULT_LOCATION"
+HOME_KUBECONFIG = "~/.kube/config"
+IN_CLUSTER_HOSTS = ("kubernetes.default", "kubernetes.default.svc", "kubernetes.default.svc.cluster.local")
+PLACEHOLDER = {
+    "apiVersion": "v1",
+    "kind": "Config",
+    "current-context": "none",
+    "contexts": [{"name": "none", "context": {"cluster": "none", "user": "none"}}],
+    "clusters": [{"name": "none", "cluster": {"server": "request-the-fixture-kubeconfig-first://podium"}}],
+    "users": [{"name": "none", "user": {"token": "none"}}],
+}
+"""The kubeconfig until the cluster has started. Clients refuse the scheme, and quote it in their errors."""
+_DEFAULT_ADDRESSES: set[Address | None] = {(host, 443) for host in IN_CLUSTER_HOSTS}
+"""The servers that a default lookup could find in this process so far, including those of earlier tests."""
+
+
+class ClientDefaults:
+    """Has no effect before ``isolate``. Closing ``cleanup`` restores the environment and the libraries."""
+
+    def __init__(self, cleanup: ExitStack) -> None:
+        self.cleanup = cleanup
+        self.kubeconfig: Path | None = None
+        self.modules_before_test: set[str] = set()
+        self.modules_before_cluster: set[str] = set()
+        """The modules whose default lookups cannot have found the test's cluster at their import."""
+        self._original_location = os.environ.get("KUBECONFIG", HOME_KUBECONFIG)
+
+    def isolate(self, kubeconfig: Path) -> None:
+        """Make default lookups read ``kubeconfig``, and drop the results of earlier lookups."""
+        _record_default_addresses()
+        if not kubeconfig.exists():
+            write_private_file(kubeconfig, json.dumps(PLACEHOLDER).encode())
+        self.kubeconfig = kubeconfig
+        self.modules_before_test = self.modules_before_test or set(sys.modules)
+        environment = isolate_environment(os.environ, kubeconfig)
+        for name in {name for name, _ in environment.items() ^ os.environ.items()}:
+            self.cleanup.callback(_set_variable, name, os.environ.get(name))
+            _set_variable(name, environment.get(name))
+        for library in GENERATED_CLIENTS:
+            patch_module(self.cleanup, f"{library}.config", partial(self._patch_generated_client, library))
+        patch_module(self.cleanup, "kr8s._api", self._patch_kr8s)
+        patch_module(self.cleanup, "lightkube.core.generic_client", self._patch_lightkube)
+        if os.path.isdir(SERVICE_ACCOUNT):
+            hide_service_account(self.cleanup)
+        _DEFAULT_ADDRESSES.add(read_address(str(kubeconfig)))
+
+    def connect(self, cluster: Any) -> None:
+        """After ``isolate``, write the kubeconfig of a cluster that has started, and make the cluster the default."""
+        if self.kubeconfig is not None:
+            write_private_file(self.kubeconfig, cluster.kubeconfig().encode())
+            self.isolate(self.kubeconfig)
+            self.modules_before_cluster = self.modules_before_cluster or set(sys.modules)
+
+    def is_other_default(self, server: str) -> bool:
+        """Whether an earlier default lookup could have found ``server``, and it is not the test's cluster."""
+        address = parse_address(server)
+        return address in _DEFAULT_ADDRESSES and address not in (None, read_address(str(self.kubeconfig)))
+
+    def _patch_generated_client(self, library: str, config: Any) -> None:
+        for module in (config, config.kube_config):
+            if getattr(module, LOCATION, None) == os.environ.get("KUBECONFIG"):  # It was imported during the test.
+                setattr(module, LOCATION, self._original_location)
+            replace_attribute(self.cleanup, module, LOCATION, str(self.kubeconfig))
+        client = sys.modules[f"{library}.client"]
+        configuration = client.Configuration()
+        loading = config.kube_config.load_kube_config(client_configuration=configuration, persist_config=False)
+        if inspect.iscoroutine(loading):  # Only a credential plugin would suspend it, so it needs no event loop.
+            with suppress(StopIteration):
+                loading.send(None)
+        replace_attribute(self.cleanup, client.Configuration, "_default", configuration)
+        replace_attribute(self.cleanup, client.ApiClient, "_default", None)
+
+    def _patch_kr8s(self, module: Any) -> None:
+        replace_attribute(self.cleanup, module.Api, "_instances", {})  # kr8s.api() returns any client that exists.
+
+    def _patch_lightkube(self, module: Any) -> None:
+        replace_attribute(self.cleanup, module, "DEFAULT_KUBECONFIG", str(self.kubeconfig))  # for trust_env=False
+
+
+def _set_variable(name: str, value: str | None) -> None:
+    if value is None:
+        os.environ.pop(name, None)
+    else:
+        os.environ[name] = value
+
+
+def _record_default_addresses() -> None:
+    locations = {HOME_KUBECONFIG, os.environ.get("KUBECONFIG", "")}
+    locations.update(str(getattr(sys.modules.get(f"{name}.config"), LOCATION, "")) for name in GENERATED_CLIENTS)
+    for location in locations:  # Of several files, kubectl takes the first current context, and kubernetes the last.
+        backwards = os.pathsep.join(reversed(location.split(os.pathsep)))
+        _DEFAULT_ADDRESSES.update(read_address(files) for files in {location, backwards})
+    for prefix in ("KUBERNETES_SERVICE", "PYKUBE_KUBERNETES_SERVICE"):
+        with suppress(KeyError, ValueError):
+            _DEFAULT_ADDRESSES.add((os.environ[f"{prefix}_HOST"].lower(), int(os.environ[f"{prefix}_PORT"])))
