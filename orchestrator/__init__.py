@@ -9,7 +9,8 @@ packages that follow it here:
 - ``ui`` (the web page), ``apiserver``, ``diagnostics`` (``podium why``), ``network`` (Services, DNS, Ingress)
 - ``controllers``, ``kubelet``, ``scheduler``, and the ``client`` through which they reach the API server
 - ``api`` (kinds and their schemas), ``store`` (the replicated key-value store)
-- ``http`` (protocols), ``pki`` (certificates), ``apimachinery`` (what all kinds share), ``version``,
+- ``http`` (protocols), ``pki`` (certificates), ``machine_network`` (chooses address ranges)
+- ``apimachinery`` (what all kinds share), ``version``,
   ``extras`` (the command that installs an optional feature), ``private_files`` (files that hold credentials),
   ``health`` (background work that keeps failing), ``callbacks`` (checks the results of users' functions)
 

@@ -131,7 +131,7 @@ def test_a_named_cluster_takes_neither_the_default_range_nor_that_of_a_stopped_c
     def choose_range():
         config = ClusterConfig(get_data_dir("dev"), runtime="docker", kernel=True, name="dev")
         arbiter = RangeArbiter(lambda: list_other_data_dirs(config.data_dir))
-        return assign_service_range(config, lambda address: False, is_available=arbiter.reserve).service_cidr
+        return assign_service_range(config, list, is_available=arbiter.reserve).service_cidr
 
     first_range = choose_range()
     (get_data_dir("dev") / "service-range").rename(create_cluster("stopped") / "service-range")

@@ -67,7 +67,7 @@ async def check_removals(folder: Path) -> None:
     os.environ["BRIDGE"] = bridge.name
     await bridge.prepare()
     run_script("ip link set pod0 master $BRIDGE")
-    await addresses.set_extra_addresses(["192.0.2.200"])
+    await addresses.set_addresses(["192.0.2.200"])
     await asyncio.to_thread(routes.replace, {machine.pod_cidr: machine for machine in MACHINES})
     endpoints = (Endpoint("10.240.16.2", 8080),)
     policy = ExternalPolicy(Frontend("TCP", "10.96.0.9", 80), masquerade=False, inside_endpoints=endpoints)

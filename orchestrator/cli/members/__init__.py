@@ -41,7 +41,7 @@ def build_member_configs(config: ClusterConfig, count: int, *, with_removed: boo
         raise CommandError(f"podium up: expected 2 to {MAX_MEMBERS} members (3 or 5 are best), found {count}", code=2)
     members = _load_or_create_founders(config.data_dir, count)
     host, port = config.listen
-    if config.name and config.kernel:  # All members serve one range, which must not be that of another cluster.
+    if config.kernel:  # All members serve one range, which the machine must not use yet.
         arbiter = RangeArbiter(partial(list_other_data_dirs, config.data_dir))
         config = assign_service_range(config, is_available=arbiter.reserve)
     assert config.data_dir is not None

@@ -7,20 +7,26 @@ the top, and each side avoids the ranges that the other has published on Node ob
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
 from actors import Ref
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NODES
-from orchestrator.client.nodes.joining import POD_POOL, POD_PREFIX
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.members.roster import MemberRecord, Roster, replace_record_fields, update_roster
-from orchestrator.cluster.network import node_addresses
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, PODS_SUBNET, derive_ipv6_subnet
 from orchestrator.cluster.network.machine_ranges import MachineRanges, read_machine_ranges
+from orchestrator.machine_network.ranges import (
+    NODE_POOLS,
+    POD_POOLS,
+    Pool,
+    choose_range,
+    find_conflict,
+)
 from orchestrator.store.protocol import StoreRequest
 
 Network = IPv4Network | IPv6Network
@@ -53,17 +59,17 @@ class RangePlanner:
             config.pod_ipv6,
             *self.own_ranges,
             self.machine.pods,
-            *map(ip_network, record.pod_ranges),
+            *self._drop_conflicts(record.pod_ranges),
         ]
-        pod_ranges = self._choose_ranges(preferred_pods, used, IPv4Network(POD_POOL), PODS_SUBNET)
-        preferred_nodes = [self.machine.nodes, *map(ip_network, record.node_ranges)]
+        pod_ranges = self._choose_ranges(preferred_pods, used, POD_POOLS, PODS_SUBNET)
+        preferred_nodes = [self.machine.nodes, *self._drop_conflicts(record.node_ranges)]
         node_ranges = (
-            () if config.node_address else self._choose_ranges(preferred_nodes, used, node_addresses.POOL, NODES_SUBNET)
+            () if config.node_address else self._choose_ranges(preferred_nodes, used, NODE_POOLS, NODES_SUBNET)
         )
         return replace_record_fields(roster, config.member, pod_ranges=pod_ranges, node_ranges=node_ranges)
 
     def _choose_ranges(
-        self, preferred: Iterable[Network | None], used: list[Network], pool: IPv4Network, ipv6_subnet: int
+        self, preferred: Iterable[Network | None], used: list[Network], pools: Sequence[Pool], ipv6_subnet: int
     ) -> tuple[str, ...]:
         """One range for each IP family. A preferred range wins unless another machine uses it."""
         config = self.config
@@ -72,7 +78,7 @@ class RangePlanner:
         ]
         candidates: list[Network] = [
             *(network for network in preferred if network),
-            *self._list_unrouted_subnets(pool),
+            *self._choose_new_range(pools, used),
             *ipv6_defaults,
         ]
         ranges = []
@@ -83,15 +89,24 @@ class RangePlanner:
             ranges.append(str(network))
         return tuple(ranges)
 
-    def _list_unrouted_subnets(self, pool: IPv4Network) -> list[IPv4Network]:
-        """The subnets to which this machine has no route.
+    def _drop_conflicts(self, ranges: Iterable[str]) -> Iterator[Network]:
+        for network in map(ip_network, ranges):
+            if isinstance(network, IPv6Network) or not find_conflict([network], self.machine.used):
+                yield network
+
+    def _choose_new_range(self, pools: Sequence[Pool], used: list[Network]) -> Iterator[IPv4Network]:
+        """A range that neither this machine nor another member uses, if there is one.
 
         The order depends on the member's number. A new member therefore does not take the range of the member that it
         replaces, whose pods may still run.
         """
-        subnets = list(pool.subnets(new_prefix=POD_PREFIX))[::-1]
-        first = (self.config.member - 1) % (len(subnets) // 2)
-        return [subnet for subnet in subnets[first:] + subnets[:first] if not _overlaps(subnet, self.machine.routed)]
+        candidates = []
+        for pool in pools:
+            subnets = pool.list_ranges()[::-1]
+            first = (self.config.member - 1) % (len(subnets) // 2)
+            candidates += subnets[first:] + subnets[:first]
+        with suppress(OSError):
+            yield choose_range(candidates, self.machine.used, lambda candidate: not _overlaps(candidate, used))
 
 
 def _overlaps(network: Network, others: Iterable[Network]) -> bool:

@@ -56,7 +56,7 @@ from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.network.dns.resolv import MachineNameservers
 from orchestrator.network.kernel_changes import KernelChanges
-from orchestrator.network.proxy.addresses import LoopbackAddresses, RoutedAddresses, ServiceAddresses
+from orchestrator.network.proxy.addresses import DNS_HOST_NUMBER, LoopbackAddresses, RoutedAddresses, ServiceAddresses
 from orchestrator.network.restorer import KernelRestorer, RestoreStep
 
 if TYPE_CHECKING:
@@ -77,8 +77,6 @@ if TYPE_CHECKING:
 LOOPBACK, IPV6_LOOPBACK = "127.0.0.1", "::1"
 NAMED_LOOPBACK_POOL = ipaddress.IPv4Network("127.16.0.0/12")
 """The addresses for the nodes of named clusters that may not change the network."""
-DNS_HOST_NUMBER = 10
-"""Cluster DNS has the tenth address of the Service range, as with kubeadm."""
 DNS_PORT = 53
 UNPRIVILEGED_DNS_PORT = 5353
 MACHINE_NAME = "host.docker.internal"
@@ -187,7 +185,7 @@ class ClusterNetwork:
         from orchestrator.cluster.network.node_addresses import NodeAddresses
 
         node_addresses = NodeAddresses(str(self._config.data_dir), ranges)
-        self.node_network = await node_addresses.prepare()
+        self.node_network = await node_addresses.prepare(len(list_node_names(self._config)))
         if self._config.service_ipv6 is not None:
             ipv6_range = node_addresses.ipv6
             await node_addresses.prepare_ipv6(

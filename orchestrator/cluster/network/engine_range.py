@@ -10,25 +10,25 @@ import ipaddress
 import json
 import os
 import socket
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.address import find_address
+from orchestrator.machine_network.usage import Usage, UsedNetwork, read_used_networks
 
 RESPONSE_TIMEOUT_SECONDS = 30.0
-ROUTES_PATH = Path("/proc/net/route")
 
 
 class UsedRanges(NamedTuple):
     """Address ranges in use. ``own`` is that of a network left by a deleted cluster with the same data directory."""
 
-    used: list[ipaddress.IPv4Network]
+    used: list[UsedNetwork]
     own: ipaddress.IPv4Network | None = None
 
     def is_free(self, network: ipaddress.IPv4Network) -> bool:
-        return network == self.own or not any(map(network.overlaps, self.used))
+        specific = (entry.network for entry in self.used if entry.usage is not Usage.SUMMARY)
+        return network == self.own or not any(map(network.overlaps, specific))
 
 
 def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
@@ -46,27 +46,24 @@ def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
             return None
         return parse_used_ranges(
             get_engine_json(str(address.socket), "/networks"),
-            ROUTES_PATH.read_text(),
+            read_used_networks(),
             compute_owner_hash(config.data_dir),
         )
     except (OSError, ValueError, http.client.HTTPException):
         return None
 
 
-def parse_used_ranges(networks: list[Any], routes: str, cluster: str) -> UsedRanges:
-    """Collect the ranges in use from the engine's list of ``networks`` and the text of ``/proc/net/route``. Pure."""
+def parse_used_ranges(networks: list[Any], machine_networks: list[UsedNetwork], cluster: str) -> UsedRanges:
+    """Collect the ranges in use from the engine's list of ``networks`` and from ``machine_networks``. Pure."""
     from orchestrator.kubelet.runtime.docker.pod_network import network_name
-    from orchestrator.network.proxy.nftables.bridges import parse_routes
 
-    used = [
-        network for network, _ in parse_routes(routes.splitlines(), []) if isinstance(network, ipaddress.IPv4Network)
-    ]
+    used = list(machine_networks)
     own = None
     for docker_network in networks:
         for ipam_config in docker_network["IPAM"].get("Config") or ():
             if "." in ipam_config.get("Subnet", ""):
-                used.append(ipaddress.IPv4Network(ipam_config["Subnet"], strict=False))
-                own = used[-1] if docker_network["Name"] == network_name(cluster) else own
+                used.append(UsedNetwork(ipaddress.IPv4Network(ipam_config["Subnet"], strict=False)))
+                own = used[-1].network if docker_network["Name"] == network_name(cluster) else own
     return UsedRanges(used, own)
 
 

@@ -1,4 +1,4 @@
-"""Reads which IPv4 ranges this machine has routes to, and which of them belong to a data directory. Blocking."""
+"""Reads which IPv4 ranges this machine uses, and which of them belong to a data directory. Blocking."""
 
 from __future__ import annotations
 
@@ -11,30 +11,30 @@ from orchestrator.cluster.network.node_addresses import NodeAddresses
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.runtime.docker.pod_network import format_docker_bridge_name
 from orchestrator.kubelet.runtime.process.bridge import format_bridge_name
+from orchestrator.machine_network.netlink import (
+    read_interface_networks,
+)
+from orchestrator.machine_network.usage import UsedNetwork, read_used_networks
 
 
 class MachineRanges(NamedTuple):
     """``pods`` and ``nodes`` are the ranges that an earlier daemon has left, possibly with running pods."""
 
-    routed: tuple[IPv4Network, ...] = ()
+    used: tuple[UsedNetwork, ...] = ()
     pods: IPv4Network | None = None
     nodes: IPv4Network | None = None
 
 
 def read_machine_ranges(data_dir: Path) -> MachineRanges:
-    from pyroute2 import IPRoute
+    pods = next(filter(None, map(find_interface_network, list_bridge_names(data_dir))), None)
+    return MachineRanges(tuple(read_used_networks()), pods, NodeAddresses(str(data_dir)).find_network())
 
-    bridges = format_bridge_name(str(data_dir)), format_docker_bridge_name(compute_owner_hash(data_dir))
-    with IPRoute() as netlink:
-        routed = tuple(
-            IPv4Network((destination, route["dst_len"]), strict=False)
-            for route in netlink.get_routes(family=socket.AF_INET)
-            if (destination := route.get_attr("RTA_DST"))
-        )
-        pod_ranges = [
-            IPv4Network((address.get_attr("IFA_ADDRESS"), address["prefixlen"]), strict=False)
-            for bridge in bridges
-            for index in netlink.link_lookup(ifname=bridge)
-            for address in netlink.get_addr(family=socket.AF_INET, index=index)
-        ]
-        return MachineRanges(routed, next(iter(pod_ranges), None), NodeAddresses(str(data_dir)).find_network(netlink))
+
+def list_bridge_names(data_dir: Path) -> tuple[str, str]:
+    """The names of the cluster's own bridge on the process runtime and on Docker."""
+    return format_bridge_name(str(data_dir)), format_docker_bridge_name(compute_owner_hash(data_dir))
+
+
+def find_interface_network(interface: str) -> IPv4Network | None:
+    names = dict(socket.if_nameindex())
+    return next((network for network, index in read_interface_networks() if names.get(index) == interface), None)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
+from collections.abc import Collection
 from contextlib import suppress
 from functools import cached_property
 
@@ -20,6 +21,7 @@ from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer, NetworkContainerKeeper
 from orchestrator.kubelet.runtime.docker.pod_network import network_for_service_range
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.network.proxy.addresses import is_outside_range
 from orchestrator.network.routes.connection_redirect import ConnectionRedirector
 from orchestrator.network.routes.sockets import ContainerSockets
 
@@ -73,8 +75,9 @@ class ContainerServiceAddresses:
         address = str(self.network.gateway)
         return address if is_local_address(address) else ""
 
-    async def set_extra_addresses(self, addresses: object) -> None:
-        raise OSError(f"without root, Services need addresses in {self.cidr}")
+    async def set_addresses(self, addresses: Collection[str]) -> None:
+        if any(is_outside_range(address, self.cidr) for address in addresses):
+            raise OSError(f"without root, Services need addresses in {self.cidr}")
 
     async def release(self) -> None:
         if self._detour is not None:

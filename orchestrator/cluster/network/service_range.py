@@ -1,4 +1,4 @@
-"""Chooses the addresses of Services at the first start, so that two clusters of one machine do not share them.
+"""Chooses the addresses of Services at the first start, apart from the machine's networks and other clusters.
 
 With shared addresses the pods of the second cluster would reach the API server and the DNS of the first.
 """
@@ -6,10 +6,9 @@ With shared addresses the pods of the second cluster would reach the API server 
 from __future__ import annotations
 
 import errno
-import hashlib
 import ipaddress
 import socket
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import fields, replace
 from pathlib import Path
@@ -18,26 +17,27 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.reservations import reserve
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
+from orchestrator.machine_network.ranges import (
+    CONTAINER_POOLS,
+    SERVICE_POOLS,
+    Pool,
+    choose_range,
+    find_conflict,
+    list_candidates,
+)
+from orchestrator.machine_network.usage import UsedNetwork, read_used_networks
+from orchestrator.network.proxy.addresses import DNS_HOST_NUMBER, list_fixed_addresses
 from orchestrator.private_files import create_private_directory, write_private_file
 
 RANGE_FILE = "service-range"
 """The file in the data directory that stores the chosen range, because the addresses of Services never change."""
 DEFAULT_RANGE = next(str(field.default) for field in fields(ClusterConfig) if field.name == "service_cidr")
-ALTERNATIVE_POOL = ipaddress.IPv4Network("10.80.0.0/12")
-PREFIX_LENGTH = 18
-"""The prefix length that splits a /12 range into 64 networks. The search for a free network begins at a position
-derived from the data directory, because clusters that start at the same time would otherwise all take the first."""
-LOOPBACK_POOL = ipaddress.IPv4Network("127.96.0.0/12")
+LOOPBACK_POOL = Pool("127.96.0.0/12", 18)
 """The Service range of a daemon that may not change routes.
 
 Loopback addresses need no route, and programs on this machine can reach Services at them.
 """
-CONTAINER_POOL = ipaddress.IPv4Network("10.160.0.0/11")
-"""A daemon on Docker that may not change routes takes one network of this range for Services and pods.
-
-See ``engine_range``.
-"""
-DNS_HOST_NUMBER, DNS_PORTS = 10, (53, 5353)
+DNS_PORTS = (53, 5353)
 """Where the DNS server of another daemon listens in its loopback range. The port depends on that daemon's user."""
 
 
@@ -66,18 +66,20 @@ def reserve_range(services: str) -> bool:
 
 def assign_service_range(
     config: ClusterConfig,
-    is_local: Callable[[str], bool] | None = None,
+    read_used: Callable[[], list[UsedNetwork]] = read_used_networks,
     *,
     is_available: Callable[[str], bool] = lambda services: True,
 ) -> ClusterConfig:
-    """Return ``config`` with a range that no other cluster of this machine uses. Raises StartError if there is none.
+    """Return ``config`` with a range that this machine does not use yet. Raises StartError if there is none.
 
-    A configured range stays, and so does that of members: all of them serve the same Services. ``is_local`` says
-    whether an address is one of this machine. ``is_available`` has the last word on each range that seems free.
+    A configured range stays, and so does that of members: all of them serve the same Services. ``is_available`` has
+    the last word on each range that seems free.
     """
     if config.member or config.runtime == "simulated":
         return config
     assert config.data_dir is not None
+    if config.kernel and is_new_cluster(config.data_dir):
+        _check_configured_ranges(config, read_used())
     if config.service_cidr != DEFAULT_RANGE:
         if not config.kernel:
             _try_container_for_configured_range(config, config.data_dir)
@@ -85,22 +87,43 @@ def assign_service_range(
     path = config.data_dir / RANGE_FILE
     if path.exists():
         return replace(config, service_cidr=_load_range(path))
-    if (config.data_dir / "store").exists():
+    if not is_new_cluster(config.data_dir):
         return config  # An older version, which chose no range, created this data directory.
-    owner = str(config.data_dir)
     if config.kernel:
-        free_ranges = _iter_free_ranges(owner, is_local or is_local_address)
-        allowed_ranges = (text for text in free_ranges if not config.name or text != DEFAULT_RANGE)
-        service_range = next(filter(is_available, allowed_ranges), None)
+        service_range = _choose_routed_range(config, read_used(), is_available)
     else:
-        service_range = _allocate_container_range(config, config.data_dir, is_available) or next(
-            filter(is_available, _iter_free_loopback_ranges(owner)), None
-        )
-    if service_range is None:
-        network = ALTERNATIVE_POOL if config.kernel else LOOPBACK_POOL
-        raise StartError(f"expected a free range for Services in {network}: set serviceCIDR")
+        service_range = _allocate_container_range(config, config.data_dir, is_available)
+        service_range = service_range or _choose_loopback_range(str(config.data_dir), is_available)
     _save_range(path, service_range)
     return replace(config, service_cidr=service_range)
+
+
+def is_new_cluster(data_dir: Path) -> bool:
+    """Whether no daemon has run in ``data_dir``, and no backup was restored into it."""
+    return not any(any(data_dir.glob(pattern)) for pattern in ("store", "nodes", "member-*/store"))
+
+
+def _check_configured_ranges(config: ClusterConfig, used: list[UsedNetwork]) -> None:
+    """Raises StartError if a configured range would hide hosts that this machine reaches."""
+    fixed = list_fixed_addresses(config.service_cidr) if config.service_cidr != DEFAULT_RANGE else []
+    claims = {
+        f"serviceCIDR {config.service_cidr}": [ipaddress.IPv4Network(text) for text in fixed if ":" not in text],
+        f"podCIDR {config.pod_cidr}": [config.pod_ipv4] if config.pod_ipv4 and config.runtime != "cri" else [],
+    }
+    for setting, claimed in claims.items():
+        if conflict := find_conflict(claimed, used):
+            remedy = "set another range, or remove the setting so that Podium chooses a range"
+            raise StartError(f"{setting} overlaps this machine's network {conflict}; {remedy}")
+
+
+def _choose_routed_range(config: ClusterConfig, used: list[UsedNetwork], is_available: Callable[[str], bool]) -> str:
+    default = [] if config.name else [ipaddress.IPv4Network(DEFAULT_RANGE)]
+    candidates = [*default, *list_candidates(SERVICE_POOLS, str(config.data_dir))]
+    configured = [UsedNetwork(network) for network in (config.pod_ipv4, *config.balancer_pool) if network]
+    try:
+        return str(choose_range(candidates, [*used, *configured], lambda network: is_available(str(network))))
+    except OSError as error:
+        raise StartError(f"expected a free range for Services, but {error.strerror}: set serviceCIDR") from None
 
 
 def _load_range(path: Path) -> str:
@@ -117,18 +140,22 @@ def _load_range(path: Path) -> str:
     return text
 
 
-def _allocate_container_range(config: ClusterConfig, data_dir: Path, is_available: Callable[[str], bool]) -> str | None:
-    """A range for the network container; None if there can be no such container."""
+def _allocate_container_range(config: ClusterConfig, data_dir: Path, is_available: Callable[[str], bool]) -> str:
+    """A range for the network container; "" if there can be no such container."""
     from orchestrator.cluster.network.engine_range import query_used_ranges
 
     ranges = query_used_ranges(config)
     if ranges is None:
-        return None
-    previous = [ranges.own] if ranges.own is not None and ranges.own.subnet_of(CONTAINER_POOL) else []
-    networks = filter(ranges.is_free, (*previous, *_candidate_networks(str(data_dir), CONTAINER_POOL)))
-    services = next(filter(is_available, (str(next(network.subnets())) for network in networks)), None)
-    if services is not None:
-        _save_container_range(data_dir, services)
+        return ""
+    candidates = list_candidates(CONTAINER_POOLS, str(data_dir))
+    candidates.sort(key=lambda network: network != ranges.own)
+    used = [entry for entry in ranges.used if ranges.own != candidates[0] or not entry.network.subnet_of(candidates[0])]
+    try:
+        chosen = choose_range(candidates, used, lambda network: is_available(str(next(network.subnets()))))
+    except OSError:
+        return ""
+    services = str(next(chosen.subnets()))
+    _save_container_range(data_dir, services)
     return services
 
 
@@ -166,22 +193,12 @@ def read_stored_ranges(data_dir: Path) -> list[str]:
     return path.read_text().strip().split(",") if path.exists() else []
 
 
-def _candidate_networks(owner: str, pool: ipaddress.IPv4Network) -> list[ipaddress.IPv4Network]:
-    networks = list(pool.subnets(new_prefix=PREFIX_LENGTH))
-    first = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big") % len(networks)
-    return networks[first:] + networks[:first]
-
-
-def _iter_free_ranges(owner: str, is_local: Callable[[str], bool]) -> Iterator[str]:
-    for text in (DEFAULT_RANGE, *map(str, _candidate_networks(owner, ALTERNATIVE_POOL))):
-        if not is_local(str(ipaddress.IPv4Network(text)[1])):
-            yield text
-
-
-def _iter_free_loopback_ranges(owner: str) -> Iterator[str]:
-    for network in _candidate_networks(owner, LOOPBACK_POOL):
-        if all(_is_udp_port_free(str(network[DNS_HOST_NUMBER]), port) for port in DNS_PORTS):
-            yield str(network)
+def _choose_loopback_range(owner: str, is_available: Callable[[str], bool]) -> str:
+    for network in list_candidates([LOOPBACK_POOL], owner):
+        has_no_dns = all(_is_udp_port_free(str(network[DNS_HOST_NUMBER]), port) for port in DNS_PORTS)
+        if has_no_dns and is_available(str(network)):
+            return str(network)
+    raise StartError(f"expected a free range for Services in {LOOPBACK_POOL.network}: set serviceCIDR")
 
 
 def _is_udp_port_free(address: str, port: int) -> bool:
@@ -201,10 +218,7 @@ def _save_range(path: Path, text: str) -> None:
 
 
 def is_local_address(address: str) -> bool:
-    """Whether this machine can bind ``address``.
-
-    That is true of all Service addresses for which a cluster has added a local route.
-    """
+    """Whether this machine can bind ``address``."""
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
         try:
             probe.bind((address, 0))

@@ -35,6 +35,7 @@ from orchestrator.network.proxy.plan import DataplanePlan, plan_dataplane
 from orchestrator.network.proxy.policy.pod import TERMINAL_PHASES
 from orchestrator.network.proxy.service_ports import (
     FORWARDED_PROTOCOLS,
+    HEADLESS,
     SERVICE_LABEL,
     Frontend,
     ProxyLocation,
@@ -130,7 +131,7 @@ class ServiceProxy(Actor):
     ) -> None:
         """Without a ``dnat_installer``, pods connect to the same listeners as programs of this machine.
 
-        ``addresses`` makes Service addresses from additional ServiceCIDRs reachable, and also load balancer addresses
+        ``addresses`` makes the ClusterIPs reachable, and also load balancer addresses
         from ``pool``, for which this machine then answers in its network. ``sockets`` provides the dataplane's
         listening sockets in the network container. Without ``status_ports``, the proxy does not serve its status.
         """
@@ -145,8 +146,8 @@ class ServiceProxy(Actor):
         self._addresses = addresses or LoopbackAddresses()
         self._dual_stack = "," in self._addresses.cidr
         self._pool = pool
-        self._extra_addresses: dict[str, tuple[str, ...]] = {}
-        """The ClusterIPs of each Service that are outside of the cluster's range."""
+        self._cluster_ips: dict[str, list[str]] = {}
+        """The ClusterIPs of each Service that this machine makes local."""
         self._balancer_ports: dict[str, dict[str, list[ServicePort]]] = {}
         """For each Service, the service ports at each address that Podium's load balancer has given to it."""
         self._reported_hiding: set[str] = set()
@@ -225,7 +226,7 @@ class ServiceProxy(Actor):
     async def _update_service_ports(self, key: str) -> None:
         service = self._services.get_key(key)
         self._health_checks.pop(key, None)
-        self._extra_addresses.pop(key, None)
+        self._cluster_ips.pop(key, None)
         self._balancer_ports.pop(key, None)
         if service is None:
             self._desired_ports.pop(key, None)
@@ -241,20 +242,24 @@ class ServiceProxy(Actor):
             for frontend, service_port in all_ports.items()
             if self._is_served(service_port)
         }
+        self._cluster_ips[key] = self._list_local_cluster_ips(service.object, is_served=bool(served_ports))
         if served_ports:
             self._desired_ports[key] = served_ports
-            if extra_addresses := self._find_extra_addresses(service.object):
-                self._extra_addresses[key] = extra_addresses
             for address in list_own_balancer_addresses(service.object):
                 if ports := [port for frontend, port in served_ports.items() if frontend.address == address]:
                     self._balancer_ports.setdefault(key, {})[address] = ports
         else:
             self._desired_ports.pop(key, None)
 
-    def _find_extra_addresses(self, service: Object) -> tuple[str, ...]:
-        """The ClusterIPs of a Service that this machine must make local, because they are outside its range."""
-        cluster_ips = service["spec"].get("clusterIPs") or ()
-        return tuple(address for address in cluster_ips if is_outside_range(address, self._addresses.cidr))
+    def _list_local_cluster_ips(self, service: Object, *, is_served: bool) -> list[str]:
+        """The ClusterIPs to make local. Unserved ones in the cluster's range count too, to refuse clients."""
+        return [
+            address
+            for address in service["spec"].get("clusterIPs") or ()
+            if address != HEADLESS
+            and (self._dual_stack or ":" not in address)
+            and (is_served or not is_outside_range(address, self._addresses.cidr))
+        ]
 
     def _is_served(self, service_port: ServicePort) -> bool:
         """Whether to serve a service port: it needs endpoints, and an IPv6 address also needs a dual-stack machine."""
@@ -284,7 +289,7 @@ class ServiceProxy(Actor):
         if self._dnat_installer is not None:
             desired = await self._install_dnat_rules(self._dnat_installer, desired)
         await self._sync_health_checks()
-        await self._route_extra_addresses()
+        await self._route_addresses()
         forwarded = {
             frontend: service_port
             for frontend, service_port in desired.items()
@@ -320,12 +325,12 @@ class ServiceProxy(Actor):
         else:
             LISTENERS.report_success()
 
-    async def _route_extra_addresses(self) -> None:
-        desired = {address for addresses in self._extra_addresses.values() for address in addresses}
+    async def _route_addresses(self) -> None:
+        desired = {address for addresses in self._cluster_ips.values() for address in addresses}
         desired |= self._choose_balancer_addresses()
         try:
             if desired != self._routed_addresses:
-                await self._addresses.set_extra_addresses(desired)
+                await self._addresses.set_addresses(desired)
         except OSError as error:
             SERVICE_ROUTES.report_failure(error)
             self._schedule_retry()

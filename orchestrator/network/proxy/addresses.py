@@ -1,29 +1,38 @@
 """Makes ClusterIPs reachable for processes on this machine.
 
 Without CAP_NET_ADMIN the Service range is inside 127.0.0.0/8, which is always local: processes can connect to it,
-containers with their own network cannot. With it, one route makes any range local.
+containers with their own network cannot. With it, each ClusterIP gets a local route. The rest of the range stays as it
+was, because the machine may reach other hosts there through its default route.
 """
 
 from __future__ import annotations
 
 import asyncio
-import hashlib
+import errno
 import ipaddress
 import socket
-from collections.abc import Collection
-from functools import lru_cache
-from typing import Any, Protocol
+from collections.abc import Collection, Iterable
+from functools import lru_cache, partial
+from typing import Protocol
 
 from orchestrator.apimachinery.addresses import parse_networks
+from orchestrator.machine_network.netlink import (
+    LOCAL_TABLE,
+    RTN_LOCAL,
+    RTN_UNICAST,
+    SERVICES_PROTOCOL,
+    read_marked_routes,
+)
+from orchestrator.machine_network.ranges import (
+    derive_owner_number,
+)
 
 LOOPBACK_RANGE = "127.96.0.0/12"
 ROUTED_RANGE = "10.96.0.0/12"
-LOCAL_TABLE = 255
-LOCAL_ROUTE = 2
-"""RTN_LOCAL"""
-HOST_SCOPE = 254
-ROUTE_PROTOCOL = 193
-"""A number that no routing daemon uses. It marks the routes of Services."""
+API_HOST_NUMBER, DNS_HOST_NUMBER = 1, 10
+"""The positions of the API server and of cluster DNS in the Service range, as with kubeadm."""
+SCOPES = {RTN_LOCAL: 254, RTN_UNICAST: 253}
+"""RT_SCOPE_HOST and RT_SCOPE_LINK."""
 CACHE_SIZE = 16_384
 """The number of results that ``is_outside_range`` caches."""
 
@@ -32,11 +41,11 @@ class ServiceAddresses(Protocol):
     cidr: str
 
     async def prepare(self) -> None:
-        """Make the range reachable and remove the routes of an earlier run. Raises ``OSError`` if not permitted."""
+        """Make the addresses of the API server and of DNS reachable. Raises ``OSError`` if not permitted."""
         ...
 
-    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
-        """Set the addresses outside the range that must be reachable too. Raises ``OSError`` if not permitted."""
+    async def set_addresses(self, addresses: Collection[str]) -> None:
+        """Set the ClusterIPs and load balancer addresses of this machine. Raises ``OSError`` if not permitted."""
         ...
 
     async def release(self) -> None: ...
@@ -51,7 +60,7 @@ class LoopbackAddresses:
     async def prepare(self) -> None:
         return None
 
-    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+    async def set_addresses(self, addresses: Collection[str]) -> None:
         return None
 
     async def release(self) -> None:
@@ -59,55 +68,52 @@ class LoopbackAddresses:
 
 
 class RoutedAddresses:
-    """Makes a Service range local with a route, for a daemon with CAP_NET_ADMIN.
+    """Makes the addresses of Services local, for a daemon with CAP_NET_ADMIN.
 
-    The route is ``ip route add local CIDR dev lo table local metric NUMBER``. ``cidr`` may have two ranges, separated
-    by a comma. The number is derived from ``owner`` (the data directory). Daemons that serve the same range have a
-    route each, so a daemon that stops does not take the range from the others.
+    Each route is ``ip route add local ADDRESS dev lo table local metric NUMBER``. ``cidr`` may have two ranges,
+    separated by a comma. The number is derived from ``owner`` (the data directory). Daemons that serve the same address
+    have a route each, so a daemon that stops does not take the address from the others.
     """
 
     def __init__(self, cidr: str = ROUTED_RANGE, owner: str = "") -> None:
         self.cidr = cidr
-        self._metric = int.from_bytes(hashlib.sha256(owner.encode()).digest()[:4], "big")
-        self._extra_routes: list[str] = []
-        self._announced: set[str] = set()
+        self._metric = derive_owner_number(owner)
+        self._addresses: set[str] = set()
         self._lock = asyncio.Lock()
 
     async def prepare(self) -> None:
-        await asyncio.to_thread(self._replace_routes, *self._list_ranges())
+        await self.restore()  # Running pods need the routes of the previous daemon until the proxy has started.
 
-    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
-        # Each address gets its own route, because the range of a ServiceCIDR may include addresses of other machines.
+    async def set_addresses(self, addresses: Collection[str]) -> None:
         async with self._lock:
-            self._extra_routes = [str(ipaddress.ip_network(address)) for address in addresses]
-            await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *self._extra_routes)
-            added, self._announced = set(addresses) - self._announced, set(addresses)
-            if added:
+            await self._replace_routes(addresses, keep_others=False)
+            added, self._addresses = set(addresses) - self._addresses, set(addresses)
+            if external := [address for address in added if is_outside_range(address, self.cidr)]:
                 from orchestrator.network.proxy.announcer import announce_addresses
 
-                await asyncio.to_thread(announce_addresses, added)
+                await asyncio.to_thread(announce_addresses, external)
 
     async def restore(self) -> None:
         """Add the routes that are missing. Other routes stay: a proxy in a worker process may have added them."""
         async with self._lock:
-            await asyncio.to_thread(self._replace_routes, *self._list_ranges(), *self._extra_routes, keep_others=True)
-
-    def _list_ranges(self) -> list[str]:
-        return [str(network) for network in parse_networks(self.cidr)]
+            await self._replace_routes(self._addresses, keep_others=True)
 
     async def release(self) -> None:
-        await asyncio.to_thread(self._replace_routes)
+        await asyncio.to_thread(replace_routes, SERVICES_PROTOCOL, self._metric, ())
 
-    def _replace_routes(self, *destinations: str, keep_others: bool = False) -> None:
-        """Replace the local routes. Call it in a thread, because pyroute2 runs its own event loop."""
-        from pyroute2 import IPRoute
-        from pyroute2.netlink.exceptions import NetlinkError
+    async def _replace_routes(self, addresses: Collection[str], *, keep_others: bool) -> None:
+        destinations = map(_format_host_route, (*list_fixed_addresses(self.cidr), *addresses))
+        await asyncio.to_thread(replace_routes, SERVICES_PROTOCOL, self._metric, destinations, keep_others=keep_others)
 
-        try:
-            with IPRoute() as netlink:
-                replace_routes(netlink, ROUTE_PROTOCOL, self._metric, *destinations, keep_others=keep_others)
-        except NetlinkError as error:
-            raise OSError(error.code, f"route of {self.cidr}: {error}") from error
+
+def list_fixed_addresses(cidr: str) -> list[str]:
+    """The ClusterIPs of the API server and of cluster DNS."""
+    first = parse_networks(cidr)[0].network_address
+    return [str(first + API_HOST_NUMBER), str(first + DNS_HOST_NUMBER)]
+
+
+def _format_host_route(address: str) -> str:
+    return str(ipaddress.IPv6Network(address)) if ":" in address else f"{address}/32"
 
 
 @lru_cache(CACHE_SIZE)
@@ -118,36 +124,32 @@ def is_outside_range(address: str, cidr: str) -> bool:
     return bool(family_networks) and ipaddress.ip_address(address) not in family_networks[0]
 
 
-def replace_routes(netlink: Any, protocol: int, metric: int, *destinations: str, keep_others: bool = False) -> None:
-    """Add these local routes, and remove the others with this protocol and metric unless ``keep_others``."""
-    existing = list_own_routes(netlink, protocol, metric)
-    for verb, changed in (
-        ("del", set() if keep_others else set(existing).difference(destinations)),
-        ("add", set(destinations).difference(existing)),
-    ):
-        for destination in sorted(changed):
-            netlink.route(verb, **build_local_route(netlink, destination, protocol, metric))
+def replace_routes(
+    protocol: int, metric: int, destinations: Iterable[str], *, keep_others: bool = False, interface: str = "lo"
+) -> None:
+    """Add routes to the local table, and remove the others with this protocol and metric unless ``keep_others``.
 
+    Routes to ``lo`` make their destinations local. Call it in a thread, because pyroute2 runs its own event loop.
+    Raises ``OSError``.
+    """
+    from pyroute2 import IPRoute
+    from pyroute2.netlink.exceptions import NetlinkError
 
-def list_own_routes(netlink: Any, protocol: int, metric: int) -> list[str]:
-    """The destinations of the local routes with this protocol and metric."""
-    destinations = {  # removes duplicates: a kernel without IPv6 returns the same routes for both families
-        f"{route.get_attr('RTA_DST')}/{route['dst_len']}": None
-        for family in (socket.AF_INET, socket.AF_INET6)
-        for route in netlink.get_routes(family=family, table=LOCAL_TABLE)
-        if route["proto"] == protocol and route.get_attr("RTA_PRIORITY") == metric
-    }
-    return list(destinations)
-
-
-def build_local_route(netlink: Any, destination: str, protocol: int, metric: int) -> dict[str, Any]:
-    """The arguments of a route that makes ``destination`` local, for pyroute2."""
-    return {
-        "dst": destination,
-        "oif": netlink.link_lookup(ifname="lo")[0],
-        "table": LOCAL_TABLE,
-        "type": LOCAL_ROUTE,
-        "scope": HOST_SCOPE,
-        "proto": protocol,
-        "priority": metric,
-    }
+    wanted, existing = set(destinations), read_marked_routes(protocol, metric)
+    kind = RTN_LOCAL if interface == "lo" else RTN_UNICAST
+    # Additions come first, so that an address stays local while a route for its whole range is replaced.
+    changes = [("add", text, kind, socket.if_nametoindex(interface)) for text in wanted - existing.keys()]
+    if not keep_others:
+        changes += [
+            ("del", text, existing[text].type, existing[text].interface_index) for text in existing.keys() - wanted
+        ]
+    if not changes:
+        return
+    with IPRoute() as netlink:
+        change_route = partial(netlink.route, table=LOCAL_TABLE, proto=protocol, priority=metric)
+        for verb, destination, kind, index in changes:
+            try:
+                change_route(verb, dst=destination, type=kind, oif=index, scope=SCOPES[kind])
+            except NetlinkError as error:
+                if error.code not in (errno.EEXIST, errno.ESRCH):  # A worker process may have made the same change.
+                    raise OSError(error.code, f"route of {destination}: {error}") from error

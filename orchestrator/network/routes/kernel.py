@@ -13,13 +13,15 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.process.bridge import IFF_UP, add_ipv6
 from orchestrator.kubelet.runtime.process.firewall import allow_cluster_machines
+from orchestrator.machine_network.netlink import (
+    MACHINES_PROTOCOL,
+    read_marked_routes,
+)
 from orchestrator.network.routes.plan import Machine, Routes, tunnel_link_local_address, tunnel_mac_address
 
 if TYPE_CHECKING:
     from pyroute2 import IPRoute
 
-ROUTE_PROTOCOL = 191
-"""A number that no routing daemon uses. It marks the routes to other machines."""
 HEADER_BYTES = 50
 """The number of bytes that a tunnel adds to each packet."""
 TUNNEL_PORT = 4789
@@ -93,16 +95,16 @@ class KernelRoutes:
                 raise OSError(firewall_error)
 
     def _replace_routes(self, netlink: IPRoute, wanted: Routes) -> None:
-        installed = self._list_installed_routes(netlink)
+        installed = read_marked_routes(MACHINES_PROTOCOL, self._metric)
         tunnelled = {machine: _is_behind_router(netlink, machine) for machine in set(wanted.values())}
         for network in installed.keys() - wanted.keys():
-            netlink.route("del", dst=network, proto=ROUTE_PROTOCOL, priority=self._metric)
+            netlink.route("del", dst=network, proto=MACHINES_PROTOCOL, priority=self._metric)
         tunnel_peer = next(
             (machine for network, machine in wanted.items() if tunnelled[machine] or ":" in network), None
         )
         tunnel_index = 0 if tunnel_peer is None else self._open_tunnel(netlink, tunnel_peer)
         for network, machine in wanted.items():
-            route: dict[str, Any] = {"dst": network, "proto": ROUTE_PROTOCOL, "priority": self._metric}
+            route: dict[str, Any] = {"dst": network, "proto": MACHINES_PROTOCOL, "priority": self._metric}
             if tunnelled[machine] or ":" in network:
                 gateway = tunnel_link_local_address(machine.pod_cidr) if ":" in network else network.partition("/")[0]
                 mac = tunnel_mac_address(machine.pod_cidr)
@@ -118,20 +120,11 @@ class KernelRoutes:
                 route |= {"gateway": gateway, "oif": tunnel_index, "flags": 0 if ":" in network else RTNH_F_ONLINK}
             else:
                 route["gateway"] = machine.address
-            if installed.get(network) != route["gateway"]:
+            if network not in installed or installed[network].gateway != route["gateway"]:
                 netlink.route("replace", **route)
         if tunnel_peer is None:
             for index in netlink.link_lookup(ifname=self._tunnel):
                 netlink.link("del", index=index)
-
-    def _list_installed_routes(self, netlink: IPRoute) -> dict[str, str]:
-        """The gateway of each network."""
-        return {
-            f"{route.get_attr('RTA_DST')}/{route['dst_len']}": route.get_attr("RTA_GATEWAY")
-            for family in (socket.AF_INET, socket.AF_INET6)
-            for route in netlink.get_routes(family=family)
-            if route["proto"] == ROUTE_PROTOCOL and route.get_attr("RTA_PRIORITY") == self._metric
-        }
 
     def _open_tunnel(self, netlink: IPRoute, peer: Machine) -> int:
         """Set up the VXLAN interface and return its index.

@@ -10,6 +10,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.members.ranges import RangePlanner
 from orchestrator.cluster.members.roster import read_roster, update_roster
 from orchestrator.cluster.network.machine_ranges import MachineRanges
+from orchestrator.machine_network.usage import Usage, UsedNetwork
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 
@@ -35,12 +36,14 @@ async def test_members_with_equal_settings_that_start_together_get_different_ran
 
 def test_a_member_keeps_the_range_in_which_its_pods_run():
     running_pods = ip_network("10.243.16.0/20")
-    roster = build_planner(1, MachineRanges((running_pods,), pods=running_pods)).add_ranges({})
+    roster = build_planner(
+        1, MachineRanges((UsedNetwork(running_pods, Usage.RESERVED),), pods=running_pods)
+    ).add_ranges({})
     assert roster[1].pod_ranges == (str(running_pods),)
 
 
 def test_ranges_of_joined_nodes_and_routes_of_the_machine_are_avoided():
-    machine = MachineRanges(routed=(ip_network("10.255.240.0/24"),))
+    machine = MachineRanges(used=(UsedNetwork(ip_network("10.255.240.0/24")),))
     roster = build_planner(1, machine, [ip_network("10.255.224.0/20")]).add_ranges({})
     assert roster[1].pod_ranges == ("10.255.208.0/20",)
 
@@ -51,3 +54,11 @@ def test_a_successor_does_not_take_the_range_of_a_removed_member():
         roster = build_planner(member).add_ranges(roster)
     removed = roster.pop(1)
     assert build_planner(4).add_ranges(roster)[4].pod_ranges != removed.pod_ranges
+
+
+def test_a_stopped_member_gives_up_a_range_that_its_machine_now_reaches():
+    roster = build_planner(1).add_ranges({})
+    machine = MachineRanges(used=(UsedNetwork(ip_network(roster[1].pod_ranges[0])),))
+    moved = build_planner(1, machine).add_ranges(roster)[1]
+    assert moved.pod_ranges != roster[1].pod_ranges
+    assert moved.node_ranges == roster[1].node_ranges

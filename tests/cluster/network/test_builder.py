@@ -13,31 +13,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host import addresses
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, derive_ipv6_subnet
-from orchestrator.cluster.network.node_addresses import POOL, NodeAddresses
-from orchestrator.network.proxy.addresses import ROUTE_PROTOCOL, replace_routes
-
-
-class FakeRoute(dict[str, Any]):
-    def get_attr(self, name: str) -> Any:
-        return self.get({"RTA_DST": "dst", "RTA_PRIORITY": "priority"}[name])
-
-
-class FakeNetlink:
-    """The kernel's table of local routes."""
-
-    def __init__(self) -> None:
-        self.routes: list[FakeRoute] = []
-
-    def link_lookup(self, ifname: str) -> list[int]:
-        return [1]
-
-    def get_routes(self, family: int, table: int | None = None) -> list[FakeRoute]:
-        return self.routes
-
-    def route(self, verb: str, dst: str, **attributes: Any) -> None:
-        address, _, length = dst.partition("/")
-        route = FakeRoute(dst=address, dst_len=int(length), **attributes)
-        self.routes.remove(route) if verb == "del" else self.routes.append(route)
+from orchestrator.cluster.network.node_addresses import NodeAddresses
 
 
 def make_network(folder: Path, **settings: Any) -> ClusterNetwork:
@@ -59,34 +35,6 @@ def test_nodes_of_a_member_are_counted_from_its_own_first(tmp_path: Path) -> Non
 def test_without_a_network_all_nodes_have_the_loopback_address(tmp_path: Path) -> None:
     network = ClusterNetwork(ClusterConfig(data_dir=tmp_path, runtime="docker", nodes=2))
     assert network.get_node_address("node-2") == "127.0.0.1"
-
-
-def test_a_data_directory_finds_its_network_again() -> None:
-    kernel = FakeNetlink()
-    first = NodeAddresses("/one")._add_local_route(kernel)
-    assert first.subnet_of(POOL)
-    assert NodeAddresses("/one")._add_local_route(kernel) == first
-    assert len(kernel.routes) == 1
-
-
-def test_a_network_in_use_is_not_taken_and_not_released() -> None:
-    kernel = FakeNetlink()
-    free = NodeAddresses("/one")._add_local_route(FakeNetlink())
-    kernel.routes.append(FakeRoute(dst=str(free[0]), dst_len=24, proto=2))
-    taken = NodeAddresses("/one")._add_local_route(kernel)
-    assert not taken.overlaps(ipaddress.IPv4Network(f"{free[0]}/24"))
-    NodeAddresses("/two")._add_local_route(kernel)
-    NodeAddresses("/one")._remove_local_route(kernel)
-    assert [route["proto"] for route in kernel.routes] == [2, 192]
-
-
-def test_a_cluster_that_stops_leaves_the_range_to_the_others() -> None:
-    kernel = FakeNetlink()
-    for number in (1, 2, 1):
-        replace_routes(kernel, ROUTE_PROTOCOL, number, "10.96.0.0/12")
-    assert len(kernel.routes) == 2
-    replace_routes(kernel, ROUTE_PROTOCOL, 1)
-    assert [route["priority"] for route in kernel.routes] == [2]
 
 
 @pytest.mark.parametrize(
@@ -112,12 +60,14 @@ def test_node_ports_answer_by_ipv6_too(
     assert network.list_external_ipv6() == ("::1", *others, "fd00::1")
 
 
-class FakeLoopback(FakeNetlink):
+class FakeLoopback:
     """The addresses of the loopback interface."""
 
     def __init__(self, *addresses: str) -> None:
-        super().__init__()
         self.held = set(addresses)
+
+    def link_lookup(self, ifname: str) -> list[int]:
+        return [1]
 
     def get_addr(self, family: int, index: int) -> list[Any]:
         return [SimpleNamespace(get_attr=lambda name, address=address: address) for address in self.held]

@@ -18,8 +18,9 @@ import pytest
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network.engine_range import parse_used_ranges
-from orchestrator.cluster.network.service_range import CONTAINER_POOL, assign_service_range, uses_network_container
+from orchestrator.cluster.network.service_range import assign_service_range, uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
+from orchestrator.machine_network.usage import UsedNetwork
 
 
 @pytest.fixture
@@ -56,7 +57,7 @@ def delete_stored_range(folder: Path) -> None:
 def test_the_range_avoids_the_networks_of_others_but_not_the_own_one(answers: dict[str, Any], tmp_path: Path) -> None:
     first = assign_range(tmp_path)
     whole = IPv4Network(first.service_cidr).supernet()
-    assert whole.subnet_of(CONTAINER_POOL)
+    assert whole.subnet_of(IPv4Network("10.160.0.0/11"))
     assert uses_network_container(first)
     answers["/networks"].append(network("other", whole))
     assert assign_range(tmp_path) == first, "it is kept"
@@ -86,7 +87,7 @@ def test_a_configured_range_needs_a_free_neighbour_for_pods(answers: dict[str, A
 
 
 def test_routes_of_the_machine_count_as_used() -> None:
-    routes = "header\neth0 00000000 010200C0 0003 0 0 0 00000000\ntun0 0000A00A 00000000 0001 0 0 0 0000FFFF\n"
+    routes = [UsedNetwork(IPv4Network("10.160.0.0/16"))]
     ranges = parse_used_ranges([], routes, "own")
     assert not ranges.is_free(IPv4Network("10.160.64.0/18"))
     assert ranges.is_free(IPv4Network("10.161.0.0/18"))

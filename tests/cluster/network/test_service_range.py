@@ -10,11 +10,15 @@ import pytest
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.network.service_range import (
-    ALTERNATIVE_POOL,
     DEFAULT_RANGE,
     assign_service_range,
     is_local_address,
 )
+from orchestrator.machine_network.usage import UsedNetwork
+
+
+def using(*networks):
+    return lambda: [UsedNetwork(ipaddress.IPv4Network(text), interface="eth0") for text in networks]
 
 
 def make_config(folder: Path) -> ClusterConfig:
@@ -22,17 +26,17 @@ def make_config(folder: Path) -> ClusterConfig:
 
 
 def test_the_first_cluster_has_the_default_range(tmp_path: Path) -> None:
-    assert assign_service_range(make_config(tmp_path), lambda address: False).service_cidr == DEFAULT_RANGE
+    assert assign_service_range(make_config(tmp_path), using()).service_cidr == DEFAULT_RANGE
 
 
 def test_the_second_cluster_has_another_range_and_keeps_it(tmp_path: Path) -> None:
-    first = assign_service_range(make_config(tmp_path / "a"), {"10.96.0.1"}.__contains__).service_cidr
-    assert ipaddress.IPv4Network(first).subnet_of(ALTERNATIVE_POOL)
-    assert assign_service_range(make_config(tmp_path / "a"), lambda address: False).service_cidr == first
+    first = assign_service_range(make_config(tmp_path / "a"), using("10.96.0.1")).service_cidr
+    assert ipaddress.IPv4Network(first).subnet_of(ipaddress.IPv4Network("10.80.0.0/12"))
+    assert assign_service_range(make_config(tmp_path / "a"), using()).service_cidr == first
     # A cluster that would choose the same one takes the next.
     taken = {"10.96.0.1", str(ipaddress.IPv4Network(first)[1])}
     (tmp_path / "a" / "service-range").unlink()
-    assert assign_service_range(make_config(tmp_path / "a"), taken.__contains__).service_cidr not in (
+    assert assign_service_range(make_config(tmp_path / "a"), using(*taken)).service_cidr not in (
         DEFAULT_RANGE,
         first,
     )
@@ -40,11 +44,16 @@ def test_the_second_cluster_has_another_range_and_keeps_it(tmp_path: Path) -> No
 
 def test_a_configured_range_and_that_of_existing_data_stay(tmp_path: Path) -> None:
     own = replace(make_config(tmp_path), service_cidr="10.50.0.0/16")
-    assert assign_service_range(own, lambda address: True) == own
+    assert assign_service_range(own, using("10.64.0.0/10", "172.16.0.0/16", "198.18.0.0/15")) == own
     member = replace(make_config(tmp_path), member=1, members={1: "tcp://127.0.0.1:7001"})
-    assert assign_service_range(member, lambda address: True) == member
+    assert assign_service_range(member, using("10.64.0.0/10", "172.16.0.0/16", "198.18.0.0/15")) == member
     (tmp_path / "store").mkdir()
-    assert assign_service_range(make_config(tmp_path), lambda address: True).service_cidr == DEFAULT_RANGE
+    assert (
+        assign_service_range(
+            make_config(tmp_path), using("10.64.0.0/10", "172.16.0.0/16", "198.18.0.0/15")
+        ).service_cidr
+        == DEFAULT_RANGE
+    )
 
 
 def test_a_daemon_that_may_not_change_routes_uses_loopback_addresses(tmp_path: Path) -> None:
@@ -61,7 +70,7 @@ def test_a_daemon_that_may_not_change_routes_uses_loopback_addresses(tmp_path: P
 
 def test_without_a_free_range_the_error_names_the_setting(tmp_path: Path) -> None:
     with pytest.raises(StartError, match="set serviceCIDR"):
-        assign_service_range(make_config(tmp_path), lambda address: True)
+        assign_service_range(make_config(tmp_path), using("10.64.0.0/10", "172.16.0.0/16", "198.18.0.0/15"))
 
 
 def test_only_addresses_of_this_machine_are_local() -> None:
@@ -74,3 +83,17 @@ def test_a_damaged_range_file_is_named(tmp_path, content):
     (tmp_path / "service-range").write_bytes(content)
     with pytest.raises(StartError, match="service-range is damaged"):
         assign_service_range(make_config(tmp_path))
+
+
+@pytest.mark.parametrize("setting", ["service_cidr", "pod_cidr"])
+def test_only_a_new_cluster_refuses_a_configured_range_that_hides_the_local_network(tmp_path, setting):
+    config = replace(make_config(tmp_path), **{setting: "10.50.0.0/16"})
+    with pytest.raises(StartError, match=r"CIDR 10.50.0.0/16 overlaps this machine's network 10.50.0.0/24 on eth0"):
+        assign_service_range(config, using("10.50.0.0/24"))
+    (tmp_path / "store").mkdir()
+    assert assign_service_range(config, using("10.50.0.0/24")) == config
+
+
+def test_existing_members_of_one_machine_keep_the_default_range(tmp_path):
+    (tmp_path / "member-2" / "store").mkdir(parents=True)
+    assert assign_service_range(make_config(tmp_path), using("10.100.0.0/24")).service_cidr == DEFAULT_RANGE

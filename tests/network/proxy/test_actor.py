@@ -75,7 +75,7 @@ class RecordingAddresses(LoopbackAddresses):
         super().__init__()
         self.changes: list[set[str]] = []
 
-    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+    async def set_addresses(self, addresses: Collection[str]) -> None:
         self.changes.append(set(addresses))
 
 
@@ -264,7 +264,7 @@ async def test_the_address_of_a_finished_pod_belongs_to_the_node_of_its_next_pod
 
 async def test_work_that_keeps_failing_is_reported_until_it_succeeds() -> None:
     class FailingAddresses(LoopbackAddresses):
-        async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+        async def set_addresses(self, addresses: Collection[str]) -> None:
             if installer.problem:
                 raise OSError("not permitted")
 

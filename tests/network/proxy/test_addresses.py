@@ -17,7 +17,7 @@ class RecordingAddresses(LoopbackAddresses):
         super().__init__()
         self.included: list[set[str]] = []
 
-    async def set_extra_addresses(self, addresses: Collection[str]) -> None:
+    async def set_addresses(self, addresses: Collection[str]) -> None:
         self.included.append(set(addresses))
 
 

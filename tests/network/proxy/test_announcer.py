@@ -9,7 +9,7 @@ import pytest
 TAKE_OVER = """
 import asyncio
 from orchestrator.network.proxy.addresses import RoutedAddresses
-asyncio.run(RoutedAddresses().set_extra_addresses(["192.168.77.50"]))
+asyncio.run(RoutedAddresses().set_addresses(["192.168.77.50"]))
 """
 SCRIPT = """
 mount -t tmpfs tmpfs /run; ip link set lo up; ip netns add client

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.bridge import choose_pod_range, find_pod_mtu
 from orchestrator.kubelet.runtime.process.firewall import allow_egress, allow_service_clients, has_service_client_rules
 from orchestrator.private_files import write_private_file
 
@@ -59,7 +60,7 @@ def write_configuration(folders: CniFolders, ipv6: ipaddress.IPv6Network | None 
             searched = ", ".join(map(str, folders.programs))
             text = f"expected the CNI plugins {', '.join(missing)} in {searched}; Debian has them in "
             raise RuntimeFailure("NetworkNotReady", f"{text}containernetworking-plugins")
-        network = _read_subnet(existing[0].read_text()) if existing else _find_free_network(str(folder))
+        network = _read_subnet(existing[0].read_text()) if existing else choose_pod_range(str(folder))
         extra = [name for name in OPTIONAL_PLUGINS if _is_installed(folders, name)]
         folder.mkdir(parents=True, exist_ok=True)
         configuration = build_configuration(str(folder), network, extra, ipv6)
@@ -143,18 +144,5 @@ def _read_subnet(text: str) -> ipaddress.IPv4Network:
 def _find_mtu() -> int:
     from pyroute2 import IPRoute
 
-    from orchestrator.kubelet.runtime.process.bridge import find_pod_mtu
-
     with IPRoute() as netlink:
         return find_pod_mtu(netlink)
-
-
-def _find_free_network(owner: str) -> ipaddress.IPv4Network:
-    from pyroute2 import IPRoute
-
-    from orchestrator.kubelet.runtime.process.bridge import POD_NETWORK_POOL, PREFIX_LENGTH, find_free_network
-
-    with IPRoute() as netlink:
-        return find_free_network(
-            netlink, POD_NETWORK_POOL, PREFIX_LENGTH, int(hashlib.sha256(owner.encode()).hexdigest()[:8], 16)
-        )

@@ -7,7 +7,6 @@ the pods in it.
 from __future__ import annotations
 
 import asyncio
-import hashlib
 import ipaddress
 import socket
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -15,7 +14,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from actors.log import Log
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.bridge import IFA_F_NODAD
+from orchestrator.kubelet.runtime.process.bridge import IFA_F_NODAD, choose_pod_range
 from orchestrator.kubelet.runtime.process.firewall import allow_egress, allow_service_clients, remove_egress
 
 if TYPE_CHECKING:
@@ -182,15 +181,8 @@ def skip_duplicate_address_detection(netlink: Any, bridge: str, network: ipaddre
 
 
 def _find_free_range(owner: str) -> ipaddress.IPv4Network:
-    """A range to which this machine has no route. Raises ``RuntimeFailure``."""
-    from pyroute2 import IPRoute
-
-    from orchestrator.kubelet.runtime.process.bridge import POD_NETWORK_POOL, PREFIX_LENGTH, find_free_network
-
+    """Raises ``RuntimeFailure``."""
     try:
-        with IPRoute() as netlink:
-            return find_free_network(
-                netlink, POD_NETWORK_POOL, PREFIX_LENGTH, int(hashlib.sha256(owner.encode()).hexdigest()[:8], 16)
-            )
+        return choose_pod_range(owner)
     except OSError as failure:
         raise RuntimeFailure("NetworkFailed", str(failure)) from failure

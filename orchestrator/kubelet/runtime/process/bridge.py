@@ -24,13 +24,21 @@ from actors.log import Log
 from orchestrator.kubelet.runtime.process import firewall
 from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
+from orchestrator.machine_network.netlink import (
+    MAIN_TABLE,
+    read_routes,
+)
+from orchestrator.machine_network.ranges import (
+    POD_POOLS,
+    choose_range,
+    derive_owner_number,
+    list_candidates,
+)
+from orchestrator.machine_network.usage import MIN_PREFIX_LENGTH, read_used_networks
 
 if TYPE_CHECKING:
     from pyroute2 import IPRoute
 
-POD_NETWORK_POOL = ipaddress.IPv4Network("10.240.0.0/12")
-"""Each data directory takes one network from this range: there are 256 with 4,094 addresses each."""
-PREFIX_LENGTH = 20
 INTERFACE = "eth0"
 ETHERNET_MTU = 1500
 MIN_IPV6_MTU = 1280
@@ -64,7 +72,7 @@ def format_bridge_name(owner: str) -> str:
 class BridgeNetwork:
     """The pod network of one data directory: a bridge, and a network namespace for each pod.
 
-    If ``network`` is None, an unused network of ``POD_NETWORK_POOL`` is chosen, the same at each start if possible.
+    If ``network`` is None, an unused network of ``POD_POOLS`` is chosen, the same at each start if possible.
     ``ipv6`` is the IPv6 pod range of a dual-stack cluster.
     """
 
@@ -73,15 +81,15 @@ class BridgeNetwork:
     def __init__(
         self, owner: str, network: ipaddress.IPv4Network | None = None, ipv6: ipaddress.IPv6Network | None = None
     ) -> None:
-        digest = hashlib.sha256(owner.encode()).hexdigest()
+        self._owner = owner
         self.name = format_bridge_name(owner)
         self._wanted = network
         self.ipv6 = ipv6
-        self._number = int(digest[:8], 16)
+        self._number = derive_owner_number(owner)
         self._mtu = ETHERNET_MTU
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="netlink")
         """A separate thread for netlink calls, because it enters the namespaces of pods."""
-        self.addresses = AddressAllocator(network or POD_NETWORK_POOL)
+        self.addresses = AddressAllocator(network or ipaddress.IPv4Network(POD_POOLS[0].network))
         self._ports: set[str] = set()
         """The names of the interfaces that lead to pods."""
 
@@ -134,7 +142,7 @@ class BridgeNetwork:
             self._mtu = find_pod_mtu(netlink)
             indexes = netlink.link_lookup(ifname=self.name)
             network = self._wanted or (_interface_ipv4_network(netlink, indexes[0]) if indexes else None)
-            network = network or find_free_network(netlink, POD_NETWORK_POOL, PREFIX_LENGTH, self._number)
+            network = network or choose_pod_range(self._owner)
             if not indexes:
                 # Without its own MAC address a bridge takes that of a port. Whenever it changed, pods would have to
                 # resolve the gateway again.
@@ -155,9 +163,9 @@ class BridgeNetwork:
         for family, subnet in ((socket.AF_INET, network), (socket.AF_INET6, self.ipv6)):
             if subnet is None:
                 continue
-            routes = netlink.get_routes(family=family, oif=bridge)
-            if str(subnet) not in {f"{route.get_attr('RTA_DST')}/{route['dst_len']}" for route in routes}:
-                netlink.route("replace", dst=str(subnet), oif=bridge, scope="link")
+            routes = (route for route in read_routes(family) if route.table == MAIN_TABLE)
+            if (str(subnet), bridge) not in {(route.destination, route.interface_index) for route in routes}:
+                netlink.route("append", dst=str(subnet), oif=bridge, scope="link")
         ports_folder = INTERFACES_FOLDER / self.name / "brif"  # Much faster than parsing all interfaces from netlink.
         attached = set(os.listdir(ports_folder)) if ports_folder.is_dir() else self._ports
         indexes = {name: index for index, name in socket.if_nameindex()}
@@ -238,15 +246,9 @@ def _interface_networks(netlink: IPRoute, index: int) -> list[ipaddress.IPv4Netw
     return [network for network in networks if not network.is_link_local]
 
 
-def find_free_network(netlink: IPRoute, pool: ipaddress.IPv4Network, prefix: int, start: int) -> ipaddress.IPv4Network:
-    """A network of ``pool`` to which this machine has no route. The search begins at number ``start``."""
-    used = _routed_networks(netlink)
-    networks = list(pool.subnets(new_prefix=prefix))
-    for offset in range(len(networks)):
-        network = networks[(start + offset) % len(networks)]
-        if not any(network.overlaps(other) for other in used):
-            return network
-    raise OSError(errno.EADDRINUSE, f"expected a free network in {pool}, found routes to all of it")
+def choose_pod_range(owner: str) -> ipaddress.IPv4Network:
+    """A range that this machine does not use. Blocking. Raises ``OSError``."""
+    return choose_range(list_candidates(POD_POOLS, owner), read_used_networks())
 
 
 def find_pod_mtu(netlink: IPRoute) -> int:
@@ -254,20 +256,10 @@ def find_pod_mtu(netlink: IPRoute) -> int:
 
     With a larger MTU than the uplink, connections hang wherever a firewall drops ICMP, as in many VPNs and clouds.
     """
-    default_routes = [route for route in netlink.get_routes(family=socket.AF_INET) if not route["dst_len"]]
-    indexes = {route.get_attr("RTA_OIF") for route in default_routes} - {None}
+    default_routes = (route for route in read_routes() if int(route.destination.partition("/")[2]) < MIN_PREFIX_LENGTH)
+    indexes = {route.interface_index for route in default_routes} - {0}
     uplink_mtus = [link.get_attr("IFLA_MTU") for index in indexes for link in netlink.get_links(index)]
     return int(max(min([ETHERNET_MTU, *uplink_mtus]), MIN_IPV6_MTU))
-
-
-def _routed_networks(netlink: IPRoute) -> list[ipaddress.IPv4Network]:
-    """The networks to which this machine has routes, without the default route."""
-    networks = []
-    for route in netlink.get_routes(family=2):
-        destination = route.get_attr("RTA_DST")
-        if destination:
-            networks.append(ipaddress.IPv4Network(f"{destination}/{route['dst_len']}", strict=False))
-    return networks
 
 
 def format_resolv_conf(config: SandboxConfig) -> str:

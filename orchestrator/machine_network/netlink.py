@@ -1,0 +1,111 @@
+"""Reads the kernel's routes, routing rules and addresses (rtnetlink(7)). Needs no privileges. Raises ``OSError``.
+
+Each Service has a route, and the routes are read after every change of the network. pyroute2, which Podium uses for
+writing, is too slow for that.
+"""
+
+from __future__ import annotations
+
+import errno
+import os
+import socket
+import struct
+import sys
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+from typing import NamedTuple
+
+MESSAGE_HEADER, ATTRIBUTE_HEADER = struct.Struct("=IHHII"), struct.Struct("=HH")
+NLMSG_ERROR, NLMSG_DONE = 2, 3
+DUMP_FLAGS = 0x301
+"""NLM_F_REQUEST and NLM_F_DUMP."""
+RTM_GETADDR, RTM_GETROUTE, RTM_GETRULE = 22, 26, 34
+BODY_BYTES = {RTM_GETADDR: 8, RTM_GETROUTE: 12, RTM_GETRULE: 12}
+"""The sizes of ``ifaddrmsg``, ``rtmsg`` and ``fib_rule_hdr``. Each begins with the family and the prefix length."""
+RTA_DST, RTA_OIF, RTA_GATEWAY, RTA_PRIORITY = 1, 4, 5, 6
+IFA_ADDRESS = FRA_DST = 1
+RTN_UNICAST, RTN_LOCAL = 1, 2
+MAIN_TABLE, LOCAL_TABLE = 254, 255
+RECEIVE_BYTES = 65536
+
+MACHINES_PROTOCOL, NODES_PROTOCOL, SERVICES_PROTOCOL, PODS_PROTOCOL = PODIUM_PROTOCOLS = (191, 192, 193, 194)
+"""The protocol numbers that mark Podium's routes. No routing daemon uses them."""
+
+
+class Route(NamedTuple):
+    destination: str
+    table: int
+    """252 stands for all tables above 255."""
+    protocol: int
+    type: int
+    metric: int
+    interface_index: int
+    gateway: str
+
+
+def read_routes(family: socket.AddressFamily = socket.AF_INET) -> list[Route]:
+    """The routes of all tables."""
+    unspecified = bytes(4 if family == socket.AF_INET else 16)
+    return [
+        Route(
+            destination=f"{socket.inet_ntop(family, attributes.get(RTA_DST, unspecified))}/{body[1]}",
+            table=body[4],
+            protocol=body[5],
+            type=body[7],
+            metric=int.from_bytes(attributes.get(RTA_PRIORITY, b""), sys.byteorder),
+            interface_index=int.from_bytes(attributes.get(RTA_OIF, b""), sys.byteorder),
+            gateway=socket.inet_ntop(family, attributes[RTA_GATEWAY]) if RTA_GATEWAY in attributes else "",
+        )
+        for body, attributes in _dump_entries(RTM_GETROUTE, family)
+    ]
+
+
+def read_marked_routes(protocol: int, metric: int) -> dict[str, Route]:
+    """The routes of both IP families that have this protocol and metric, by destination."""
+    routes = (*read_routes(socket.AF_INET), *read_routes(socket.AF_INET6))
+    return {route.destination: route for route in routes if (route.protocol, route.metric) == (protocol, metric)}
+
+
+def read_rule_destinations() -> list[tuple[IPv4Network, int]]:
+    """The network and the table of each rule that selects packets by their destination."""
+    return [
+        (IPv4Network((attributes[FRA_DST], body[1]), strict=False), body[4])
+        for body, attributes in _dump_entries(RTM_GETRULE, socket.AF_INET)
+        if FRA_DST in attributes
+    ]
+
+
+def read_interface_networks() -> list[tuple[IPv4Network, int]]:
+    """The network and the interface index of each IPv4 address."""
+    return [
+        (IPv4Network((attributes[IFA_ADDRESS], body[1]), strict=False), int.from_bytes(body[4:], sys.byteorder))
+        for body, attributes in _dump_entries(RTM_GETADDR, socket.AF_INET)
+        if IFA_ADDRESS in attributes
+    ]
+
+
+def _dump_entries(request: int, family: int) -> Iterator[tuple[bytes, dict[int, bytes]]]:
+    """The fixed part and the attributes of each entry."""
+    if not hasattr(socket, "AF_NETLINK"):
+        raise OSError(errno.EAFNOSUPPORT, "only Linux has netlink")
+    size = BODY_BYTES[request]
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
+        header = MESSAGE_HEADER.pack(MESSAGE_HEADER.size + size, request, DUMP_FLAGS, 0, 0)
+        netlink.send(header + bytes([family]).ljust(size, b"\0"))
+        while True:
+            for message_type, payload in _split_records(netlink.recv(RECEIVE_BYTES), MESSAGE_HEADER):
+                if message_type in (NLMSG_DONE, NLMSG_ERROR):
+                    if code := -int.from_bytes(payload[:4], sys.byteorder, signed=True):
+                        raise OSError(code, os.strerror(code))
+                    return
+                if payload[0] == family:  # A kernel without IPv6 answers with the entries of all other families.
+                    yield payload[:size], dict(_split_records(payload[size:], ATTRIBUTE_HEADER))
+
+
+def _split_records(data: bytes, header: struct.Struct) -> Iterator[tuple[int, bytes]]:
+    """The type and the payload of each message or attribute. Both are aligned to four bytes."""
+    offset = 0
+    while offset < len(data):
+        length, record_type = header.unpack_from(data, offset)[:2]
+        yield record_type, data[offset + header.size : offset + length]
+        offset += (length + 3) & ~3
