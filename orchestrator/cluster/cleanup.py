@@ -63,17 +63,20 @@ async def _end_processes(directory: Path) -> None:
 
 async def release_network(directory: Path) -> None:
     """Remove a cluster's bridge, its routes and its firewall rules. Raises ``OSError``."""
+    from orchestrator.cluster.network.monitor import remove_pod_route
     from orchestrator.cluster.network.node_addresses import NodeAddresses
+    from orchestrator.cluster.network.pod_rules import remove_service_input_rules
     from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
-    from orchestrator.kubelet.runtime.process.firewall import disallow_services
+    from orchestrator.machine_network.usage import has_interface
     from orchestrator.network.proxy.addresses import RoutedAddresses
     from orchestrator.network.routes.kernel import KernelRoutes
 
     bridge = BridgeNetwork(str(directory))
-    if os.path.exists(f"/sys/class/net/{bridge.name}"):  # noqa: ASYNC240
-        await asyncio.to_thread(disallow_services, bridge.name, read_stored_ranges(directory))
+    if has_interface(bridge.name):
         await bridge.release(keep=False)
     if os.geteuid() == 0:
+        await asyncio.to_thread(remove_service_input_rules, directory)
+        await asyncio.to_thread(remove_pod_route, str(directory))
         await asyncio.to_thread(KernelRoutes(str(directory)).replace, {})
         await release_rules(directory)
         await RoutedAddresses(owner=str(directory)).release()

@@ -97,6 +97,7 @@ class ComponentFactory:
         self._make_http_server = make_http_server
         self.network = ClusterNetwork(config)
         self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
+        self.nodes.update_shared_config(machine_addresses=self.network.list_exposed_addresses())
         if self.network.contained is not None and self.nodes.runtime == "docker":
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
         self.kubelet_ports: dict[str, int] = {}

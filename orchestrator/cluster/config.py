@@ -64,14 +64,14 @@ class ClusterConfig:
     service_cidr: str = "10.96.0.0/12"
     """The range of ClusterIPs: one network, or an IPv4 and an IPv6 network separated by a comma (dual stack).
 
-    If another cluster on this machine uses the default range, the daemon takes a free network in 10.80.0.0/12. Without
+    If this machine or one of its clusters uses a part of the default range, a new cluster takes a free network. Without
     root, the daemon takes a network in 127.96.0.0/12, or on Docker in 10.160.0.0/11.
     """
     pod_cidr: str = ""
     """The range of pod addresses on the process and docker runtimes, with an optional second range for IPv6.
 
     By default, a daemon that runs as root chooses an unused network, and other process pods get loopback addresses. A
-    range in 127.0.0.0/8 always means loopback.
+    range in 127.0.0.0/8 always means loopback. Pods in Docker's default network keep that network's range.
     """
     load_balancer_addresses: str = ""
     """The IPv4 addresses at which other machines reach Services of type LoadBalancer.
@@ -152,6 +152,11 @@ class ClusterConfig:
     """The ``HOST:PORT`` of a registry for development images, which the daemon announces to Tilt and Skaffold."""
     dns: dict[str, dict[str, list[str]]] = field(default_factory=dict, kw_only=True)
     """Additions to cluster DNS: ``hosts`` maps names to addresses, and ``forward`` maps zones to name servers."""
+    expose_host_ports: bool | None = field(default=None, kw_only=True)
+    """Whether the first node's host ports also answer at the network address in ``listen``, which Ingresses then show.
+
+    The default is true, except in clusters that were created by a release without this setting.
+    """
 
     @property
     def workers(self) -> list[str]:
@@ -258,6 +263,7 @@ FIELDS_BY_YAML_NAME = {
     "kubeletPorts": "kubelet_ports",
     "registryMirrors": "registry_mirrors",
     "containerRuntimeEndpoint": "container_runtime_endpoint",
+    "exposeHostPorts": "expose_host_ports",
     "tlsSAN": "tls_names",
     "nodePrefix": "node_prefix",
     "localRegistry": "local_registry",
@@ -366,7 +372,7 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
         return parse_tls_names(value)
     if name == "joins":
         return bool(value)
-    if name in ("kubeletPorts", "faults"):
+    if name in ("kubeletPorts", "exposeHostPorts", "faults"):
         return expect_bool(name, value)
     if name == "history":
         return parse_history(value)
@@ -483,6 +489,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "serviceCIDR": config.service_cidr, "clusterDomain": config.cluster_domain, "place": config.place,
         **({"member": config.member, "members": config.members, "joins": config.joins} if config.member else {}),
         **({} if config.kubelet_ports is None else {"kubeletPorts": config.kubelet_ports}),
+        **({} if config.expose_host_ports is None else {"exposeHostPorts": config.expose_host_ports}),
         **({} if config.faults is None else {"faults": config.faults}),
         **{name: value for name, value in optional.items() if value},
     }  # fmt: skip

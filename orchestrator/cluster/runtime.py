@@ -60,6 +60,7 @@ from orchestrator.cluster.members import ranges
 from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
 from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.metrics import UsageCollector
+from orchestrator.cluster.network.machine_ranges import build_reached_networks_annotation
 from orchestrator.cluster.nodes.fleet import SimulatedNodeManager
 from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
 from orchestrator.cluster.placement import KUBELET_PREFIX, format_controller_part, format_worker_node_name
@@ -450,7 +451,8 @@ class ClusterRuntime:
         # The nodes of a restored member still have the address of the original machine, which "" replaces.
         has_address = self.config.machine_address or membership.read_restored_node_names(self.config.data_dir)
         address = {MACHINE_ADDRESS_ANNOTATION: self.config.machine_address} if has_address else {}
-        return {NETWORKS_ANNOTATION: ",".join(map(str, filter(None, networks))), **address}
+        reached = build_reached_networks_annotation() if bridge else {}
+        return {NETWORKS_ANNOTATION: ",".join(map(str, filter(None, networks))), **address, **reached}
 
     async def _start_router(self) -> None:
         """Start the actor that keeps the routes to other machines, unless it runs."""

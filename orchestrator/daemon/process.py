@@ -29,6 +29,7 @@ from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.host.ports import open_listener
 from orchestrator.cluster.host.privileges import may_change_network
+from orchestrator.cluster.network.exposure import resolve_host_port_exposure
 from orchestrator.cluster.network.service_range import RangeArbiter, assign_service_range
 from orchestrator.daemon.api_port import choose_port, save_port
 from orchestrator.daemon.datadir import (
@@ -132,7 +133,8 @@ def _resolve_config(config: ClusterConfig) -> ClusterConfig:
     """Return ``config`` with the member and the Service range of its data directory. Raises ``StartError``."""
     assert config.data_dir is not None
     neighbours = partial(list_other_data_dirs, config.data_dir)
-    return assign_service_range(resolve_member_config(config), is_available=RangeArbiter(neighbours).reserve)
+    config = assign_service_range(resolve_member_config(config), is_available=RangeArbiter(neighbours).reserve)
+    return resolve_host_port_exposure(config)
 
 
 def report_start_failure(command: str, error: Exception, data_dir: Path, ready_fd: int | None) -> None:

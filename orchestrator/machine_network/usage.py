@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import re
 import socket
 from collections.abc import Iterator
@@ -80,3 +81,23 @@ def _read_nameservers() -> Iterator[UsedNetwork]:
         for address in re.findall(r"^nameserver\s+([\d.]+)", path.read_text(errors="replace"), re.MULTILINE):
             with suppress(ValueError):
                 yield UsedNetwork(IPv4Network(address), Usage.RESERVED)
+
+
+def is_local_address(address: str) -> bool:
+    """Whether this machine can bind ``address``."""
+    with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            probe.bind((address, 0))
+        except OSError as error:
+            if error.errno == errno.EADDRNOTAVAIL:
+                return False
+            raise
+    return True
+
+
+def has_interface(name: str) -> bool:
+    """Asks the kernel, because ``/sys/class/net`` may show another network namespace."""
+    try:
+        return bool(socket.if_nametoindex(name))
+    except OSError:
+        return False

@@ -5,7 +5,7 @@ from typing import Any
 
 from orchestrator.client.kinds import NODES
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION
-from orchestrator.controllers.nodes.pod_ranges import derive_ipv6_range
+from orchestrator.controllers.nodes.pod_ranges import Network, derive_ipv6_range, find_free_range
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 
 
@@ -65,3 +65,9 @@ def test_each_range_has_an_ipv6_range_of_its_own() -> None:
     pool, ipv4_ranges = IPv6Network("fd00:1:2:100::/56"), list(IPv4Network("10.240.0.0/12").subnets(new_prefix=20))
     derived = [derive_ipv6_range(ipv4_range, pool) for ipv4_range in ipv4_ranges]
     assert derived == list(pool.subnets(new_prefix=64))
+
+
+def test_a_range_avoids_the_networks_of_machines_unless_they_cover_the_pool():
+    used = [Network("10.240.0.0/20")]
+    assert find_free_range(used, [Network("10.240.0.0/16")]) == Network("10.241.0.0/20")
+    assert find_free_range(used, [Network("10.128.0.0/9")]) == Network("10.240.16.0/20")

@@ -36,8 +36,9 @@ CHECKED_SEPARATELY = ["podCIDR", "containerRuntimeEndpoint", "member"]
 """The settings whose refusal needs running pods or a member. Each has a test below."""
 APPLIED = {
     "": """
-        backup behaviours dataDir dns etcd faults history images ingress ingressAllowedNetworks joins kubeletPorts
-        listen loadBalancerAddresses localRegistry manifests members name nodes place registryMirrors scheduler tlsSAN
+        backup behaviours dataDir dns etcd exposeHostPorts faults history images ingress ingressAllowedNetworks joins
+        kubeletPorts listen loadBalancerAddresses localRegistry manifests members name nodes place registryMirrors
+        scheduler tlsSAN
     """,
     "apiserver.": """
         admission-control-config-file anonymous-auth audit-log-compress audit-log-maxage audit-log-maxbackup

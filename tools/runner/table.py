@@ -67,6 +67,8 @@ STEPS = [
         Part("other", "ci", "."),
         Part("addons", "full", "e2e/test_cluster_dns.py e2e/test_log_collectors.py"),
         Part("ingress", "full", "e2e/test_traefik.py e2e/test_built_in_classes.py"),
+        Part("hosts", "full", "e2e/hosts/test_other_hosts.py"),
+        Part("host-changes", "full", "e2e/hosts/test_changes.py"),
         Part("shutdown", "full", "e2e/test_down.py"),
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),

@@ -6,6 +6,7 @@ import msgspec
 
 from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cluster.membership import NODE_NAMES_FILE
+from orchestrator.cluster.network.exposure import EXPOSURE_FILE
 from orchestrator.cluster.network.service_range import RANGE_FILE
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
 from orchestrator.daemon.runtime_choice import RUNTIME_FILE
@@ -21,6 +22,7 @@ CLUSTER_PATHS = (
     "seccomp",
     NODE_NAMES_FILE,
     RUNTIME_FILE,
+    EXPOSURE_FILE,
     RANGE_FILE,
     f"{NETWORK_DIRECTORY}/{RANGE_FILE}",
 )

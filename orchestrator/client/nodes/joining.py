@@ -33,6 +33,8 @@ NETWORKS_ANNOTATION = "podium.dev/networks"
 """Annotation of a Node: the address ranges that are reached through its machine, separated by commas."""
 MACHINE_ADDRESS_ANNOTATION = "podium.dev/machine-address"
 """Annotation of a member's Node: the address of the machine behind which the networks are. Nodes cannot set it."""
+REACHED_NETWORKS_ANNOTATION = "podium.dev/reached-networks"
+"""The networks in ``POD_POOL`` in which the machine of a node reaches other hosts, separated by commas."""
 POD_POOL = "10.240.0.0/12"
 POD_PREFIX = 20
 """The prefix length of the pod network that each machine gets from the pod address range."""

@@ -4,5 +4,6 @@ In reading order: ``builder`` (creates the proxy, DNS and routers), ``service_ra
 ``node_addresses`` (choose addresses), ``network_container`` and ``engine_range`` (Docker without root), ``routes`` (to
 other machines), ``machine_ranges`` (the ranges that this machine uses), ``nftables_rules``, ``pod_rules`` (what is
 restored for each runtime), ``degradations`` (why pods reach no Services), ``cleanup`` (after killed clusters),
+``monitor`` (follows VPNs and firewalls, with ``conflicts`` and ``foreign_firewall``), ``exposure`` (of host ports),
 ``dns_settings`` (the setting ``dns``).
 """

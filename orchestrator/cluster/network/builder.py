@@ -356,7 +356,7 @@ class ClusterNetwork:
 
         A worker process passes no ``list_pod_steps``, and restores only what its proxy has added.
         """
-        if not self._has_real_nodes or not self._config.kernel:
+        if not self._has_real_nodes or not (self._config.kernel or self.contained):
             return None
 
         def list_steps() -> Iterator[RestoreStep]:
@@ -386,7 +386,9 @@ class ClusterNetwork:
         """The factory of the Ingress router, which listens at the same addresses as NodePorts."""
         if not self._has_real_nodes:
             return None
-        addresses = self.list_external_addresses() + self.list_external_ipv6()
+        # The status of an Ingress shows the first address of each IP family.
+        addresses = (*self.list_exposed_addresses(), *self.list_external_addresses(), *self.list_external_ipv6())
+        addresses = tuple(dict.fromkeys(addresses))
 
         def create_router() -> IngressRouter:
             from orchestrator.network.ingress.router import IngressRouter
@@ -433,6 +435,16 @@ class ClusterNetwork:
 
     def _list_custom_hosts(self) -> dict[str, list[str]]:
         return {MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})}
+
+    def list_exposed_addresses(self) -> tuple[str, ...]:
+        """The machine's addresses at which host ports answer, and which Ingresses show."""
+        config = self._config
+        # The user of a daemon in a container reaches its ports only at 127.0.0.1.
+        if not config.expose_host_ports or OUTER_MACHINE_VARIABLE in os.environ:
+            return ()
+        has_ipv6 = config.service_ipv6 is not None and listens_on_all_addresses(config)
+        candidates = get_advertise_address(config), addresses.find_external_ipv6_address() if has_ipv6 else ""
+        return tuple(address for address in candidates if address and not addresses.is_loopback_host(address))
 
     def list_external_addresses(self) -> tuple[str, ...]:
         """The addresses at which NodePorts and Ingresses listen: loopback, the API server's, and each node's."""

@@ -14,13 +14,13 @@ from functools import cached_property
 from actors import System
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.network.service_range import is_local_address
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 from orchestrator.kubelet.runtime.docker.network_container import NetworkContainer, NetworkContainerKeeper
 from orchestrator.kubelet.runtime.docker.pod_network import network_for_service_range
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.machine_network.usage import is_local_address
 from orchestrator.network.proxy.addresses import is_outside_range
 from orchestrator.network.routes.connection_redirect import ConnectionRedirector
 from orchestrator.network.routes.sockets import ContainerSockets

@@ -5,7 +5,6 @@ With shared addresses the pods of the second cluster would reach the API server 
 
 from __future__ import annotations
 
-import errno
 import ipaddress
 import socket
 from collections.abc import Callable, Iterable
@@ -215,15 +214,3 @@ def _is_udp_port_free(address: str, port: int) -> bool:
 def _save_range(path: Path, text: str) -> None:
     create_private_directory(path.parent)
     write_private_file(path, f"{text}\n".encode(), mode=0o644)
-
-
-def is_local_address(address: str) -> bool:
-    """Whether this machine can bind ``address``."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        try:
-            probe.bind((address, 0))
-        except OSError as error:
-            if error.errno == errno.EADDRNOTAVAIL:
-                return False
-            raise
-    return True

@@ -5,15 +5,24 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Iterator
+from contextlib import suppress
 from typing import Any
 
 from orchestrator.client.kinds import NODES
-from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION, NETWORKS_ANNOTATION, POD_POOL, POD_PREFIX
+from orchestrator.client.nodes.joining import (
+    KUBELET_AUTHORITY_ANNOTATION,
+    NETWORKS_ANNOTATION,
+    POD_POOL,
+    POD_PREFIX,
+    REACHED_NETWORKS_ANNOTATION,
+)
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.machine_network.ranges import Pool, choose_range
+from orchestrator.machine_network.usage import Usage, UsedNetwork
 
 Network = ipaddress.IPv4Network
 RANGES_KEYS = ("ranges",)
@@ -34,11 +43,23 @@ def iter_used_networks(node: View) -> Iterator[Network]:
             yield Network(text, strict=False)
 
 
-def find_free_range(used: Iterable[Network]) -> Network | None:
-    """The first range that overlaps no used one."""
-    used_ranges = list(used)
-    pool = Network(POD_POOL).subnets(new_prefix=POD_PREFIX)
-    return next((candidate for candidate in pool if not any(candidate.overlaps(other) for other in used_ranges)), None)
+def iter_reached_networks(node: View) -> Iterator[Network]:
+    """The networks in which a node's machine reaches other hosts."""
+    for text in (node.annotations.get(REACHED_NETWORKS_ANNOTATION) or "").split(","):
+        with suppress(ValueError):
+            yield Network(text)
+
+
+def find_free_range(used: Iterable[Network], reached: Iterable[Network] = ()) -> Network | None:
+    """The first range that overlaps no used range and, if possible, no ``reached`` network.
+
+    The networks of one machine must not keep all other machines from joining.
+    """
+    avoided = [*map(UsedNetwork, used), *(UsedNetwork(network, Usage.SUMMARY) for network in reached)]
+    try:
+        return choose_range(Pool(POD_POOL, POD_PREFIX).list_ranges(), avoided)
+    except OSError:
+        return None
 
 
 def derive_ipv6_range(first: Network, pool: ipaddress.IPv6Network) -> ipaddress.IPv6Network:
@@ -68,9 +89,10 @@ class NodeIpamController(Controller, kind=NODES):
         if any(_has_unpublished_networks(node) for node in nodes):
             return requeue_after(RECHECK_SECONDS)
         used = [network for node in nodes for network in iter_used_networks(node)]
+        reached = {network for node in nodes for network in iter_reached_networks(node)}
         requests = []
         for node in waiting:
-            free_range = find_free_range(used)
+            free_range = find_free_range(used, reached)
             if free_range is None:
                 self.event(NODES, node, "CIDRNotAvailable", f"every range of {POD_POOL} is in use", warning=True)
                 continue

@@ -23,6 +23,7 @@ from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.client.recorder import WARNING, EventWriter, InvolvedObject
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.network.machine_ranges import build_reached_networks_annotation
 from orchestrator.cluster.network.routes import build_router_specs, release_routes
 from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 from orchestrator.cluster.placement import KUBELET_PREFIX
@@ -90,6 +91,7 @@ class JoinedNode:
         await self._check_membership()
         authority = self._load_or_create_ca()
         annotations = {KUBELET_AUTHORITY_ANNOTATION: authority.certificate.decode()}
+        annotations |= build_reached_networks_annotation()
         credentials = NodeCredentials(self._data_dir, self._transport, system.clock, annotations)
         self._membership = await register_and_await_cidr(
             self._client, self._data_dir, self._membership, annotations, system.clock

@@ -46,6 +46,7 @@ from orchestrator.kubelet.runtime.runtime import (
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points, resolve_sub_path
 from orchestrator.kubelet.volumes.volumes import FILE_VOLUME_TYPES, PodVolumes
+from orchestrator.machine_network.usage import is_local_address
 
 CONFIG_ERROR = "CreateContainerConfigError"
 SECCOMP_PROFILES = Path("/var/lib/kubelet/seccomp")
@@ -103,7 +104,8 @@ class ConfigBuilder:
         config = self._config
         # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
         # IPv4.
-        addresses = dict.fromkeys((config.address, *((LOOPBACK,) if config.first else ()), config.ipv6))
+        shared = (LOOPBACK, *filter(is_local_address, config.machine_addresses)) if config.first else ()
+        addresses = dict.fromkeys((config.address, *shared, config.ipv6))
         sandbox_config = build_sandbox_config(
             pod,
             obj["spec"],

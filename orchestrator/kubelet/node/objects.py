@@ -70,6 +70,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
     """The number of heartbeat slots that the cluster uses, counted from slot 0."""
     declared_features: tuple[str, ...] = DECLARED_FEATURES
     version: str = KUBELET_VERSION
+    machine_addresses: tuple[str, ...] = ()
+    """Further addresses at which the host ports of the ``first`` node listen."""
 
 
 def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:

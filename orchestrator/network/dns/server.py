@@ -45,6 +45,8 @@ DNS_LISTENER = BackgroundWork(
     "dns-listener",
     "cluster DNS does not answer",
     "stop the program that uses the port, or make it listen only at its own addresses (dnsmasq: bind-interfaces)",
+    min_failures=1,
+    min_seconds=0,
 )
 
 

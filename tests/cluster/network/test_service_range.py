@@ -12,9 +12,8 @@ from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.network.service_range import (
     DEFAULT_RANGE,
     assign_service_range,
-    is_local_address,
 )
-from orchestrator.machine_network.usage import UsedNetwork
+from orchestrator.machine_network.usage import UsedNetwork, is_local_address
 
 
 def using(*networks):

@@ -25,6 +25,7 @@ class CriNodeFactory(HostNodeFactory):
         from orchestrator.cluster.network.pod_rules import list_cri_steps
 
         yield from list_cri_steps(runtime for runtime, _ in self.runtimes)
+        yield from super().list_restore_steps()
 
     def _create_runtime(self, config: NodeConfig, folder: Path) -> NodeRuntime:
         if not is_installed():

@@ -23,15 +23,12 @@ from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, compute_owne
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, EngineSettings
 from orchestrator.kubelet.runtime.docker.engine_rules import EngineRules
-from orchestrator.kubelet.runtime.docker.pod_network import DockerNetwork, open_network, remove_network
+from orchestrator.kubelet.runtime.docker.pod_network import DOCKER_BRIDGE, DockerNetwork, open_network, remove_network
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
     from orchestrator.network.restorer import RestoreStep
-
-DOCKER_BRIDGE = "docker0"
-"""The interface of Docker's default network."""
 
 
 class DockerNodeFactory(HostNodeFactory):

@@ -6,9 +6,10 @@ import asyncio
 import ipaddress
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from actors import Clock
 from actors.log import Log
@@ -19,6 +20,8 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.membership import list_node_names
+from orchestrator.cluster.network.monitor import NETWORK_CHECK, NetworkMonitor, remove_pod_route
+from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.cluster.nodes.node_settings import open_static_manifests
 from orchestrator.cluster.nodes.pod_isolation import MemorySharing
 from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
@@ -47,10 +50,8 @@ from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
+from orchestrator.network.restorer import RestoreStep
 from orchestrator.private_files import create_private_directory
-
-if TYPE_CHECKING:
-    from orchestrator.network.restorer import RestoreStep
 
 PULLED_IMAGES_FILE = "pulled_images.json"
 """The file that lists pulled images. It is beside the nodes' directories; no node can have this name."""
@@ -86,6 +87,7 @@ class HostNodeFactory(ABC):
         self._degradations: list[Degradation] = []
         self._firewall_degradation: Degradation | None = None
         """A failure at the start, which is shown until the ``KernelRestorer`` takes over."""
+        self._monitor: NetworkMonitor | None = None
         self._pulled_images: PulledImages | None = None
 
     @abstractmethod
@@ -112,6 +114,10 @@ class HostNodeFactory(ABC):
 
     async def prepare(self) -> None:
         """Prepare what the nodes of this machine share."""
+        if self.config.kernel or uses_network_container(self.config):
+            self._monitor = NetworkMonitor(self.config, self._pod_interface)
+            with suppress(OSError):  # The ``KernelRestorer`` repeats the check and reports its failure.
+                await self._monitor.refresh()
         if not (self.config.kernel and self._pod_interface):
             return
         if error := await asyncio.to_thread(allow_services, self._pod_interface, self._service_ranges):
@@ -122,12 +128,15 @@ class HostNodeFactory(ABC):
         """The steps that put back the bridge and the firewall rules of the pods."""
         from orchestrator.cluster.network.pod_rules import build_service_input_step
 
-        if self._pod_interface:
+        if self._monitor is not None:
+            yield RestoreStep(NETWORK_CHECK, self._monitor.refresh)
+        if self.config.kernel and self._pod_interface:
             self._firewall_degradation = None
             yield build_service_input_step(self._pod_interface, self._service_ranges)
 
     def list_degradations(self) -> list[Degradation]:
-        return [*self._degradations, *filter(None, [self._firewall_degradation])]
+        conflicts = self._monitor.degradations if self._monitor else []
+        return [*self._degradations, *conflicts, *filter(None, [self._firewall_degradation])]
 
     def _report_degradation(self, problem: str, remedy: str) -> None:
         log.warning(problem, remedy=remedy)
@@ -141,6 +150,8 @@ class HostNodeFactory(ABC):
             await self._release_volume_mounts(self.config.data_dir)
         if self.config.kernel and self._pod_interface:
             await asyncio.to_thread(disallow_services, self._pod_interface, self._service_ranges)
+            with suppress(OSError):  # Without netlink, there is no such route.
+                await asyncio.to_thread(remove_pod_route, str(self.config.data_dir))
 
     async def _release_volume_mounts(self, data_dir: Path) -> None:
         from orchestrator.cluster.cleanup import release_volume_mounts

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 log = Log(name="orchestrator.network")
 
+DOCKER_BRIDGE = "docker0"
+"""The interface of Docker's default network."""
 BRIDGE_OPTION_PREFIX = "com.docker.network.bridge"
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 TENTATIVE = 0x40

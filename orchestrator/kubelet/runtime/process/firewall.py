@@ -12,6 +12,7 @@ import re
 import shutil
 import subprocess
 from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 
 from orchestrator.apimachinery.addresses import MASQUERADE_MARK
@@ -66,20 +67,33 @@ def has_service_client_rules(bridge: str, network: str) -> bool:
 def allow_services(bridge: str, ranges: Sequence[str]) -> str:
     """Let pods reach the addresses of Services at this machine, DNS and the API server among them, where a firewall
     such as ufw drops what comes in. Returns the error, or "" on success."""
-    errors = [_add_rules_if_installed(network, [_service_input_rule(bridge, network)]) for network in ranges]
+    errors = [_add_rules_if_installed(network, _service_input_rules(bridge, network)) for network in ranges]
     return next(filter(None, errors), "")
 
 
 def disallow_services(bridge: str, ranges: Sequence[str]) -> None:
     """Remove the rules of ``allow_services``, if they exist."""
     for network in ranges:
-        program, (table, chain, rule) = _program_and_family(network)[0], _service_input_rule(bridge, network)
-        if shutil.which(program):
+        program, _ = _program_and_family(network)
+        for table, chain, rule in _service_input_rules(bridge, network) if shutil.which(program) else ():
             _run_iptables("-t", table, "-D", chain, *rule, program=program)
 
 
-def _service_input_rule(bridge: str, network: str) -> IptablesRule:
-    return ("filter", "INPUT", ["-i", bridge, "-d", network, "-j", "ACCEPT"])
+def list_allowed_service_ranges(bridge: str) -> list[str]:
+    """The ranges for which ``bridge`` has the rules of ``allow_services``."""
+    pattern, ranges = re.compile(rf"-A INPUT -d (\S+) -i {re.escape(bridge)} -j ACCEPT"), []
+    for program in ("iptables", "ip6tables"):
+        with suppress(OSError, subprocess.SubprocessError):  # A program that does not work has added no rules.
+            ranges += [match[1] for rule in list_rules(program, "filter") if (match := pattern.fullmatch(rule))]
+    return ranges
+
+
+def _service_input_rules(bridge: str, network: str) -> list[IptablesRule]:
+    """The second rule is for endpoints on this machine, such as an API server that listens on the network."""
+    return [
+        ("filter", "INPUT", ["-i", bridge, "-d", network, "-j", "ACCEPT"]),
+        ("filter", "INPUT", ["-i", bridge, "-m", "conntrack", "--ctorigdst", network, "-j", "ACCEPT"]),
+    ]
 
 
 def _add_rules_if_installed(network: str, wanted: Sequence[IptablesRule]) -> str:
