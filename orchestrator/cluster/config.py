@@ -151,7 +151,8 @@ class ClusterConfig:
     local_registry: str = field(default="", kw_only=True)
     """The ``HOST:PORT`` of a registry for development images, which the daemon announces to Tilt and Skaffold."""
     dns: dict[str, dict[str, list[str]]] = field(default_factory=dict, kw_only=True)
-    """Additions to cluster DNS: ``hosts`` maps names to addresses, and ``forward`` maps zones to name servers."""
+    """Additions to cluster DNS: ``hosts`` maps names and wildcards to addresses, and ``forward`` maps zones to name
+    servers. The servers of ``upstream`` in the file, or of the zone ``.``, replace those of the machine."""
     expose_host_ports: bool | None = field(default=None, kw_only=True)
     """Whether the first node's host ports also answer at the network address in ``listen``, which Ingresses then show.
 

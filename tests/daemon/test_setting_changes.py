@@ -56,6 +56,7 @@ APPLIED = {
         imageGCHighThresholdPercent imageGCLowThresholdPercent imageMaximumGCAge imageMinimumGCAge kubeReserved labels
         maxPods memory normalEvents registerWithTaints shutdownGracePeriod shutdownGracePeriodByPodPriority
         shutdownGracePeriodCriticalPods staticPodPath strictConfinement systemReserved
+        containerLogMaxFiles containerLogMaxSize
     """,
 }
 """The settings that every start applies. If stored objects reflect a setting, add it to ``EFFECTS`` too."""

@@ -431,7 +431,8 @@ class ClusterNetwork:
     def _build_cluster_names(self) -> ClusterNames:
         from orchestrator.network.ingress.backends import ClusterNames
 
-        return ClusterNames(self._config.cluster_domain, self._list_custom_hosts())
+        zones = tuple(self._config.dns.get("forward", ()))
+        return ClusterNames(self._config.cluster_domain, self._list_custom_hosts(), zones)
 
     def _list_custom_hosts(self) -> dict[str, list[str]]:
         return {MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})}

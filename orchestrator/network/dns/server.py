@@ -97,7 +97,7 @@ class DnsServer(Actor):
         self._host = host
         self._port = port
         self._upstreams_by_zone = {zone: UpstreamResolver(servers) for zone, servers in (servers_by_zone or {}).items()}
-        self._upstream = self._upstreams_by_zone.pop(".", None) or UpstreamResolver(upstream)
+        self._upstream = self._upstreams_by_zone.pop(".", UpstreamResolver(upstream))
         self._replacement_servers: list[str] = []
         self._replacement = UpstreamResolver(self._replacement_servers)
         self._zone = Zone(hosts, self._upstreams_by_zone)

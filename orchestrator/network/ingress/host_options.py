@@ -78,7 +78,7 @@ def list_host_warnings(ingresses: Sequence[Object]) -> Iterator[tuple[Object, st
     names_by_host = defaultdict[str, list[set[str]]](list)
     for (_, host), shared in hosts.items():
         names_by_host[host].append(shared.list_names(host))
-    unshared = {host: set.union(*names) - set.intersection(*names) for host, names in names_by_host.items()}
+    unshared = {host: set.union(*names) - names[0].intersection(*names) for host, names in names_by_host.items()}
     for ingress in ingresses:
         options = read_options(ingress)
         for host, rule in list_rules(ingress) if options.class_name != "traefik" else ():
