@@ -5,7 +5,7 @@ Modules in reading order:
 - One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
   ``stop``), ``key`` (where the state is stored), ``saver`` (saves after each message and holds replies back),
   ``state`` (snapshots and events), ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be
-  read back).
+  read back), ``lookalikes`` (warns about declarations that store nothing).
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``, ``job_store`` (the records of ``Jobs``),
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared

@@ -25,7 +25,7 @@ def find_durable_fields(cls: type, root: type) -> DurableFields | None:
     field_types: dict[str, Any] = {}
     for base in reversed(cls.__mro__[: cls.__mro__.index(root)]):
         for name, hint in inspect.get_annotations(base).items():
-            type_ = _evaluate_annotation(base, name, hint)
+            type_ = evaluate_annotation(base, name, hint)
             if get_origin(type_) is Annotated and DURABLE_MARKER in type_.__metadata__:
                 field_types[name] = type_.__origin__
     if not field_types:
@@ -44,7 +44,7 @@ def set_defaults(actor: Any, types: dict[str, Any]) -> None:
         setattr(actor, name, _build_empty_value(actor, name, type_) if default is None else deepcopy(default))
 
 
-def _evaluate_annotation(cls: type, name: str, hint: Any) -> Any:
+def evaluate_annotation(cls: type, name: str, hint: Any) -> Any:
     """The annotation of one field. None if it is not known at run time and therefore not durable."""
     holder = types.SimpleNamespace(__annotations__={name: hint})
     module_globals = vars(sys.modules[cls.__module__]) if cls.__module__ in sys.modules else {}

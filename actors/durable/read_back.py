@@ -6,15 +6,18 @@ import re
 from typing import Any
 
 from actors.codec import Codec
-from actors.encoding.difference import Comparison, are_equal
+from actors.encoding.difference import Comparison, are_equal, find_type_change
 from actors.encoding.typed import TypedCodec
+from actors.log import warn_once
 
 _TIMESTAMP = re.compile(rb"(?:\xd6|\xd7|\xc7\x0c)\xff")
 """The beginning of a MessagePack timestamp."""
+TYPE_SAMPLE = 128
+"""The types of members are compared in this many first values, and then in one of this many, because that is slow."""
 
 
 def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, supplement: bytes) -> None:
-    """Raise ``ValueError`` unless decoding gives a value equal to ``value``. Warn if only a time zone is lost."""
+    """Raise ``ValueError`` unless decoding gives a value equal to ``value``. Warn if a type or a time zone is lost."""
     try:
         decoded = typed.decode_parts(plain, supplement)
     except Exception as error:
@@ -24,5 +27,14 @@ def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, s
         difference = Comparison(codec.encode_raw, for_warning=False).find_difference(value, decoded)
         if difference is not None:
             raise ValueError(difference.cause)
+    count = typed.stored_count = typed.stored_count + 1
+    if count < TYPE_SAMPLE or not count % TYPE_SAMPLE or type(value) is not type(decoded):
+        warn_about_type_change(typed, value, decoded)
     if not typed.needs_supplement and b"\xff" in plain and _TIMESTAMP.search(plain):
         typed.check(value, plain, supplement)
+
+
+def warn_about_type_change(typed: TypedCodec, value: Any, decoded: Any) -> None:
+    if (change := find_type_change(value, decoded)) is not None:
+        field = typed.subject + change.path
+        warn_once("a stored value has another type after a restart", field, field=field, cause=change.cause)

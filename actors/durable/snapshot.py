@@ -12,7 +12,7 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.read_back import check_read_back
+from actors.durable.read_back import check_read_back, warn_about_type_change
 from actors.encoding.supplement import KEY, unwrap, wrap
 from actors.errors import Unpackable
 
@@ -67,6 +67,9 @@ class FieldCodec:
                 value = self._types[name].decode_stored(*unwrap(self._stored[name]))
             except msgspec.MsgspecError as error:
                 raise ValueError(f"{name}: {error}") from error
+            default = getattr(self._actor, name, None)
+            if type(value) in (dict, list, set) and type(value) in type(default).__mro__[1:]:
+                warn_about_type_change(self._types[name], default, value)
             setattr(self._actor, name, value)
             self._checked[name] = self._types[name].encode_wrapped(value)
 

@@ -5,10 +5,15 @@ from __future__ import annotations
 import reprlib
 from collections.abc import Callable, Iterable
 from datetime import UTC, datetime, time
+from itertools import islice
+from numbers import Number
 from typing import Any, NamedTuple
 
 from actors.encoding.custom_types import Address, is_pydantic_model, list_record_fields
 from actors.log import warn_once
+
+MAX_COMPARED_TYPES = 1000
+"""How many members of a value ``find_type_change`` looks at, outermost first."""
 
 
 class Difference(NamedTuple):
@@ -63,7 +68,7 @@ class Comparison:
         if type(value) is not type(decoded):
             if are_equal(value, decoded) and _list_field_names(type(value)) is None:
                 return None
-            return f"a value of type {type(value).__qualname__} would be read back as {type(decoded).__qualname__}"
+            return _describe_type_change(value, decoded)
         if are_equal(value, decoded):
             return None
         has_no_equality = not any("__eq__" in vars(cls) for cls in type(value).__mro__[:-1])
@@ -78,6 +83,28 @@ class Comparison:
             return self._encode(value) == self._encode(decoded)
         except TypeError:
             return False
+
+
+def find_type_change(value: Any, decoded: Any) -> Difference | None:
+    """Describe a part of two equal values whose class differs, such as a ``defaultdict`` that became a ``dict``."""
+    pairs = [("", value, decoded)]
+    for path, original, copy in pairs:
+        if type(original) is not type(copy) and not _is_interchangeable(original, copy):
+            return Difference(path, _describe_type_change(original, copy))
+        if type(original) not in (int, float, str, bytes) and len(pairs) < MAX_COMPARED_TYPES:
+            members = islice(_pair_members(original, copy) or (), MAX_COMPARED_TYPES - len(pairs))
+            pairs.extend((path + step, member, decoded_member) for step, member, decoded_member in members)
+    return None
+
+
+def _is_interchangeable(value: Any, decoded: Any) -> bool:
+    """Whether a change of the class is expected, as that of the 0 in ``price: float = 0``."""
+    is_widened = type(value) is int and isinstance(decoded, Number)
+    return is_widened or isinstance(value, Address) or _is_parametrization(type(decoded), type(value))
+
+
+def _describe_type_change(value: Any, decoded: Any) -> str:
+    return f"a value of type {type(value).__qualname__} would be read back as {type(decoded).__qualname__}"
 
 
 def _is_aware_datetime(value: Any) -> bool:

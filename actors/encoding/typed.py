@@ -66,7 +66,9 @@ class TypedCodec:
     def __init__(self, formats: Formats, annotation: Any, subject: str) -> None:
         self._formats = formats
         self._annotation = annotation
-        self._subject = subject
+        self.subject = subject
+        self.stored_count = 0
+        """How many values were stored. ``durable.read_back`` compares the types of a sample."""
         self._decode_plain: Callable[[bytes], Any] | None = None
         try:
             self._facts = _find_facts(annotation, subject)
@@ -184,7 +186,7 @@ class TypedCodec:
         except Exception:  # The receiver reports a value that it cannot decode.
             return True
         if difference is not None:
-            warn_about_change(self._subject + difference.path, difference.cause)
+            warn_about_change(self.subject + difference.path, difference.cause)
         return difference is None
 
     # Decoding
@@ -217,7 +219,7 @@ class TypedCodec:
                 value = msgspec.convert(tree, self._annotation, dec_hook=decode_stored_value)
             except (msgspec.MsgspecError, ValueError, TypeError):
                 raise error from None
-        warn_once("a stored value no longer passes validation, and is kept", self._subject, field=self._subject)
+        warn_once("a stored value no longer passes validation, and is kept", self.subject, field=self.subject)
         return value
 
     def _apply_corrections(self, tree: Any, supplement: bytes) -> Any:
@@ -229,7 +231,7 @@ class TypedCodec:
                 try:
                     replacements[position] = reader.read(exact, data)
                 except Inexact as error:
-                    warn_about_change(self._subject, str(error).partition("\n")[0])
+                    warn_about_change(self.subject, str(error).partition("\n")[0])
         return _replace_parts(tree, replacements) if replacements else tree
 
 

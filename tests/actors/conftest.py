@@ -1,6 +1,7 @@
 """Fixtures for the tests of the actor library."""
 
 import pytest
+import structlog
 from structlog.testing import capture_logs
 
 
@@ -10,6 +11,16 @@ def warnings(monkeypatch):
     monkeypatch.setattr("actors.log._warned", set())
     with capture_logs() as entries:
         yield WarningList(entries)
+
+
+@pytest.fixture
+def unconfigured(monkeypatch):
+    """As in an application that does not use structlog, and has logged no warning yet."""
+    monkeypatch.setattr("actors.log._warned", set())
+    before = structlog.get_config()
+    structlog.reset_defaults()
+    yield
+    structlog.configure(**before)
 
 
 class WarningList:

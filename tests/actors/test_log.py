@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
 from typing import Any
 
 import pytest
-import structlog
 from structlog.testing import capture_logs
 
 from actors import Actor, System, Tell
@@ -25,15 +23,6 @@ class Auth(Actor):
         password = "hunter2"
         self.context.log.info("login", user=message.user)
         raise ConnectionError("no database" if password else "")
-
-
-@pytest.fixture
-def unconfigured() -> Iterator[None]:
-    """As in an application that does not use structlog."""
-    before = structlog.get_config()
-    structlog.reset_defaults()
-    yield
-    structlog.configure(**before)
 
 
 @pytest.mark.usefixtures("unconfigured")

@@ -1,4 +1,4 @@
-"""This tree and the last release read each other's stores, and exchange messages."""
+"""This tree and the last releases read each other's stores, and exchange messages."""
 
 import os
 import subprocess
@@ -10,17 +10,17 @@ import pytest
 
 pytestmark = pytest.mark.slow
 
-RELEASE = "b3de7e72"
+RELEASES = ("b3de7e72", "7b8cd725")
 CURRENT_TREE = Path(__file__).parents[3]
 PROGRAM = Path(__file__).with_name("mixed_versions.py")
 
 
-@pytest.fixture(scope="module")
-def trees(tmp_path_factory):
+@pytest.fixture(scope="module", params=RELEASES)
+def trees(request, tmp_path_factory):
     """The directories that contain the package ``actors``."""
-    archive = subprocess.run(["git", "-C", CURRENT_TREE, "archive", RELEASE, "actors"], capture_output=True)
+    archive = subprocess.run(["git", "-C", CURRENT_TREE, "archive", request.param, "actors"], capture_output=True)
     if archive.returncode:
-        pytest.skip(f"the commit {RELEASE} is not in this clone; `git fetch --unshallow` gets it")
+        pytest.skip(f"the commit {request.param} is not in this clone; `git fetch --unshallow` gets it")
     tree = tmp_path_factory.mktemp("release")
     subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
     return {"release": tree, "current": CURRENT_TREE}

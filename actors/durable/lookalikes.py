@@ -1,0 +1,92 @@
+"""Warns about declarations that look durable but store nothing.
+
+They are neither stored nor refused, because their actors may run without a store or a name.
+"""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import re
+import sys
+from collections.abc import Container, Iterator
+from tokenize import TokenError
+from types import FunctionType
+from typing import Annotated, Any, get_args, get_origin
+
+from actors.durable import DURABLE_MARKER, Durable
+from actors.durable.fields import evaluate_annotation
+from actors.log import warn_once
+
+MAX_DEPTH = 8
+"""How deep an annotation is searched. An alias can refer to itself."""
+
+
+def warn_about_lookalikes(cls: type, root: type, stored: Container[str]) -> None:
+    """Examine ``cls``, a subclass of ``root`` whose durable fields are ``stored``."""
+    for base in cls.__mro__:
+        if base in root.__mro__:
+            continue
+        for name, remedy in _list_declarations(base, follows_root=cls.__mro__.index(base) > cls.__mro__.index(root)):
+            if name not in stored:
+                field = f"{cls.__qualname__}.{name}"
+                warn_once(
+                    "a field looks durable but is not stored", (cls.__module__, field), field=field, remedy=remedy
+                )
+
+
+def _list_declarations(cls: type, *, follows_root: bool) -> Iterator[tuple[str, str]]:
+    """Each name that ``cls`` declares with ``Durable``, and what to do if it is not stored."""
+    for name in _list_marked_annotations(cls):
+        if follows_root:
+            yield name, f"list {cls.__name__} before Actor in the base classes"
+        else:
+            yield name, "write Durable around the whole type, as in Durable[int | None]"
+    aliases = _list_aliases(cls.__module__)
+    for name, member in vars(cls).items():
+        if _is_durable_type(member) and name.islower():  # A capitalized name is an alias.
+            yield name, f"use a colon, as in {name}: Durable[int] = 0"
+        elif type(member) is FunctionType and (aliases or "Durable" in member.__code__.co_freevars):
+            for attribute in _list_marked_attributes(member, {"Durable", *aliases}):
+                yield attribute, f"move its annotation from {name} to the class body"
+
+
+def _list_marked_annotations(cls: type) -> list[str]:
+    try:
+        hints = inspect.get_annotations(cls)
+        return [name for name, hint in hints.items() if _has_marker(evaluate_annotation(cls, name, hint))]
+    except (NameError, TypeError):  # A name is known only to type checkers.
+        return []
+
+
+def _has_marker(hint: Any, depth: int = MAX_DEPTH) -> bool:
+    parts = (hint.__value__,) if type(hint).__name__ == "TypeAliasType" else get_args(hint)
+    return hint is DURABLE_MARKER or (depth > 0 and any(_has_marker(part, depth - 1) for part in parts))
+
+
+def _is_durable_type(value: Any) -> bool:
+    """Compares the class first, because any other access to a lazy proxy can have effects."""
+    return type(value) is type(Durable) and get_origin(value) is Annotated and DURABLE_MARKER in value.__metadata__
+
+
+def _list_aliases(module: str) -> set[str]:
+    """The names by which a module can refer to ``Durable``. Without any, its source need not be read."""
+    members = list(getattr(sys.modules.get(module), "__dict__", {}).items())
+    aliases = {name for name, value in members if _is_durable_type(value)}
+    return aliases | {"Durable" for _, value in members if value is sys.modules["actors"]}
+
+
+def _list_marked_attributes(method: FunctionType, aliases: set[str]) -> Iterator[str]:
+    """Python discards the annotation in ``self.total: Durable[int] = 0``, so only the source has it."""
+    try:
+        source = inspect.getsource(method)
+        if not any(alias in source for alias in aliases):
+            return
+        tree = ast.parse(f"if True:\n{source}" if source[0].isspace() else source)
+    except (OSError, SyntaxError, TypeError, TokenError):  # The source is missing, or has changed since its import.
+        return
+    for node in ast.walk(tree):
+        if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Attribute):
+            words = re.findall(r"\w+", ast.unparse(node.annotation))
+            if aliases.intersection(words):
+                yield node.target.attr

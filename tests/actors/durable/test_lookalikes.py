@@ -1,0 +1,95 @@
+"""A declaration that looks durable is stored as it is, or causes one warning."""
+
+from collections import Counter, defaultdict
+from typing import ClassVar
+
+import pytest
+
+from actors import Actor, Ask, Durable, System
+from actors import Durable as Kept
+from actors.durable.read_back import TYPE_SAMPLE
+from actors.testing import MemoryStore
+
+pytestmark = pytest.mark.usefixtures("unconfigured")
+
+
+class Step(Ask[None]):
+    pass
+
+
+class Mixin:
+    mixed: Durable[int] = 0
+
+
+class Mistaken(Actor, Mixin):
+    optional: Durable[int] | None = None
+    quoted: "list[Durable[int]]"
+    shared: ClassVar[Durable[int]] = 0
+    assigned = Durable[int]
+
+    def __init__(self):
+        self.constructed: Durable[int] = 0
+        self.transient: int = 0
+
+    async def start(self):
+        self.started: Kept[int] = 0
+
+
+class Correct(Mixin, Actor):
+    price: Durable[float] = 0
+    optional: Durable[int | None]
+
+    def __init__(self):
+        self.optional: Durable[int | None] = 1
+
+
+def list_warned_fields(caplog):
+    return sorted(record.fields["field"].partition(".")[2] for record in caplog.records)
+
+
+async def test_each_lookalike_is_named_once_and_its_actor_still_needs_no_store(caplog):
+    """SEMANTICS 22.1"""
+    for _ in range(2):
+        async with System() as system:
+            await system.spawn(Mistaken)
+    assert list_warned_fields(caplog) == ["assigned", "constructed", "mixed", "optional", "quoted", "shared", "started"]
+
+
+async def test_stored_fields_cause_no_warning(caplog):
+    async with System(store=MemoryStore()) as system:
+        await system.spawn(Correct, name="correct")
+    assert not caplog.records
+
+
+async def store_values(store, annotation, default, values=()):
+    async def receive(self, message):
+        self.value = next(remaining)
+
+    remaining = iter(values)
+    members = {"__annotations__": {"value": Durable[annotation]}, "value": default, "receive": receive}
+    async with System(store=store) as system:
+        holder = await system.spawn(type("Holder", (Actor,), members), name="holder")
+        for _ in values:
+            await holder.ask(Step())
+
+
+@pytest.mark.parametrize(
+    ("annotation", "default", "values", "field"),
+    [
+        (dict[str, int], defaultdict(int), [], "value"),
+        (bytes, b"", [bytearray(b"a"), bytearray(b"b")], "value"),
+        (list[dict[str, int]], [], [[Counter("a")]], "value[]"),
+        (dict[str, int], {}, [*({"a": number} for number in range(TYPE_SAMPLE)), Counter("b")], "value"),
+    ],
+)
+async def test_a_value_that_changes_its_type_is_stored_with_one_warning(caplog, annotation, default, values, field):
+    """SEMANTICS 22.11"""
+    await store_values(MemoryStore(), annotation, default, values)
+    assert list_warned_fields(caplog) == [field]
+
+
+async def test_a_default_that_existing_state_replaces_with_a_plain_dict_is_named(caplog):
+    store = MemoryStore()
+    await store_values(store, dict[str, int], {}, [{"a": 1}])
+    await store_values(store, dict[str, int], defaultdict(int))
+    assert "defaultdict would be read back as dict" in caplog.text
