@@ -16,6 +16,8 @@ NAME = "actors"
 """The name of the logger."""
 MAX_WARNINGS = 4096
 """How many different warnings ``warn_once`` remembers and logs."""
+ENTRY_FORMAT = "%s%s"
+"""The ``msg`` of the records that ``Log`` creates. Its arguments are the event and the formatted fields."""
 LIBRARY_DIRECTORY = __file__.rpartition("/")[0] + "/"
 
 
@@ -74,8 +76,7 @@ class Log:
     msg = info
 
     def _write_entry(self, method: str, level: int, event: str, args: tuple[Any, ...], fields: dict[str, Any]) -> None:
-        structlog = sys.modules.get("structlog")
-        if structlog is not None and structlog.is_configured():
+        if (structlog := find_configured_structlog()) is not None:
             if self._structured is None:
                 self._structured = structlog.get_logger(self._name, **self._fields)
             getattr(self._structured, method)(event, *args, **fields)
@@ -88,8 +89,20 @@ class Log:
         text = event % args if args else event
         details = "".join(f" {name}={_format_field_value(value)}" for name, value in fields.items())
         logger.log(
-            level, "%s%s", text, details, exc_info=_strip_library_frames(error), stacklevel=3, extra={"fields": fields}
+            level,
+            ENTRY_FORMAT,
+            text,
+            details,
+            exc_info=_strip_library_frames(error),
+            stacklevel=3,
+            extra={"fields": fields},
         )
+
+
+def find_configured_structlog() -> Any:
+    """The module structlog if the application has configured it; otherwise None."""
+    structlog = sys.modules.get("structlog")
+    return structlog if structlog is not None and structlog.is_configured() else None
 
 
 def _strip_library_frames(error: Any) -> Any:

@@ -23,12 +23,15 @@ from actors.remoting.limits import Limits
 from actors.remoting.peer import Peer
 from actors.remoting.placement import SPAWNER, Ready, import_name
 from actors.remoting.security import Secret
+from actors.remoting.worker_logs import LogReceiver
 
 START_SECONDS = 30.0
 """Deadline for the process to connect. Starting an interpreter and its imports can take long on a busy machine."""
 STOP_SECONDS = 4.0
 """Time for the actors of the process to stop before it is killed."""
 KILL_SECONDS = 1.0
+LAST_RECORDS_SECONDS = 0.25
+"""Time to read the log records of an ended process, if a process that it has forked keeps the socket open."""
 STDERR_DESCRIPTOR = 2
 """File descriptor for the worker's standard output: the standard error of this process."""
 
@@ -60,6 +63,8 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     limits: Limits
     store: str
     """The path of the actor through which the parent's store is reached; empty without one."""
+    log_descriptor: int | None = None
+    """File descriptor of the socket for log records. A parent that started before an upgrade has none."""
 
 
 class NodeDied(ActorError):
@@ -89,6 +94,7 @@ class NodeProcess(Actor):
         self._args = args
         self._loop = loop
         self._process: asyncio.subprocess.Process | None = None
+        self._logs: LogReceiver | None = None
         self._peer: Peer | None = None
         self._serve: Callable[[Any, Any], Coroutine[Any, Any, Any]] | None = None
 
@@ -99,15 +105,15 @@ class NodeProcess(Actor):
             self._serve = serve_store_request
         parent_socket, child_socket = socket.socketpair()
         secret = Secret(secrets.token_bytes(32))
-        with child_socket:
+        with child_socket, await self._open_log_socket() as log_socket:
             self._process = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-c", BOOT, "\n".join(str(path) or os.getcwd() for path in sys.path)),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=STDERR_DESCRIPTOR,
-                pass_fds=[child_socket.fileno()],
+                pass_fds=[child_socket.fileno(), log_socket.fileno()],
                 start_new_session=True,  # Ctrl-C in the terminal interrupts the parent only.
             )
-            await self._write_settings(self._process, secret, child_socket.fileno())
+            await self._write_settings(self._process, secret, child_socket.fileno(), log_socket.fileno())
         system = self.context.system
         try:
             async with asyncio.timeout(START_SECONDS):
@@ -132,6 +138,19 @@ class NodeProcess(Actor):
         return self.context.later(self._serve(self.context.system.journal, message), "store")
 
     async def stop(self, exit: Exit) -> None:
+        if self._logs is not None:
+            with contextlib.closing(self._logs):
+                await self._stop_process()
+                await wait_until_done(self.context.clock, LAST_RECORDS_SECONDS, [self._logs.ended])
+
+    async def _open_log_socket(self) -> socket.socket:
+        """Start receiving log records. Returns the worker's end of the socket."""
+        parent_socket, child_socket = socket.socketpair()
+        _, self._logs = await self.context.system.loop.connect_accepted_socket(LogReceiver, parent_socket)
+        self.context.task(self._logs.send_levels_forever(self.context.clock), "log levels")
+        return child_socket
+
+    async def _stop_process(self) -> None:
         process, self._process = self._process, None
         if process is None or process.returncode is not None:
             return
@@ -147,13 +166,24 @@ class NodeProcess(Actor):
         if process.stdin is not None:
             process.stdin.close()
 
-    async def _write_settings(self, process: asyncio.subprocess.Process, secret: Secret, descriptor: int) -> None:
+    async def _write_settings(
+        self, process: asyncio.subprocess.Process, secret: Secret, descriptor: int, log_descriptor: int
+    ) -> None:
         system = self.context.system
         loop = self._loop or ("uvloop" if type(system.loop).__module__.startswith("uvloop") else "asyncio")
         args = system.codec.encode_value(list(self._args))
         store = "" if self._serve is None else self.context.path
         settings = WorkerSettings(
-            self._name, system.name, secret.key, descriptor, loop, self._setup, args, system.remoting.limits, store
+            self._name,
+            system.name,
+            secret.key,
+            descriptor,
+            loop,
+            self._setup,
+            args,
+            system.remoting.limits,
+            store,
+            log_descriptor,
         )
         assert process.stdin is not None, "the process was started with a pipe as stdin"
         process.stdin.write(msgspec.json.encode(settings) + b"\n")

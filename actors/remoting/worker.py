@@ -8,6 +8,7 @@ actors and exits.
 from __future__ import annotations
 
 import asyncio
+import logging
 import os
 import socket
 import sys
@@ -19,6 +20,7 @@ import msgspec
 from actors.remoting.placement import SPAWNER, Spawner, find_factory
 from actors.remoting.process import START_SECONDS, WorkerSettings
 from actors.remoting.security import Secret
+from actors.remoting.worker_logs import ParentHandler
 from actors.system import System
 
 ORPHANED = 82
@@ -47,6 +49,8 @@ async def run_worker_node(settings: WorkerSettings) -> int:
         else:
             args = system.codec.decode_value(settings.args)
             leading_args.set_result((await find_factory(settings.setup)(system, *args),))
+        if isinstance(logging.lastResort, ParentHandler):
+            logging.root.addHandler(logging.lastResort)
         await peer.connection.ended
     return 0
 
@@ -76,6 +80,10 @@ def read_settings() -> WorkerSettings:
 def main() -> int:
     settings = read_settings()
     end_with_parent()
+    if settings.log_descriptor is not None:
+        # The root logger gets the handler only after ``setup``, whose ``logging.basicConfig`` would else do nothing.
+        logging.lastResort = handler = ParentHandler(settings.log_descriptor, settings.name)
+        handler.follow_levels()
     factory = None
     if settings.loop == "uvloop":
         import uvloop
