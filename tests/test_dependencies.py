@@ -38,7 +38,8 @@ def find_imported_modules(package):
 
 
 @pytest.mark.parametrize(
-    ("pyproject", "packages"), [("pyproject.toml", ["actors", "orchestrator"]), ("actors/pyproject.toml", ["actors"])]
+    ("pyproject", "packages"),
+    [("pyproject.toml", ["actors", "orchestrator", "pytest_podium"]), ("actors/pyproject.toml", ["actors"])],
 )
 def test_every_third_party_import_is_declared(pyproject, packages):
     declared = read_declared_distributions(ROOT / pyproject)

@@ -2,7 +2,8 @@
 
 In reading order:
 
-- ``plugin`` (the pytest plugin: fixtures and the mark ``cluster``) with ``shared`` (one cluster for many tests),
+- ``cluster_fixtures`` and ``client_fixtures`` (implement the pytest plugin ``pytest_podium``, for which ``plugin`` is
+  another name) with ``shared`` (one cluster for many tests),
   ``beside`` and ``operators/`` (run the program under test), ``isolation/`` (keeps it away from other clusters) and
   ``failure`` (the report of a failed test)
 - ``running`` (runs a program reproducibly from a seed), ``record`` (records every message of such a run)
@@ -10,7 +11,7 @@ In reading order:
   programs of envtest), ``disposable`` (deletes a cluster with real containers after a command)
 - ``swarm/`` (simulates clusters under faults), ``explore/`` (finds the bugs of an operator), ``behaviour_files``
 
-The names here are imported on first use, so that the plugin does not slow down other test sessions.
+The names here are imported on first use.
 """
 
 from __future__ import annotations

@@ -68,7 +68,10 @@ def describe_pytest_plugins(root: Path) -> Iterator[str]:
 
 def _list_pytest_options(plugin: ModuleType) -> list[str]:
     options: list[str] = []
-    plugin.pytest_addoption(SimpleNamespace(addoption=lambda *names, **_: options.extend(names)))
+    parser = SimpleNamespace(addoption=lambda *names, **_: options.extend(names))
+    manager = SimpleNamespace(list_name_plugin=lambda: [("conftest.py", None)])  # as if a conftest.py loaded the plugin
+    arguments = {"parser": parser, "pluginmanager": manager}
+    plugin.pytest_addoption(*(arguments[name] for name in inspect.signature(plugin.pytest_addoption).parameters))
     return options
 
 

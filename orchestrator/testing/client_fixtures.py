@@ -1,0 +1,78 @@
+"""Implements the fixtures of ``pytest_podium`` for the clients of a cluster: kubeconfigs, ``beside``, ``explore``."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from orchestrator.testing.beside import BackgroundRunner
+from orchestrator.testing.cluster_fixtures import LazyCluster, get_setup
+from orchestrator.testing.isolation.defaults import ClientDefaults
+from orchestrator.testing.isolation.held_clients import read_address
+
+
+def prepare_items(items: list[pytest.Function]) -> None:
+    """Make the isolation of each test begin before its other fixtures and end after them."""
+    for item in (item for item in items if "_podium_defaults" in item.fixturenames):
+        names, definitions = item.fixturenames, item._fixtureinfo.name2fixturedefs
+        first = next(name for name in names if name in definitions and definitions[name][-1].scope == "function")
+        names.insert(names.index(first), names.pop(names.index("_podium_defaults")))
+
+
+def provide_defaults(request: pytest.FixtureRequest) -> Iterator[ClientDefaults]:
+    with ExitStack() as cleanup:
+        defaults = ClientDefaults(cleanup)
+        if "_podium_kubeconfig" in request.fixturenames:
+            defaults.isolate(request.getfixturevalue("tmp_path") / "kubeconfig")
+        yield defaults
+
+
+def write_kubeconfig(defaults: ClientDefaults, cluster: Any, path: Path) -> None:
+    defaults.isolate(path)  # Another fixture may have changed the defaults.
+    if not isinstance(cluster, LazyCluster):  # A lazy cluster connects when it starts.
+        defaults.connect(cluster)
+
+
+def provide_shared_kubeconfig(request: pytest.FixtureRequest, cluster: Any) -> Iterator[Path]:
+    path = request.getfixturevalue("tmp_path_factory").mktemp("shared") / "kubeconfig"
+    with ExitStack() as cleanup:
+        write_kubeconfig(ClientDefaults(cleanup), cluster, path)
+        yield path
+
+
+def provide_runner(
+    request: pytest.FixtureRequest, cluster: Any, defaults: ClientDefaults, kubeconfig: Any
+) -> Iterator[BackgroundRunner]:
+    if get_setup(request.node).shared:
+        raise pytest.UsageError(f"{request.node.nodeid}: a program beside a shared cluster would outlive the test")
+    # A project's own fixture ``kubeconfig`` may choose the user, but not another cluster.
+    theirs, ours = str(kubeconfig), str(defaults.kubeconfig)
+    defaults.isolate(Path(theirs if read_address(theirs) == read_address(ours) else ours))
+    programs = BackgroundRunner(cluster, defaults, request.path.parent)
+    yield programs
+    programs.end()
+
+
+def make_search(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[..., None]:
+    def search(
+        *command: str | Path, only: str | Sequence[str] = (), jobs: int = 0, budget: float = 0, **options: Any
+    ) -> None:
+        from orchestrator.testing.explore.page import write_files
+        from orchestrator.testing.explore.scenario import load_scenario
+        from orchestrator.testing.explore.search import Search
+
+        scenario = load_scenario(command, request.path.parent, **options)
+        started = Search(scenario, only=[only] if isinstance(only, str) else only, jobs=jobs, budget=budget)
+        asyncio.run(started.run())
+        write_files(report := started.report, tmp_path)
+        text = f"in {scenario.folder}:\n{report.format_text()}\nreport: {tmp_path / 'report.html'}"
+        if report.findings or report.problem:
+            pytest.fail(f"{report.problem or report.findings[0][0].headline}\n{text}", pytrace=False)
+        print(text)
+
+    return search
