@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from orchestrator.kubelet.pods.observed import TerminationVerdict
+import msgspec
+
+from orchestrator.kubelet.pods.observed import ObservedPod, TerminationVerdict
+from orchestrator.kubelet.pods.pod import Pod, is_sidecar
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.settings import CRITICAL_PRIORITY, ShutdownStage
 from orchestrator.kubelet.status.phase import has_ended, is_terminal
@@ -13,7 +16,10 @@ DEFAULT_STAGES: tuple[ShutdownStage, ...] = ((0, 20.0), (CRITICAL_PRIORITY, 10.0
 """The default shutdown stages, for a node that is told to shut down and has none configured."""
 REPORT_SECONDS = 5.0
 """After the last stage, the time to kill what still runs and to write the last statuses."""
-TERMINATED_MESSAGE = "Pod was terminated in response to imminent node shutdown."
+SHUTDOWN_VERDICT = TerminationVerdict(
+    "Terminated", "Pod was terminated in response to imminent node shutdown.", disruption=True, allows_success=True
+)
+"""How a pod is recorded that ends because its node shuts down or is stopped."""
 SHUTDOWN_REJECTION = TerminationVerdict(
     "NodeShutdown", "Pod was rejected: Pod was rejected as the node is shutting down."
 )
@@ -63,11 +69,20 @@ class NodeShutdown:
 
     def _termination_verdict(self, pod_state: PodState, now: float) -> TerminationVerdict:
         since = pod_state.observed.terminating_since or now  # A deleted pod has begun to end already.
-        return TerminationVerdict("Terminated", TERMINATED_MESSAGE, max(self._deadline - since, 0.0), disruption=True)
+        return msgspec.structs.replace(SHUTDOWN_VERDICT, grace_seconds=max(self._deadline - since, 0.0))
 
     def _stage_of(self, pod_state: PodState) -> int:
         priority = pod_state.pod().spec.priority or 0
         return max((number for number, (lowest, _) in enumerate(self._stages) if lowest <= priority), default=0)
+
+
+def find_stop_verdict(pod: Pod, observed: ObservedPod) -> TerminationVerdict | None:
+    """The verdict for a pod that the stop of its node has ended for good. Other pods run again at the next start."""
+    names = [container.name for container in pod.spec.containers]
+    names += [container.name for container in pod.init_containers() if not is_sidecar(container)]
+    states = [observed.container_states[name] for name in names if name in observed.container_states]
+    was_stopped = any(state.stopping is not None and not state.restart_reason for state in states)
+    return SHUTDOWN_VERDICT if was_stopped and not is_terminal(pod) and has_ended(pod, observed) else None
 
 
 def _is_active(pod_state: PodState) -> bool:

@@ -79,6 +79,8 @@ class TerminationVerdict(msgspec.Struct, frozen=True, gc=False):
     """The most time that the pod gets to end; None: its own grace period."""
     disruption: bool = False
     """Whether the node is the cause, and not the pod. Such a pod gets the condition DisruptionTarget."""
+    allows_success: bool = False
+    """Whether a pod that completes within its grace period becomes Succeeded instead."""
 
 
 class ObservedPod(msgspec.Struct, gc=False):

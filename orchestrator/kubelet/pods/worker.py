@@ -9,6 +9,7 @@ from typing import Any
 from actors import Clock
 from actors.log import Log
 from orchestrator.health import BackgroundWork
+from orchestrator.kubelet.node.shutdown import find_stop_verdict
 from orchestrator.kubelet.pods.archive import ContainerArchive, select_latest_attempts
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.plan import plan_pod
@@ -150,6 +151,8 @@ class PodWorker:
             restore_probe_results(pod, observed, now)
         if self._runtime.does_io:
             restore_pruned_containers(pod_state.pod(), observed, before, self._clock.time())
+            if observed.stop_by is not None and observed.verdict is None:
+                observed.verdict = find_stop_verdict(pod, observed)
             has_sandbox = observed.sandbox is not None and observed.sandbox.ready
             if observed.containers and (observed.stop_by is not None or (is_first and not has_sandbox)):
                 self._publish_status(pod_state)  # The stored status may still say that the pod runs.

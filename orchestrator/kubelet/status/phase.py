@@ -93,7 +93,7 @@ def compute_phase(pod: Pod, observed: ObservedPod) -> str:
     if is_terminal(pod):
         return str(pod.status["phase"])
     alive = any(runtime_container.state is RunState.RUNNING for runtime_container in observed.containers.values())
-    if observed.verdict is not None:
+    if observed.verdict is not None and not (observed.verdict.allows_success and has_ended(pod, observed)):
         return "Running" if alive and pod.status.get("phase") == "Running" else "Failed"
     if has_ended(pod, observed):
         if alive:

@@ -14,6 +14,7 @@ from actors.testing import Probe
 from orchestrator.client.kinds import PODS
 from orchestrator.client.nodes.sessions import OpenLog, Output
 from orchestrator.client.recorder import EventRecorder
+from orchestrator.cluster.nodes.shutdown import shut_down_nodes
 from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods, stop_pods, wait_for_statuses
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
@@ -234,3 +235,24 @@ async def test_an_unreadable_record_is_reported(tmp_path):
     async with System() as system:
         await system.spawn(Reader)
         assert "containers.json" in read_causes(system)["container-archive"]
+
+
+@pytest.mark.parametrize(("policy", "image", "phase", "code"), FINAL_EXITS)
+@pytest.mark.parametrize("is_shutdown", [False, True])
+async def test_a_stop_and_a_shutdown_record_the_same_end(node, policy, image, phase, code, is_shutdown):
+    await node.run_pod(container(image=image), restartPolicy=policy)
+    if is_shutdown:
+        await shut_down_nodes([node.kubelet], PodStopOptions(60), node.clock)
+    await node.down()
+    await node.up()
+    status = await node.read_status(after=5)
+    assert (summarize(status), status.get("reason")) == ((phase, code, 0), "Terminated" if code else None)
+    reasons = {condition["type"]: condition.get("reason") for condition in status["conditions"]}
+    assert reasons["DisruptionTarget"] == "TerminationByKubelet"
+
+
+@pytest.mark.parametrize(("policy", "image"), [("Always", "aborts"), ("OnFailure", "aborts"), ("Never", "once")])
+async def test_a_stop_does_not_mark_a_pod_that_runs_again_or_had_ended(node, policy, image):
+    await node.run_pod(container(image=image), restartPolicy=policy)
+    await node.down()
+    assert "DisruptionTarget" not in str(await node.read_status())
