@@ -277,3 +277,22 @@ async def test_an_unhealthy_container_that_exits_with_0_restarts_on_failure(node
     status = await node.status(after=18)
     [entry] = status["containerStatuses"]
     assert (status["phase"], entry["restartCount"], entry["lastState"]["terminated"]["exitCode"]) == ("Running", 1, 0)
+
+
+@pytest.mark.parametrize("hook", [{"exec": {"command": ["300"]}}, {"sleep": {"seconds": 300}}])
+async def test_a_post_start_hook_has_no_time_limit(node, hook):
+    await node.create(container(lifecycle={"postStart": hook}))
+    statuses = [(await node.status(after=seconds))["containerStatuses"][0] for seconds in (290, 20)]
+    assert [(status["ready"], status["restartCount"]) for status in statuses] == [(False, 0), (True, 0)]
+
+
+async def test_a_deletion_interrupts_the_post_start_hook(node):
+    def count_hooks():
+        return sum("post-start" in task.get_name() for task in asyncio.all_tasks())
+
+    await node.create(container(lifecycle={"postStart": {"sleep": {"seconds": 300}}}))
+    await asyncio.sleep(5)
+    assert count_hooks() == 1
+    await node.client.delete(PODS, "web", "default")
+    await asyncio.sleep(40)
+    assert (count_hooks(), list(await node.runtime.pods())) == (0, [])

@@ -58,8 +58,8 @@ POLL_SECONDS = 0.2
 RELEASE_TIMEOUT_SECONDS = 5.0
 """How long the end of a pod waits for its volumes. Later attempts run in the background."""
 MAX_RETRY_SECONDS = 10.0
-CHOWN_TIMEOUT_SECONDS = 600.0
-"""The time limit for changing the group of all files of a volume."""
+CHOWN_CHECK_SECONDS = 600.0
+"""While the files of a volume get their group, the mount must respond at this interval."""
 
 BYTES, INODES = 1, 2
 """The units of a volume's usage, by their numbers in CSI."""
@@ -281,7 +281,7 @@ class CsiVolumes:
             if not (volume_access.on_mismatch and has_fs_group(path, group, read_only=False)):
                 apply_fs_group(path, group, read_only=False)
 
-        await run_with_timeout(path, set_group, CHOWN_TIMEOUT_SECONDS)
+        await run_with_timeout(path, set_group, CHOWN_CHECK_SECONDS, while_responsive=True)
 
     async def _request_tokens(self, pod: Pod, requests: list[Object]) -> str:
         """Tokens of the pod's service account by audience, in JSON."""

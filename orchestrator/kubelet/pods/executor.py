@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from functools import partial
 from typing import Any
 
@@ -33,7 +33,7 @@ from orchestrator.kubelet.pods.action import (
 )
 from orchestrator.kubelet.pods.backoff import increase_backoff
 from orchestrator.kubelet.pods.events import PodEventReporter
-from orchestrator.kubelet.pods.hook import HookRunner
+from orchestrator.kubelet.pods.hook import UNLIMITED_SECONDS, HookRunner
 from orchestrator.kubelet.pods.observed import (
     ContainerState,
     ObservedPod,
@@ -64,8 +64,6 @@ RETRY_SECONDS = 2.0
 IMAGE_PRESENT_MESSAGE = 'Container image "{}" already present on machine'
 FINAL_IMAGE_FAILURES = {"ErrImageNeverPull": "ErrImageNeverPull", "InvalidImageName": "InspectFailed"}
 """The failures that no pull can resolve, each with the reason of its Event."""
-HOOK_SECONDS = 120.0
-"""Timeout of a postStart hook."""
 MAX_SANDBOXES = 5
 """The most sandboxes of a node that may hold or wait for one of the runtime's start slots.
 
@@ -77,7 +75,7 @@ ACTIONS_PER_TURN = 32
 START_ACTIONS = (PrepareVolumes, CreateSandbox, RunContainer)
 UNBOUNDED = contextlib.nullcontext()
 
-SpawnTask = Callable[[Coroutine[Any, Any, None], str], object]
+SpawnTask = Callable[[Coroutine[Any, Any, None], str], asyncio.Task[Any]]
 RequestSync = Callable[[str], None]
 
 replace = msgspec.structs.replace
@@ -95,6 +93,7 @@ class ActionExecutor:
         "_host",
         "_images",
         "_max_restart_seconds",
+        "_post_start_hooks",
         "_pulls",
         "_reporter",
         "_request_sync",
@@ -124,6 +123,8 @@ class ActionExecutor:
         self._images = images
         self._pulls: dict[str, tuple[Container, asyncio.Timeout]] = {}
         """For each pod that waits for an image, by UID: the container, and the timeout that can end the wait."""
+        self._post_start_hooks: dict[tuple[str, str], asyncio.Task[None]] = {}
+        """The hooks that run, by the UID of the pod and the name of the container."""
         self._runtime = runtime
         self._sandboxes = asyncio.Semaphore(MAX_SANDBOXES) if runtime.starts else UNBOUNDED
         self._volume_manager = volume_manager
@@ -264,6 +265,7 @@ class ActionExecutor:
 
     async def _stop_sandbox(self, pod_state: PodState, action: StopSandbox) -> None:
         await self._runtime.stop_sandbox(pod_state.uid)
+        self._cancel_post_start_hooks(pod_state, pod_state.observed.container_states)
         if isinstance(self._volume_manager, DeviceProvider):
             await self._volume_manager.release(pod_state.uid)
 
@@ -293,6 +295,7 @@ class ActionExecutor:
                 return
             container_id = await self._runtime.create_container(pod_state.uid, config)
             self._reporter.normal(pod_state, "Created", "Container created", action.name)
+            self._cancel_post_start_hooks(pod_state, [action.name])
             local_state = self._reset_for_attempt(pod_state, container, action.attempt)
             start_error = await self._runtime.start_container(container_id)
         if start_error is not None:
@@ -304,7 +307,7 @@ class ActionExecutor:
             self._resizer.record_actuated(pod_state, resize, action.name, size)
         self._reporter.normal(pod_state, "Started", "Container started", action.name)
         if local_state is not None and local_state.post_start:
-            self._spawn(
+            self._post_start_hooks[pod_state.uid, action.name] = self._spawn(
                 self._run_post_start_hook(pod_state, container, container_id),
                 f"post-start {pod_state.title} {action.name}",
             )
@@ -392,14 +395,21 @@ class ActionExecutor:
         hook = container.lifecycle.post_start
         assert hook is not None
         error = await self._hooks.run(
-            container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=HOOK_SECONDS
+            container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=UNLIMITED_SECONDS
         )
+        self._post_start_hooks.pop((pod_state.uid, container.name), None)
         local_state = pod_state.observed.container_state(container.name)
         local_state.post_start = bool(error)
         if error:
             self._reporter.warning(pod_state, "FailedPostStartHook", f"PostStartHook failed: {error}", container.name)
             local_state.restart_reason = "FailedPostStartHook"
         self._request_sync(pod_state.uid)
+
+    def _cancel_post_start_hooks(self, pod_state: PodState, names: Iterable[str]) -> None:
+        """End the hooks of containers that have exited. A sleep or an HTTP request does not end with its container."""
+        for name in names:
+            if (hook := self._post_start_hooks.pop((pod_state.uid, name), None)) is not None:
+                hook.cancel()
 
     async def _stop_container(self, pod_state: PodState, action: StopContainer) -> None:
         now = self._clock.time()
@@ -500,6 +510,7 @@ class ActionExecutor:
             pod_state.final_status = encode_part(
                 build_pod_status(pod_state.pod(), stopped, self._host, self._clock.time())
             )
+        self._cancel_post_start_hooks(pod_state, pod_state.observed.container_states)
         await self._runtime.remove_pod(pod_state.uid)
         await self._volume_manager.remove_volumes(pod_state.uid)
         if pod_state.observed.object_deleted:

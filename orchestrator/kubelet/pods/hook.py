@@ -14,6 +14,9 @@ from orchestrator.kubelet.probes.schedule import ProbeKind
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
 
+UNLIMITED_SECONDS = 10 * 365 * 86400.0
+"""The timeout of a postStart hook, for which the Kubernetes kubelet has no limit."""
+
 
 class CommandExecutor(Protocol):
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult: ...

@@ -7,7 +7,7 @@ import contextlib
 from collections.abc import AsyncIterator
 
 from orchestrator.kubelet.container_config.environment import expand_arguments
-from orchestrator.kubelet.pods.hook import CommandExecutor
+from orchestrator.kubelet.pods.hook import UNLIMITED_SECONDS, CommandExecutor
 from orchestrator.kubelet.pods.pod import Container, Probe
 from orchestrator.kubelet.probes.http_probe import explain_connect_error, probe_http
 from orchestrator.kubelet.probes.prober import ProbeResult
@@ -32,6 +32,7 @@ class NetworkProber:
         self._runtime = runtime
         self._host = host
         self._slots = asyncio.Semaphore(MAX_PROBES)
+        self._hook_slots = asyncio.Semaphore(MAX_PROBES)  # Hooks that never end must not hold up the probes.
         self._command_slots = asyncio.Semaphore(MAX_PROBES)
         self._starts = asyncio.Semaphore(MAX_COMMAND_STARTS)
 
@@ -43,7 +44,7 @@ class NetworkProber:
             async with self._hold_start_slot(), self._command_slots:
                 return await self._run_exec_probe(container, probe.exec.command, container_id, seconds)
         try:
-            async with self._slots, asyncio.timeout(seconds):
+            async with self._slots if seconds < UNLIMITED_SECONDS else self._hook_slots, asyncio.timeout(seconds):
                 return await self._run_network_probe(container, probe, ip or self._host, seconds)
         except TimeoutError:
             return ProbeResult(False, f"no response within {seconds:g}s")

@@ -22,9 +22,11 @@ _stuck_threads: dict[Path, threading.Thread] = {}
 """The threads that did not end in time, by mount. There is at most one for each."""
 
 
-async def run_with_timeout(mount: Path, work: Callable[[], Result], seconds: float = TIMEOUT_SECONDS) -> Result:
+async def run_with_timeout(
+    mount: Path, work: Callable[[], Result], seconds: float = TIMEOUT_SECONDS, *, while_responsive: bool = False
+) -> Result:
     """The result of ``work``, which uses the files of ``mount``. Raises ``RuntimeFailure`` if it takes too long, or if
-    an earlier one still runs."""
+    an earlier one still runs. With ``while_responsive``, the time starts again if the mount responds."""
     stuck_thread = _stuck_threads.get(mount)
     if stuck_thread is not None and stuck_thread.is_alive():
         raise _unresponsive_mount_error(mount)
@@ -43,11 +45,16 @@ async def run_with_timeout(mount: Path, work: Callable[[], Result], seconds: flo
     thread = threading.Thread(target=run_work, name=f"files of {mount.name}", daemon=True)
     thread.start()
     try:
-        async with asyncio.timeout(seconds):
-            return await future
-    except TimeoutError:
+        while not (await asyncio.wait([future], timeout=seconds))[0]:
+            if not while_responsive:
+                raise _unresponsive_mount_error(mount)
+            await check_mount_responds(mount)
+    except RuntimeFailure:
         _stuck_threads[mount] = thread
-        raise _unresponsive_mount_error(mount) from None
+        raise
+    finally:
+        future.cancel()
+    return future.result()
 
 
 async def check_mount_responds(mount: Path) -> None:

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes import mount_timeout
 from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds, run_with_timeout
 
 pytestmark = pytest.mark.real_loop
@@ -32,3 +33,16 @@ async def test_a_missing_mount_point_is_named(tmp_path: Path) -> None:
     await check_mount_responds(tmp_path)
     with pytest.raises(RuntimeFailure, match="gone: No such file"):
         await check_mount_responds(tmp_path / "gone")
+
+
+async def test_long_work_goes_on_while_its_mount_responds(tmp_path, monkeypatch):
+    checks = threading.Semaphore(0)
+
+    async def count_check(mount):
+        checks.release()
+
+    def wait_for_three_checks():
+        return all(checks.acquire(timeout=30) for _ in range(3))
+
+    monkeypatch.setattr(mount_timeout, "check_mount_responds", count_check)
+    assert await run_with_timeout(tmp_path, wait_for_three_checks, 0.001, while_responsive=True)

@@ -25,6 +25,7 @@ if TYPE_CHECKING:
 SYSTEM_DIRECTORIES = ("/bin", "/lib", "/lib32", "/lib64", "/usr", "/nix", "/gnu")
 """The directories of a machine that its programs need; no distribution has all of them."""
 TOOL_SECONDS = 60.0
+"""The timeout of a tool, unless the tool works on a folder, which can have any number of files."""
 NO_SETTINGS: Mapping[str, Any] = {}
 HOST_PID_CONFIG: Mapping[str, Any] = {"PidMode": "host"}
 """The ``HostConfig`` for tool containers that must see the machine's processes. Rootless Docker 20.10 cannot start such
@@ -58,11 +59,11 @@ async def run_tool(
     # Otherwise two tools could leave the network "none" at once, which can deadlock Docker: see ``Engine``.
     spec["NetworkDisabled"] = True
     with translate_engine_errors("ToolFailed"):
-        async with asyncio.timeout(TOOL_SECONDS):
+        async with asyncio.timeout(TOOL_SECONDS if folder is None else None):
             container = await create_pause_container(docker, spec)
             try:
                 await container.start()
-                code = int((await container.wait())["StatusCode"])
+                code = int((await container.wait(timeout=None))["StatusCode"])
                 return ExecResult(code, "".join(await container.log(stdout=True)).encode())
             finally:
                 await container.delete(force=True)
