@@ -47,6 +47,7 @@ from orchestrator.client.messages import InformerRequest
 from orchestrator.client.nodes.joining import MACHINE_ADDRESS_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventWriter
+from orchestrator.client.startup_writes import is_admission_refusal
 from orchestrator.cluster import membership, renewal
 from orchestrator.cluster.addons import AddonFactory, AddonStarter
 from orchestrator.cluster.components import ComponentFactory
@@ -222,7 +223,11 @@ class ClusterRuntime:
         """Start the API first, then the components that act."""
         system = self.system
         await self._start_api()
-        await self._ensure_default_storage_class()
+        try:
+            await self.ensure_default_storage_class()
+        except StatusError as error:
+            if not is_admission_refusal(error):  # A daemon tries again after a refusal.
+                raise
         await self._allocate_address_ranges()
         self.node_factory.update_shared_config(**self.node_overrides)
         await self.network.prepare(system)
@@ -276,7 +281,7 @@ class ClusterRuntime:
             self._before_listen()
             await self.system.spawn(self._build_component_spec("door", "door"))
 
-    async def _ensure_default_storage_class(self) -> None:
+    async def ensure_default_storage_class(self) -> None:
         """Create a default StorageClass if the cluster has none, so that volume claims are provisioned."""
         if self.components.server_config.features.hides("storage.k8s.io", "v1", "storageclasses"):
             return

@@ -13,6 +13,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES
+from orchestrator.client.startup_writes import is_admission_refusal
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.membership_file import Membership, write_membership
 
@@ -57,8 +58,16 @@ async def _register_node(client: Client, membership: Membership, annotations: di
         ranges = membership.pod_cidr.split(",")
         spec |= {"podCIDR": ranges[0], "podCIDRs": ranges}
     try:
-        return await client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec})
+        node = await client.get(NODES, membership.name)
     except StatusError as error:
-        if error.code != 409:
+        if error.code != 404:
             raise
-    return await client.patch(NODES, membership.name, document={"metadata": {"annotations": annotations}})
+        return await client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": metadata, "spec": spec})
+    if annotations.items() <= (node["metadata"].get("annotations") or {}).items():
+        return node
+    try:
+        return await client.patch(NODES, membership.name, document={"metadata": {"annotations": annotations}})
+    except StatusError as error:
+        if not (membership.pod_cidr and is_admission_refusal(error)):
+            raise
+        return node  # The kubelet keeps trying.

@@ -9,9 +9,8 @@ from pathlib import Path
 
 from actors import AskTimeout, Down
 from orchestrator.api.files.manifests import Manifest
-from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client.client import Client
-from orchestrator.client.errors import TransportError
+from orchestrator.client.startup_writes import CLASSES
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
@@ -27,19 +26,16 @@ from orchestrator.health import BackgroundWork
 FIRST_APPLY_SECONDS = 20.0
 """How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""
 ADDON_SECONDS = 2.0
-"""How long the start waits for the Service kube-dns and the built-in classes, which a webhook can delay."""
+"""How long the start waits for add-ons such as the Service kube-dns, which a webhook can delay."""
 MAX_PROBLEMS = 5
 """The most problems that are shown as degradations. The Events have all of them."""
 REMEDY = "correct the file, which is applied when it changes"
 LOCAL_REGISTRY = BackgroundWork(
     "local-registry",
     "the ConfigMap of the local registry is not updated",
-    "remove the cause, then restart the cluster",
+    "remove the cause",
     min_failures=1,
     min_seconds=0,
-)
-CLASSES = BackgroundWork(
-    "built-in-classes", "a built-in class is missing", "remove the cause, or create the class yourself"
 )
 TAKEN_CLASSES = BackgroundWork(
     "ingress-classes",
@@ -51,15 +47,10 @@ TAKEN_CLASSES = BackgroundWork(
 
 
 async def apply_startup_objects(cluster: ClusterRuntime) -> None:
-    """Wait until pods can be created, publish the local registry, apply the manifests, and create the add-ons."""
+    """Wait until pods can be created, apply the manifests, and create the add-ons."""
     config, client = cluster.config, cluster.client_for(ADMIN_IDENTITY)
     assert config.data_dir is not None
     await wait_until_usable(client, [("Namespace", "default"), ("Namespace", "kube-system")])
-    if config.local_registry or not config.joins:  # A member that joined later need not repeat the setting.
-        try:
-            await publish_local_registry(client, config.local_registry)
-        except (StatusError, TransportError) as error:
-            LOCAL_REGISTRY.report_failure(error, system=cluster.system)
     scan = partial(scan_files, list_default_folders(config.data_dir), config.manifests)
     recorder, publish = cluster.components.get_recorder("controllers"), partial(_publish_problems, cluster)
     factory = partial(ManifestApplier, scan, _read_in_thread, client, recorder, publish)
@@ -71,8 +62,11 @@ async def apply_startup_objects(cluster: ClusterRuntime) -> None:
 
 async def _create_addons(cluster: ClusterRuntime, client: Client) -> None:
     create_service = partial(create_dns_service, client, cluster.network.dns_address, cluster.config.cluster_domain)
+    addons = [(create_service, DNS_SERVICE), (partial(_create_classes, cluster, client), CLASSES)]
+    if cluster.config.local_registry or not cluster.config.joins:  # A later member need not repeat the setting.
+        addons.append((partial(publish_local_registry, client, cluster.config.local_registry), LOCAL_REGISTRY))
     attempts = []
-    for create, work in ((create_service, DNS_SERVICE), (partial(_create_classes, cluster, client), CLASSES)):
+    for create, work in addons:
         attempts.append(asyncio.Event())
         await cluster.system.spawn(build_component_spec(partial(AddonCreator, create, work, attempts[-1]), work.name))
     with suppress(TimeoutError):
@@ -83,6 +77,7 @@ async def _create_addons(cluster: ClusterRuntime, client: Client) -> None:
 
 async def _create_classes(cluster: ClusterRuntime, client: Client) -> None:
     config = cluster.config
+    await cluster.ensure_default_storage_class()
     await create_local_path_class(client)
     if config.ingress.classes or not config.joins:
         for name in await sync_ingress_classes(client, config.ingress.classes):

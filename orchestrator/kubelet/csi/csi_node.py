@@ -36,7 +36,10 @@ class CsiNodeWriter:
                     text = f"the driver's topology says {key}={value}, the node's label {key}={labels[key]}"
                     raise RuntimeFailure("FailedRegistration", text)
             change = build_node_id_patch(node, lambda ids: {**ids, driver: node_id}) | {"labels": topology}
-            await self._client.patch(NODES, self._node, document={"metadata": change})
+            if any(
+                not values.items() <= (node["metadata"].get(field) or {}).items() for field, values in change.items()
+            ):
+                await self._client.patch(NODES, self._node, document={"metadata": change})
             csi_node = await self._get_or_create_csi_node(node)
             others = [existing for existing in csi_node["spec"].get("drivers") or () if existing["name"] != driver]
             if entry not in (csi_node["spec"].get("drivers") or ()):
@@ -79,6 +82,8 @@ class CsiNodeWriter:
 
     async def set_volumes_in_use(self, volumes: list[str]) -> None:
         """Set the Node's ``volumesInUse``, which keeps these volumes from being detached."""
+        if ((await self._client.get(NODES, self._node)).get("status") or {}).get("volumesInUse") == volumes:
+            return
         document = {"status": {"volumesInUse": volumes or None}}
         await self._client.patch(NODES, self._node, document=document, subresource="status")
 

@@ -17,6 +17,7 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.client.protocol import ResponseDetail
+from orchestrator.client.startup_writes import is_admission_refusal
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node.objects import (
@@ -51,6 +52,12 @@ STATUS_WRITING = BackgroundWork(
     "check that the API server is reachable, and that no admission policy or webhook refuses the write",
 )
 
+METADATA_WRITING = BackgroundWork(
+    "node-metadata",
+    "a node cannot set its labels or annotations",
+    "check that no admission policy or webhook refuses the write",
+)
+
 log = Log(name="orchestrator.kubelet")
 
 SILENCE_SECONDS = 2 * HEARTBEAT_SECONDS
@@ -70,6 +77,7 @@ class NodeReporter:
             "_clock",
             "_has_status_failed",
             "_machine",
+            "_missing_metadata",
             "has_lease",
             "_reported_runtime_error",
             "_renewed_at",
@@ -102,13 +110,17 @@ class NodeReporter:
         # The pressure conditions that were last written to the node's status.
         self.shutting_down = False
         self._has_status_failed = False
+        self._missing_metadata: dict[str, Any] | None = None
         self._reported_device_version = 0
         # The version of the devices in the node's status.
         self.uid = ""
         """The uid of the Node object; empty until the node is registered."""
 
     async def register(self) -> None:
-        """Create the Node, or update the labels and status of an existing one. Raises the client's errors."""
+        """Create the Node, or update the labels and status of an existing Node. Raises the client's errors.
+
+        The heartbeats repeat an update that has failed, because a pod of this node may serve a webhook for Nodes.
+        """
         try:
             await self._write_node()
         except (StatusError, TransportError, RuntimeFailure) as failure:
@@ -131,30 +143,42 @@ class NodeReporter:
     async def _write_node(self) -> None:
         machine = await self._read_machine()
         node = build_node(self.config, machine, self._clock.time())
-        created = None if self.config.adopted else await self._create_node(node)
-        stored = created or await self._take_over_node(node["metadata"]["labels"])
-        if created is None or not (stored.get("status") or {}).get("conditions"):
-            await self._write_status(stored.get("status"))
+        stored, is_new = await self._find_or_create_node(node)
         self.uid = intern(stored["metadata"]["uid"])
+        if not is_new:
+            self._missing_metadata = self._find_missing_metadata(stored["metadata"], node["metadata"]["labels"])
+        if not is_new or not (stored.get("status") or {}).get("conditions"):
+            await self.report_status(stored)
 
-    async def _create_node(self, node: dict[str, Any]) -> dict[str, Any] | None:
-        """Create the Node and return it; None if it already exists."""
-        try:
-            return await self._client.create(NODES, node)
-        except StatusError as error:
-            if error.code != 409:
+    async def _find_or_create_node(self, node: dict[str, Any]) -> tuple[dict[str, Any], bool]:
+        """The stored Node, and whether it is new. A refusal by admission does not tell whether the Node exists."""
+        if not self.config.adopted:
+            try:
+                return await self._client.create(NODES, node), True
+            except (StatusError, TransportError):  # A webhook may take longer than the request.
+                with suppress(StatusError):
+                    return await self._client.get(NODES, self.config.name), False
                 raise
-            return None
+        return await self._client.get(NODES, self.config.name), False
 
-    async def _take_over_node(self, wanted: dict[str, str]) -> dict[str, Any]:
-        """Add the ``wanted`` labels to the existing Node and return it. An adopted Node keeps its existing labels."""
-        existing = await self._client.get(NODES, self.config.name)
-        present = existing["metadata"].get("labels") or {}
-        protected = present if self.config.adopted else {}
-        missing = {key: value for key, value in wanted.items() if present.get(key) != value and key not in protected}
-        if not missing:
-            return existing
-        return await self._client.patch(NODES, self.config.name, document={"metadata": {"labels": missing}})
+    def _find_missing_metadata(self, metadata: dict[str, Any], labels: dict[str, str]) -> dict[str, Any] | None:
+        """The labels and annotations to set, if there are any. An adopted Node keeps its existing values."""
+        changes: dict[str, dict[str, str]] = {}
+        for field, wanted in (("labels", labels), ("annotations", self.config.annotations)):
+            present = metadata.get(field) or {}
+            for key, value in wanted.items():
+                if present.get(key) != value and not (self.config.adopted and key in present):
+                    changes.setdefault(field, {})[key] = value
+        return changes or None
+
+    async def _write_missing_metadata(self) -> None:
+        try:
+            await self._client.patch(NODES, self.config.name, document={"metadata": self._missing_metadata})
+        except StatusError as error:
+            METADATA_WRITING.report_failure(error, subject=self.config.name)
+        else:
+            self._missing_metadata = None
+            METADATA_WRITING.report_success(subject=self.config.name)
 
     async def _write_status(self, before: dict[str, Any] | None) -> None:
         machine = await self._read_machine()
@@ -193,11 +217,13 @@ class NodeReporter:
             self._had_outage |= self.silent
             log.warning("heartbeat failed", node=self.config.name, reason=str(failure))
             LEASE_RENEWAL.report_failure(failure, subject=self.config.name)
+            if is_admission_refusal(failure):  # The control plane also takes a status as a sign of life.
+                await self.report_status()
             return False
         regained, self._had_outage, self.silent = self._had_outage, False, False
         now = self._clock.monotonic()
         silence, self._renewed_at = now - self._renewed_at, now
-        changed = self._has_status_failed or self.pressure != self._reported_pressure
+        changed = self._has_status_failed or bool(self._missing_metadata) or self.pressure != self._reported_pressure
         changed = changed or (self.devices is not None and self.devices.version != self._reported_device_version)
         if silence > SILENCE_SECONDS or self._get_runtime_problem() != self._reported_runtime_error or changed:
             await self.report_status()
@@ -225,10 +251,12 @@ class NodeReporter:
         self.has_lease = True
         LEASE_RENEWAL.report_success(subject=self.config.name)
 
-    async def report_status(self) -> None:
-        """Write the node's status."""
+    async def report_status(self, node: dict[str, Any] | None = None) -> None:
+        """Write the node's status, and the metadata that it still lacks. ``node`` is the Node, if it was just read."""
         try:
-            node = await self._client.get(NODES, self.config.name)
+            node = node or await self._client.get(NODES, self.config.name)
+            if self._missing_metadata:
+                await self._write_missing_metadata()
             await self._write_status(node.get("status"))
         except (StatusError, TransportError, RuntimeFailure) as failure:
             log.warning("node status was not written", node=self.config.name, reason=str(failure))

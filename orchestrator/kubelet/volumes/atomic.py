@@ -24,6 +24,8 @@ class PayloadFile(msgspec.Struct, frozen=True):
     content: bytes
     mode: int
     user: int | None = None
+    is_placeholder: bool = False
+    """Whether an existing file keeps its content."""
 
 
 Payload = dict[str, PayloadFile]
@@ -36,7 +38,14 @@ def write_atomically(directory: Path, payload: Payload, group: int | None = None
     ``group`` may read the files in addition to whom their modes allow."""
     directory.mkdir(parents=True, exist_ok=True)
     current = directory / DATA_LINK
-    if current.is_symlink() and _read_generation(current) == {path: file.content for path, file in payload.items()}:
+    existing = _read_generation(current) if current.is_symlink() else {}
+    payload = {
+        path: msgspec.structs.replace(file, content=existing[path])
+        if file.is_placeholder and path in existing
+        else file
+        for path, file in payload.items()
+    }
+    if current.is_symlink() and existing == {path: file.content for path, file in payload.items()}:
         return False
     before = os.readlink(current) if current.is_symlink() else ""
     generation = _generation_after(before)

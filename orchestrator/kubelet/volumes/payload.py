@@ -4,7 +4,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+import msgspec
+
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.startup_writes import is_admission_refusal
+from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
 from orchestrator.kubelet.container_config.environment import decode_data
 from orchestrator.kubelet.pods.pod import Pod
@@ -19,6 +23,12 @@ DEFAULT_MODE = 0o644
 TOKEN_MODE = 0o600
 """The mode of a token for a known user or group, whatever the volume's ``defaultMode`` is."""
 DEFAULT_TOKEN_SECONDS = 3600
+TOKEN_REQUEST = BackgroundWork(
+    "pod-token",
+    "a pod runs without a current ServiceAccount token",
+    "exclude serviceaccounts/token from the admission policy or webhook",
+    expiry_seconds=60,
+)
 
 
 class FileDefaults(NamedTuple):
@@ -78,14 +88,27 @@ async def build_source_payload(
         return _build_downward_api_files(pod, source["downwardAPI"], defaults, placement)
     if "serviceAccountToken" in source:
         body = source["serviceAccountToken"]
-        seconds = body.get("expirationSeconds") or DEFAULT_TOKEN_SECONDS
-        token = await sources.get_token(pod, audience=body.get("audience") or "", seconds=seconds)
-        return {body["path"]: _build_credential_file(token.encode(), body, defaults, volume_access)}
+        token = await _request_token(pod, body, sources)
+        file = _build_credential_file(token.encode(), body, defaults, volume_access)
+        return {body["path"]: msgspec.structs.replace(file, is_placeholder=not token)}
     if "clusterTrustBundle" in source:
         body = source["clusterTrustBundle"]
         anchors = collect_trust_anchors(body, await sources.list_trust_bundles())
         return {body["path"]: _build_credential_file(anchors, body, defaults, volume_access)}
     raise RuntimeFailure("FailedMount", f"projected source {next(iter(source), '')!r} is not supported")
+
+
+async def _request_token(pod: Pod, source: Object, sources: VolumeSources) -> str:
+    """The token; "" if admission refuses the token of a pod that has run before, which may serve the webhook."""
+    seconds = source.get("expirationSeconds") or DEFAULT_TOKEN_SECONDS
+    try:
+        return await sources.get_token(pod, audience=source.get("audience") or "", seconds=seconds)
+    except RuntimeFailure as failure:
+        has_run = any(pod.last_container_status(container.name) for container in pod.spec.containers)
+        if not (has_run and is_admission_refusal(failure.__cause__)):
+            raise
+        TOKEN_REQUEST.report_failure(failure.message, subject=f"{pod.metadata.namespace}/{pod.metadata.name}")
+        return ""
 
 
 def _build_certificate_files(

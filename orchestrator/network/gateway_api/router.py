@@ -21,6 +21,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, ENDPOINTSLICES, NAMESPACES, SECRETS, SERVICES, Kind
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.served_kinds import list_custom_kinds
+from orchestrator.client.startup_writes import ensure_class
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
@@ -145,11 +146,7 @@ class GatewayRouter(Actor):
 
     async def _create_gateway_class(self) -> None:
         gateway_class: Object = {"metadata": {"name": GATEWAY_CLASS}, "spec": {"controllerName": CONTROLLER}}
-        try:
-            await self._client.create(self._kinds["gatewayclasses"], gateway_class)
-        except StatusError as error:
-            if error.code != 409:
-                raise
+        await ensure_class(self._client, self._kinds["gatewayclasses"], gateway_class, self.context.clock)
 
     # The objects
 

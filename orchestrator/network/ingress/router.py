@@ -32,6 +32,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, SECRETS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
+from orchestrator.client.startup_writes import ensure_class
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
@@ -155,11 +156,7 @@ class IngressRouter(Actor):
             },
             "spec": {"controller": CONTROLLER},
         }
-        try:
-            await self._client.create(INGRESSCLASSES, ingress_class)
-        except StatusError as error:
-            if error.code != 409:
-                raise
+        await ensure_class(self._client, INGRESSCLASSES, ingress_class, self.context.clock)
 
     # The objects
 

@@ -32,3 +32,10 @@ def test_a_change_replaces_all_files_at_once(tmp_path: Path) -> None:
     assert sorted(path.name for path in tmp_path.iterdir() if not path.name.startswith("..")) == ["kept", "new"]
     assert (tmp_path / "kept").read_text() == "2"
     assert not (tmp_path / before).exists()
+
+
+def test_a_placeholder_keeps_the_content_of_an_existing_file(tmp_path):
+    placeholder = PayloadFile(b"", 0o644, is_placeholder=True)
+    write_atomically(tmp_path, {"token": PayloadFile(b"valid", 0o644)})
+    write_atomically(tmp_path, {"token": placeholder, "other": placeholder})
+    assert [(tmp_path / name).read_bytes() for name in ("token", "other")] == [b"valid", b""]

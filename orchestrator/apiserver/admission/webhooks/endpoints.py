@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 import msgspec
 
 from actors import Clock
+from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
@@ -19,6 +20,7 @@ CACHE_SECONDS = 1.0
 """How long the endpoints of a Service are used before they are read again."""
 SERVICE_NAME = "kubernetes.io/service-name"
 """The label by which an EndpointSlice names its Service."""
+MANAGED_BY, SLICE_CONTROLLER = "endpointslice.kubernetes.io/managed-by", "endpointslice-controller.k8s.io"
 
 Endpoint = tuple[str, int]
 """Address and port."""
@@ -66,10 +68,28 @@ class EndpointResolver:
             raise CallFailed(f"no service port {port} found for service {quote(name)}")
         reply = await self._storage.range(list_prefix("discovery.k8s.io", "endpointslices", namespace))
         slices = [to_encoded_object(value).decode() for value in reply.values]
+        own_labels = {SERVICE_NAME: name, MANAGED_BY: SLICE_CONTROLLER}.items()
+        for endpoint_slice in slices:
+            if own_labels <= (endpoint_slice["metadata"].get("labels") or {}).items():
+                await self._update_from_pods(namespace, endpoint_slice)
         endpoints = list(list_ready_endpoints(slices, name, ports[0].get("name") or ""))
         if not endpoints:
             raise CallFailed(f"no endpoints available for service {quote(name)}")
         return endpoints
+
+    async def _update_from_pods(self, namespace: str, endpoint_slice: Object) -> None:
+        """Correct the endpoints of ready pods. A webhook that covers EndpointSlices blocks the update of its own."""
+        endpoints = [entry for entry in endpoint_slice.get("endpoints") or () if "name" in entry.get("targetRef", ())]
+        keys = [object_key("", "pods", namespace, endpoint["targetRef"]["name"]) for endpoint in endpoints]
+        for endpoint, value in zip(endpoints, (await self._storage.get(keys)).values, strict=True):
+            pod = {} if value is None else to_encoded_object(value).decode()
+            status, is_ipv6 = pod.get("status") or {}, endpoint_slice["addressType"] == "IPv6"
+            if (
+                conditions.is_true(status.get("conditions") or (), "Ready")
+                and "deletionTimestamp" not in pod["metadata"]
+            ):
+                addresses = [entry["ip"] for entry in status.get("podIPs") or () if (":" in entry["ip"]) == is_ipv6]
+                endpoint.update(addresses=addresses, conditions={"ready": True})
 
 
 def list_ready_endpoints(slices: Sequence[Object], service: str, port_name: str) -> Iterator[Endpoint]:
