@@ -8,14 +8,16 @@ import select
 import subprocess
 import sys
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+from orchestrator.cli import last_start
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon import datadir
-from orchestrator.private_files import create_private_directory, open_private_file
+from orchestrator.private_files import create_private_directory, open_private_file, write_private_file
 
 START_SECONDS = 60.0
 """How long a daemon may take until its API answers. Replaying a large log takes far less."""
@@ -26,6 +28,28 @@ POLL_SECONDS = 0.1
 
 class MemberNotReady(CommandError):
     """A member has not become ready in time. It keeps running, because the other members may start later."""
+
+
+@contextmanager
+def remember_options(data_dir: Path, options: last_start.StartOptions) -> Iterator[None]:
+    """Save the options before a daemon is launched, which outlives an interrupted command. A failure undoes that."""
+    path, previous = data_dir / last_start.FILE, None
+    with suppress(OSError):  # The start explains an unusable directory, and also works on a full disk.
+        previous = path.read_bytes() if path.exists() else None
+        create_private_directory(data_dir)
+        last_start.save_start_options(data_dir, options)
+    try:
+        yield
+    except MemberNotReady:
+        raise
+    except CommandError:
+        with suppress(OSError):
+            if previous is None:
+                path.unlink()
+            else:
+                write_private_file(path, previous)
+        raise
+    last_start.save_start_options(data_dir, options)
 
 
 def start_detached_daemon(config: ClusterConfig, wait_seconds: float = START_SECONDS) -> datadir.DaemonRecord:
@@ -63,13 +87,14 @@ def launch_daemon(
             pass_fds=(write_fd,),
             cwd="/",
         )
+    datadir.record_process(data_dir, process.pid)
     os.close(write_fd)
     report = read_startup_report(read_fd, wait_seconds)
-    if report.get("error"):
-        raise CommandError(f"{command}: {report['error']}")
-    if not report:  # A process that ends closes the pipe shortly before its exit code is available.
+    if "url" not in report:  # A process that ends closes the pipe shortly before its exit code is available.
         with suppress(subprocess.TimeoutExpired):
             process.wait(EXIT_SECONDS)
+    if report.get("error"):
+        raise CommandError(f"{command}: {report['error']}")
     record = datadir.read_record(data_dir)
     if (
         record is None
@@ -101,14 +126,14 @@ def explain_missing_report(process: subprocess.Popen[bytes], log_path: Path, log
     return f"{outcome}; {log_path} ends with: {last_line}" if last_line else outcome
 
 
-def wait_for_starting_daemon(data_dir: Path) -> datadir.DaemonRecord | None:
-    """The record of the running daemon or of a starting member; otherwise None. Raises ``MemberNotReady``."""
-    if datadir.inspect_data_dir(data_dir).kind is not datadir.DataDirKind.MEMBER:
-        return datadir.read_record(data_dir)
+def wait_for_starting_daemon(data_dir: Path, command: str = "podium up") -> datadir.DaemonRecord | None:
+    """The record of the running or starting daemon; otherwise None. Raises ``CommandError`` or ``MemberNotReady``."""
     deadline = time.monotonic() + START_SECONDS
     while (record := datadir.read_record(data_dir)) is None and datadir.read_process_id(data_dir) is not None:
         if time.monotonic() > deadline:
-            raise MemberNotReady(f"podium up: the daemon in {data_dir} runs, but is not ready yet")
+            is_member = datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.MEMBER
+            error_type = MemberNotReady if is_member else CommandError
+            raise error_type(f"{command}: the daemon in {data_dir} runs, but is not ready yet")
         time.sleep(POLL_SECONDS)
     return record
 

@@ -21,6 +21,8 @@ from orchestrator.daemon.progress import ProgressPrinter, format_duration
 GRACE_SECONDS = 60
 """The default limit on the grace period of pods when the daemon stops. Most pods ask for 30 s."""
 MAX_GRACE_SECONDS = 600
+ORPHAN_GRACE_SECONDS = 30
+"""The default grace period of pods that are stopped without a daemon, which alone knows their own periods."""
 SILENT_SECONDS = 45.0
 """After the pods' deadline, the command stops waiting for a daemon that reports no progress for this long."""
 POLL_SECONDS = 0.02
@@ -68,67 +70,94 @@ def run(options: argparse.Namespace) -> int:
 
 
 def stop_daemon(options: argparse.Namespace, data_dir: Path) -> int:
-    record = datadir.read_record(data_dir)
-    is_node = datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.NODE
-    up = format_podium_command("join --detach" if is_node else "up", options.data_dir)
-    down = format_podium_command("down", options.data_dir)
-    orphans_hint = f"pods of a killed daemon go on: `{up}` adopts them, and `{down}` then ends them"
-    if record is None and (pid := datadir.read_process_id(data_dir)) is not None:
-        return stop_starting_daemon(options, data_dir, pid)
-    if record is None:
-        hint = f"; {orphans_hint}" if was_killed(data_dir) else ""
-        if not hint and datadir.has_kept_pods(data_dir):
-            hint = f"; pods that its last stop has kept may still run: `{up}` adopts them, and `{down}` then ends them"
-        print(f"Podium is not running in {data_dir}{hint}")
+    record, pid, began = datadir.read_record(data_dir), datadir.read_process_id(data_dir), time.monotonic()
+    marker = data_dir / datadir.STOP_MARKER
+    if record is None and pid is None and (options.keep_containers or not os.path.exists(marker)):
+        print(f"Podium is not running in {data_dir}{describe_remaining_pods(options, data_dir)}")
         return 0
-    began = time.monotonic()
-    if not record.stopping:  # A second signal would kill the pods.
-        if options.shutdown:
-            shutdown_request.request_shutdown(data_dir, record.pid)
-        os.kill(record.pid, signal.SIGTERM if options.keep_containers else signal.SIGINT)
-    default_grace = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
-    deadline = began + (default_grace if options.grace_period is None else options.grace_period)
-    wait_for_exit(record, data_dir, deadline, format_podium_command("down --grace-period 0", options.data_dir))
-    if was_killed(data_dir):
-        raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped; {orphans_hint}")
+    with suppress(OSError):  # A failing disk must not prevent the stop.
+        if options.keep_containers:
+            marker.unlink(missing_ok=True)
+        else:
+            marker.touch()
+    if record is not None:
+        stop_running_daemon(options, data_dir, record)
+    elif pid is not None:
+        stop_starting_daemon(data_dir, pid)
     if not options.keep_containers:
-        end_pods_of_former_nodes(data_dir, record.nodes)
+        end_remaining_pods(options, data_dir, record.nodes if record and not record.stopping else 0)
+    outcome = "before it became ready" if pid and not record else f"after {format_duration(time.monotonic() - began)}"
     containers_note = " · its containers keep running" if options.keep_containers else ""
     print(
-        f"Podium is down after {format_duration(time.monotonic() - began)}{containers_note} · "
+        f"Podium is down {outcome}{containers_note} · "
         f"data in {data_dir} ({format_podium_command('reset', options.data_dir)} deletes it)"
     )
     return 0
 
 
-def stop_starting_daemon(options: argparse.Namespace, data_dir: Path, pid: int) -> int:
+def describe_remaining_pods(options: argparse.Namespace, data_dir: Path) -> str:
+    """The end of a message about a daemon that does not run; "" if the daemon has left no pods."""
+    is_node = datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.NODE
+    up = format_podium_command("join --detach" if is_node else "up", options.data_dir)
+    down = format_podium_command("down", options.data_dir)
+    is_stopping = os.path.exists(data_dir / datadir.STOP_MARKER)
+    remedy = f"`{down}` ends them" if is_stopping else f"`{up}` adopts them, and `{down}` then ends them"
+    if was_killed(data_dir):
+        return f"; pods of a killed daemon go on: {remedy}"
+    return f"; pods that its last stop has kept may still run: {remedy}" if datadir.has_kept_pods(data_dir) else ""
+
+
+def stop_running_daemon(options: argparse.Namespace, data_dir: Path, record: datadir.DaemonRecord) -> None:
+    if not record.stopping:  # A second signal would kill the pods.
+        if options.shutdown:
+            shutdown_request.request_shutdown(data_dir, record.pid)
+        else:
+            with suppress(OSError):  # An interrupted command may have left its request.
+                shutdown_request.withdraw_shutdown_request(data_dir)
+        with suppress(ProcessLookupError):
+            os.kill(record.pid, signal.SIGTERM if options.keep_containers else signal.SIGINT)
+    default_grace = MAX_GRACE_SECONDS if options.shutdown else GRACE_SECONDS
+    deadline = time.monotonic() + (default_grace if options.grace_period is None else options.grace_period)
+    wait_for_exit(record, data_dir, deadline, format_podium_command("down --grace-period 0", options.data_dir))
+    if was_killed(data_dir):
+        hint = describe_remaining_pods(options, data_dir)
+        raise CommandError(f"podium down: process {record.pid} crashed or was killed while it stopped{hint}")
+
+
+def stop_starting_daemon(data_dir: Path, pid: int) -> None:
     """Stop a daemon that has not become ready, such as a member that waits for a majority."""
     with suppress(ProcessLookupError):
         os.kill(pid, signal.SIGTERM)
+        os.kill(pid, signal.SIGCONT)
     deadline = time.monotonic() + SILENT_SECONDS
     while datadir.read_process_id(data_dir) == pid:
         if time.monotonic() > deadline:
             raise CommandError(f"podium down: process {pid} does not stop; `kill -9 {pid}` loses no data")
         time.sleep(POLL_SECONDS)
-    if not options.keep_containers:
-        end_pods_of_former_nodes(data_dir, 0)
-    print(f"Podium is down before it became ready · data in {data_dir}")
-    return 0
 
 
-def end_pods_of_former_nodes(data_dir: Path, nodes: int) -> None:
-    """End the pods of nodes that only an earlier daemon ran. Raises ``CommandError``."""
-    if sum(1 for folder in data_dir.glob("nodes/*") if folder.is_dir()) <= nodes:
-        return
-    import asyncio
+def end_remaining_pods(options: argparse.Namespace, data_dir: Path, stopped_nodes: int) -> None:
+    """End the pods of the nodes that the daemon has not stopped, and complete the stop. Raises ``CommandError``."""
+    if datadir.read_process_id(data_dir) is not None:
+        return  # Another daemon has started in the meantime.
+    if sum(1 for folder in data_dir.glob("nodes/*") if folder.is_dir()) > stopped_nodes:
+        import asyncio
 
-    from orchestrator.cluster.cleanup import remove_orphaned_pods
-    from orchestrator.kubelet.runtime.errors import RuntimeFailure
+        from orchestrator.cluster.cleanup import find_docker_engine, remove_orphaned_pods
+        from orchestrator.cluster.nodes.orphans import stop_orphaned_pods
+        from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
-    try:
-        asyncio.run(remove_orphaned_pods(data_dir.expanduser().absolute()))
-    except RuntimeFailure as failure:
-        raise CommandError(f"podium down: pods of former nodes may still run: {failure.message}") from failure
+        directory = data_dir.expanduser().absolute()
+        seconds = ORPHAN_GRACE_SECONDS if options.grace_period is None else options.grace_period
+        try:
+            asyncio.run(stop_orphaned_pods(directory, find_docker_engine(directory), seconds))
+            asyncio.run(remove_orphaned_pods(directory))
+        except RuntimeFailure as failure:
+            raise CommandError(f"podium down: pods may still run: {failure.message}") from failure
+    with suppress(OSError):
+        if was_killed(data_dir):
+            datadir.record_path(data_dir).unlink()
+        (data_dir / datadir.STOP_MARKER).unlink()
 
 
 def was_killed(data_dir: Path) -> bool:
@@ -153,7 +182,8 @@ def wait_for_exit(record: datadir.DaemonRecord, data_dir: Path, deadline: float,
             printer.report(progress)
         if now > deadline and not kill_requested and progress:
             kill_requested = True
-            os.kill(record.pid, signal.SIGINT)
+            with suppress(ProcessLookupError):
+                os.kill(record.pid, signal.SIGINT)
         if now > last_progress_at + SILENT_SECONDS:
             raise CommandError(
                 f"podium down: process {record.pid} does not stop ({progress or 'no progress'}); "

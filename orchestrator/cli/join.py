@@ -14,8 +14,9 @@ from urllib.parse import urlsplit
 import msgspec
 
 from orchestrator.cli import last_start
-from orchestrator.cli.background import launch_daemon
+from orchestrator.cli.background import launch_daemon, wait_for_starting_daemon
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
+from orchestrator.cli.clusters.files import check_not_partly_deleted
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.join_options import choose_node_name, load_node_config, require_token
@@ -114,6 +115,7 @@ def run(options: argparse.Namespace) -> int:
     from orchestrator.daemon.joining.process import run_joined_node as run_node
 
     data_dir: Path = options.data_dir.expanduser().absolute()
+    check_not_partly_deleted("podium join", data_dir)
     contents = datadir.inspect_data_dir(data_dir)
     # The systemd unit of a node that has become a member still runs this command.
     if options.control_plane or (contents.kind is datadir.DataDirKind.MEMBER and not options.server):
@@ -122,9 +124,13 @@ def run(options: argparse.Namespace) -> int:
         return join_control_plane(options, contents)
     if options.listen:
         raise CommandError("podium join: only a member of the control plane listens: add --control-plane", code=2)
-    running = datadir.read_record(data_dir)
-    is_readdressing = contents.kind is datadir.DataDirKind.NODE and (options.server or options.node_ip)
+    is_node = contents.kind is datadir.DataDirKind.NODE
+    running = wait_for_starting_daemon(data_dir, "podium join") if is_node else datadir.read_record(data_dir)
+    is_readdressing = is_node and (options.server or options.node_ip)
     try:
+        if is_node and running is not None and not running.stopping and is_repeated_join(options, data_dir):
+            print(f"The node has joined {running.url} already · pid {running.pid}{running.format_degradations()}")
+            return 0
         if options.token:
             join_with_token(options, contents)
             running = None
@@ -154,6 +160,25 @@ def run(options: argparse.Namespace) -> int:
     assert membership is not None, "it has just started"
     print(format_joined_message(daemon, membership.name, time.monotonic() - began))
     return 0
+
+
+def is_repeated_join(options: argparse.Namespace, data_dir: Path) -> bool:
+    """Whether the running node is what the command asks for, as after an interruption. Raises ``JoinError``."""
+    from orchestrator.daemon.joining.discovery import discover_first_reachable_server
+    from orchestrator.daemon.joining.membership_check import must_join_again
+    from orchestrator.daemon.joining.membership_file import read_last_membership
+
+    membership = read_last_membership(data_dir)
+    if not options.detach or membership is None or list_changed_join_options(membership, options, data_dir):
+        return False
+    if options.config and reload_node_settings(membership, options, data_dir) != membership:
+        return False
+    if not options.token:
+        return not (options.server or options.node_ip or membership.refusal)
+    require_token(options)
+    url, cluster = discover_first_reachable_server(options.server, options.ca_hash)
+    is_same = url in membership.server_urls and cluster.authority == membership.cluster.authority
+    return is_same and options.node_ip in (None, membership.address) and not must_join_again(data_dir, url, cluster)
 
 
 def format_running_message(data_dir: Path, running: datadir.DaemonRecord) -> str:
@@ -243,9 +268,10 @@ def join_with_token(options: argparse.Namespace, contents: datadir.DataDirConten
     access = build_token_access(membership, options.token)
     rejoining.stop_former_daemon(data_dir, access, as_member=False, keep_pods=not is_server)
     pod_cidr = asyncio.run(join_cluster(data_dir, membership, options.token, rejoins=membership.name in former.names))
-    if is_server:
+    was_server = any((data_dir / name).exists() for name in (datadir.LOG_FILE, datadir.REMOVED_STORE))
+    if is_server or (was_server and (data_dir / datadir.ADMIN_KUBECONFIG).exists()):  # Or that join was interrupted.
         rejoining.discard_server_state(data_dir)
-        for name in (datadir.ADMIN_KUBECONFIG, last_start.FILE):
+        for name in (last_start.FILE, datadir.ADMIN_KUBECONFIG):
             (data_dir / name).unlink(missing_ok=True)
     elif previous is not None and previous.pod_cidr != pod_cidr:  # The cluster no longer routes to their addresses.
         rejoining.end_former_pods(data_dir)

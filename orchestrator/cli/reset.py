@@ -6,8 +6,10 @@ import argparse
 import asyncio
 import os
 import sys
+from collections.abc import Coroutine
 from contextlib import suppress
 from pathlib import Path
+from typing import Any, TypeVar
 
 from orchestrator.cli.backup import DEFAULT_DIRECTORY
 from orchestrator.cli.backup.errors import BackupError
@@ -36,13 +38,16 @@ REPLACED_PATTERN = f"replaced-{'[0-9]' * 8}T{'[0-9]' * 6}Z-*"
 """The folders into which a restore moves the previous keys, state and volumes."""
 MAX_NAMED_ENTRIES = 10
 RESET_MARKER = "reset.incomplete"
-"""The file that exists during a reset, so that a reset which has failed halfway can be repeated."""
+"""What earlier releases wrote in place of ``DELETION_MARKER``. A cluster may have run with this file ever since."""
 IDENTIFYING_FILES = (
     *(datadir.LOG_FILE, datadir.NODE_FILE, datadir.REMOVED_STORE, "joined/node.key", "pki/tokens.key"),
     *(datadir.RESTORE_MARKER, datadir.RESTORE_STAGING, RESET_MARKER, "service-range", "network/service-range"),
     *(datadir.MEMBER_FILE, datadir.JOIN_FILE, datadir.CONTAINER_FILE),
+    datadir.DELETION_MARKER,
 )
 """One of these files must exist, because any directory can have entries such as ``volumes`` or ``history``."""
+
+Result = TypeVar("Result")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
@@ -75,21 +80,25 @@ def run(options: argparse.Namespace) -> int:
         return 1
     if container is not None:
         delete_container_and_volume(container)
+    containers = 0 if is_container_cluster(directory) else _run_cleanup(_remove_pods(directories))
     with suppress(OSError):  # A full disk must not prevent the reset.
-        (directory / RESET_MARKER).touch()
+        if has_cluster:
+            (directory / datadir.DELETION_MARKER).touch()
     for data_dir in directories:
         _remove_kubeconfig_entries(data_dir)
     paths = _expand_mount_points([*replaced, *paths] if has_cluster else replaced)
     notes = [f"deleted {path}, which a restore had moved aside" for path in replaced]
     notes += [f"kept {path.resolve()}, to which {path} was a link" for path in paths if path.is_symlink()]
-    containers = 0 if is_container_cluster(directory) else asyncio.run(_delete_pods_and_folders(directories, paths))
+    notes += filter(None, (_release_key_file(key_file, directories) for key_file in key_files))
+    if not is_container_cluster(directory):
+        _run_cleanup(_delete_folders(directories, paths))
     for path in paths:
         path.unlink(missing_ok=True)
-    notes += filter(None, (_release_key_file(key_file, directories) for key_file in key_files))
-    (directory / RESET_MARKER).unlink(missing_ok=True)
     for member in directories[:-1]:
         if not any(member.iterdir()):
             member.rmdir()
+    for marker in (RESET_MARKER, datadir.DELETION_MARKER):
+        (directory / marker).unlink(missing_ok=True)
     _remove_named_directory(directory, [])
     containers_note = f" and {containers} containers that still existed" if containers else ""
     print(f"deleted the cluster in {directory}{containers_note}", *notes, *_describe_kept_entries(directory), sep="\n")
@@ -165,18 +174,27 @@ def _ask_for_confirmation(directory: Path, key_files: list[Path], replaced: list
     return answer.strip().lower() in ("y", "yes")
 
 
-async def _delete_pods_and_folders(directories: list[Path], paths: list[Path]) -> int:
-    """End the pods of killed daemons, then delete the folders. Returns the number of removed containers."""
-    from orchestrator.cluster.cleanup import delete_trees, find_docker_engine, remove_orphaned_pods
+async def _remove_pods(directories: list[Path]) -> int:
+    """End the pods of killed daemons. Returns the number of removed containers."""
+    from orchestrator.cluster.cleanup import remove_orphaned_pods
+
+    return sum([await remove_orphaned_pods(directory, archive=False) for directory in directories])
+
+
+async def _delete_folders(directories: list[Path], paths: list[Path]) -> None:
+    from orchestrator.cluster.cleanup import delete_trees, find_docker_engine
+
+    engines = [find_docker_engine(directory) for directory in directories]
+    folders = [path for path in paths if path.is_dir() and not path.is_symlink()]
+    await delete_trees(folders, next((engine for engine in engines if engine is not None), None))
+
+
+def _run_cleanup(step: Coroutine[Any, Any, Result]) -> Result:
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:
-        removed = sum([await remove_orphaned_pods(directory, archive=False) for directory in directories])
-        engines = [find_docker_engine(directory) for directory in directories]
-        folders = [path for path in paths if path.is_dir() and not path.is_symlink()]
-        await delete_trees(folders, next((engine for engine in engines if engine is not None), None))
+        return asyncio.run(step)
     except RuntimeFailure as failure:
         raise CommandError(
             f"podium reset: {failure.message}; repeat it when Docker answers, or as the user who owns the files"
         ) from failure
-    return removed

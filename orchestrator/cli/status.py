@@ -118,9 +118,15 @@ def list_recorded_degradations(
 
 def find_running_daemon(contents: datadir.DataDirContents) -> tuple[Path, datadir.DaemonRecord]:
     """The data directory and the record of the first daemon that runs. Raises ``CommandError`` if none runs."""
-    for daemon in contents.find_running_daemons().items():
-        return daemon
-    from orchestrator.cli.stopped_status import explain_stopped_daemon, explain_waiting_daemon
+    records = contents.find_running_daemons()
+    for daemon_dir, record in records.items():
+        if not record.stopping:
+            return daemon_dir, record
+    from orchestrator.cli.clusters.files import check_not_partly_deleted
+    from orchestrator.cli.stopped_status import explain_stopped_daemon, explain_stopping_daemon, explain_waiting_daemon
 
+    for record in records.values():
+        raise CommandError(explain_stopping_daemon(contents.path, record))
+    check_not_partly_deleted("podium status", contents.path)
     is_starting = any(map(datadir.read_process_id, contents.daemon_dirs))
     raise CommandError(explain_waiting_daemon(contents) if is_starting else explain_stopped_daemon(contents))

@@ -7,7 +7,7 @@ from pathlib import Path
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.incarnation.record import is_rolled_back, read_incarnation_record, read_refusal
-from orchestrator.daemon.datadir import DataDirContents, DataDirKind
+from orchestrator.daemon.datadir import STOP_MARKER, STOPPING, DaemonRecord, DataDirContents, DataDirKind, has_kept_pods
 from orchestrator.daemon.joining.errors import JoinError
 
 
@@ -28,12 +28,23 @@ def format_recovery_hint(data_dir: Path) -> str:
     return f"if the other members cannot start again, continue with this member alone: {steps}"
 
 
+def explain_stopping_daemon(path: Path, record: DaemonRecord) -> str:
+    progress = "" if record.stopping == STOPPING else f": {record.stopping}"
+    return f"Podium is stopping in {path}{progress}; `{format_podium_command('down', path)}` waits for its end"
+
+
 def explain_stopped_daemon(contents: DataDirContents) -> str:
     path = contents.path
     if reason := find_reason_to_rejoin(contents):
         return f"Podium is not running in {path}: {reason}"
     start = format_podium_command("join" if contents.kind is DataDirKind.NODE else "up", path)
-    return f"Podium is not running in {path}; `{start}` starts it"
+    with_pods = list(filter(has_kept_pods, contents.daemon_dirs))
+    if any((daemon_dir / STOP_MARKER).exists() for daemon_dir in with_pods):
+        down = format_podium_command("down", path)
+        return f"Podium is not running in {path}, but its stop was interrupted; `{down}` ends the remaining pods"
+    return f"Podium is not running in {path}; `{start}` starts it" + " and adopts the pods that still run" * bool(
+        with_pods
+    )
 
 
 def find_reason_to_rejoin(contents: DataDirContents) -> str:

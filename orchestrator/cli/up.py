@@ -6,17 +6,22 @@ import argparse
 import json
 import sys
 import time
-from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from orchestrator.cli import existing_paths, last_start
-from orchestrator.cli.background import MemberNotReady, start_detached_daemon, wait_for_starting_daemon
+from orchestrator.cli.background import (
+    MemberNotReady,
+    remember_options,
+    start_detached_daemon,
+    wait_for_starting_daemon,
+)
 from orchestrator.cli.clusters import feature_options
 from orchestrator.cli.clusters.arguments import add_data_dir_arguments
 from orchestrator.cli.clusters.contexts import connect_kubectl
+from orchestrator.cli.clusters.files import check_not_partly_deleted
 from orchestrator.cli.container.detection import needs_container
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
@@ -127,6 +132,7 @@ def run(options: argparse.Namespace) -> int:
 def start_cluster(options: argparse.Namespace) -> int:
     options.data_dir = options.join or options.data_dir
     try:
+        check_not_partly_deleted("podium up", select_data_dir(options))
         options, config = resolve_start_options(options)
     except ConfigError as error:
         raise CommandError(f"podium up: {error}", code=2) from error
@@ -173,19 +179,15 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
         raise CommandError(f"podium up: Podium is stopping in {config.data_dir}; `{down_command}` waits until it has")
     if running is None:
         warn_of_port_change(config)
-    save_options = partial(last_start.save_start_options, config.data_dir, last_start.extract_start_options(options))
+    start_options = last_start.extract_start_options(options)
     if running is None and not options.detach:
         from orchestrator.daemon.process import run_daemon as run_daemon
 
-        return run_daemon(config, on_started=partial(finish_foreground_start, config.data_dir, save_options))
+        return run_daemon(config, on_started=partial(finish_foreground_start, config.data_dir, start_options))
     if running is None:
         began = time.monotonic()
-        try:
+        with remember_options(config.data_dir, start_options):
             running = start_detached_daemon(config)
-        except MemberNotReady:  # The member runs with these options, and waits for the other members.
-            save_options()
-            raise
-        save_options()
         print(running.startup_message(time.monotonic() - began))
     else:
         print(f"Podium is up already · {running.url} · pid {running.pid}{running.format_degradations()}")
@@ -214,8 +216,8 @@ def warn_of_port_change(config: ClusterConfig) -> None:
         print(f"podium up: port {last_port} is in use, so the cluster and its kubeconfigs get another", file=sys.stderr)
 
 
-def finish_foreground_start(data_dir: Path, save_options: Callable[[], None]) -> None:
-    save_options()
+def finish_foreground_start(data_dir: Path, start_options: last_start.StartOptions) -> None:
+    last_start.save_start_options(data_dir, start_options)
     connect_kubectl(data_dir)
 
 
@@ -327,8 +329,8 @@ def start_members(options: argparse.Namespace, config: ClusterConfig) -> int:
     configs, start_options = members.build_member_configs(config, count), last_start.extract_start_options(options)
     running = datadir.inspect_data_dir(config.data_dir).find_running_daemons()
     has_changes = start_options != last_start.load_absolute_options(config.data_dir)
-    records = members.start_all_members(configs, config.data_dir)
-    last_start.save_start_options(config.data_dir, start_options)
+    with remember_options(config.data_dir, start_options):
+        records = members.start_all_members(configs, config.data_dir)
     urls = " ".join(record.url for record in records)
     print(
         f"Podium {records[0].version} is up in {format_duration(time.monotonic() - began)} "

@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from actors import Actor, ActorError, Ask, Clock, Node, Ref, Refused, System
+from actors import Actor, ActorError, Ask, AskTimeout, Clock, Node, Ref, Refused, System
 from actors.patterns.tasks import RequestTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
@@ -26,6 +26,7 @@ from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.membership import format_system_name, is_member_connected
 from orchestrator.cluster.profiling.sampler import ProcessProfile, record_profile
 from orchestrator.cluster.renewal import ReportKeys
+from orchestrator.health import BackgroundWork
 from orchestrator.store.protocol import MemberList, MembershipRequest, StoreRequest, StoreStatus
 from orchestrator.version import __version__
 
@@ -37,6 +38,12 @@ WORKER_PROFILE_SECONDS = 10.0
 """How long the profile of a worker process may be late. A process that is worth profiling is often slow to reply."""
 MAX_UNREADY = 10
 """The maximum number of unready nodes, or nodes under pressure, that the report lists."""
+WORKER_RESPONSE = BackgroundWork(
+    "worker-process",
+    "a worker process does not respond, so its components stand still",
+    "reduce the load of the machine, or wait: a process that stays silent is replaced",
+    min_seconds=5.0,
+)
 
 
 class ReportNow(Ask[Any], wire_name="orchestrator.composition.report.ReportNow"):
@@ -206,9 +213,14 @@ async def add_worker_degradations(
     async def fetch_degradations(worker: str) -> DegradationsByName:
         reporter: Ref[ReportDegradations] = system.ref(WORKER_REPORTER, worker)
         try:
-            return await reporter.ask(ReportDegradations(), WORKER_SECONDS)
+            degradations = await reporter.ask(ReportDegradations(), WORKER_SECONDS)
+        except AskTimeout:
+            WORKER_RESPONSE.report_failure(f"no reply within {WORKER_SECONDS:g} s", subject=worker, system=system)
+            return {}
         except ActorError:
             return {}  # A worker process that keeps failing crashes its actor in this process.
+        WORKER_RESPONSE.report_success(subject=worker, system=system)
+        return degradations
 
     merged = dict(own)
     for of_worker in await asyncio.gather(*map(fetch_degradations, workers)):

@@ -29,6 +29,10 @@ RESTORE_STAGING = "restore.part"
 """The directory into which ``podium backup restore`` extracts an archive."""
 RESTORE_MARKER = "restore.incomplete"
 """The file that exists while ``podium backup restore`` moves the extracted files into place."""
+STOP_MARKER = "down.incomplete"
+"""The file that exists until ``podium down`` has ended all pods, so that a repeated command finishes the work."""
+DELETION_MARKER = "reset.deleting"
+"""The file that exists while ``podium reset`` deletes the cluster's files. Such a cluster must not start again."""
 RESTORED_SETTINGS = "restored-settings"
 """The directory with the configuration file of a restored cluster, and the files that the configuration names."""
 LAST_BACKUP_FILE = "last-backup"
@@ -141,16 +145,22 @@ def read_process_id(data_dir: Path) -> int | None:
     return int(pid) if process_start_ticks(pid) == start_ticks else None
 
 
+def record_process(data_dir: Path, pid: int) -> None:
+    """Let ``read_process_id`` find the daemon ``pid``, unless a daemon already uses the directory."""
+    if read_process_id(data_dir) is None and (start_ticks := process_start_ticks(pid)) is not None:
+        with suppress(OSError):  # A full disk must not prevent the start.
+            (data_dir / STOP_MARKER).unlink(missing_ok=True)
+            (data_dir / PROCESS_FILE).write_text(json.dumps([pid, start_ticks]))
+
+
 @contextmanager
 def register_process(data_dir: Path) -> Iterator[None]:
     """Let ``read_process_id`` find this process, unless another daemon already uses the directory.
 
     At the end, the records of this process are removed, also if the directory was renamed in the meantime.
     """
-    path, is_first = data_dir / PROCESS_FILE, read_process_id(data_dir) is None
-    if is_first:
-        with suppress(OSError):  # A full disk must not prevent the start.
-            path.write_text(json.dumps([os.getpid(), process_start_ticks(os.getpid())]))
+    record_process(data_dir, os.getpid())
+    is_first = read_process_id(data_dir) in (None, os.getpid())
     directory, record_name = os.open(data_dir, os.O_RDONLY), record_path(data_dir).name
     try:
         yield

@@ -3,19 +3,35 @@
 from __future__ import annotations
 
 import asyncio
+import os
+import select
 from contextlib import suppress
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.disk_reserve import DiskReserve
 from orchestrator.daemon import runtime_choice
-from orchestrator.daemon.datadir import DaemonRecord, restrict_private_entries
+from orchestrator.daemon.datadir import DaemonRecord, read_process_id, restrict_private_entries
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.setting_changes import check_runtime_endpoint
 from orchestrator.daemon.systemd import ServiceNotifier, WatchdogPinger
 
 if TYPE_CHECKING:
     from actors import System
+
+
+def check_not_abandoned(data_dir: Path, ready_fd: int | None) -> None:
+    """Raise ``StartError`` if the launching command has ended before it recorded this process.
+
+    ``podium down`` may have run since then, and has found no daemon.
+    """
+    if ready_fd is not None:
+        poller = select.poll()
+        poller.register(ready_fd, select.POLLERR)
+        if poller.poll(0) and read_process_id(data_dir) != os.getpid():
+            raise StartError("the command that launched the daemon was interrupted")
 
 
 def prepare_start(config: ClusterConfig, notifier: ServiceNotifier, *, detached: bool) -> ClusterConfig:

@@ -42,7 +42,7 @@ from orchestrator.daemon.datadir import (
     write_record,
 )
 from orchestrator.daemon.encryption_key import record_key_file, register_key_user
-from orchestrator.daemon.lifecycle import announce_start, prepare_start
+from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, prepare_start
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.daemon.member import (
@@ -93,6 +93,8 @@ def run_daemon(
     configure_logging(config.data_dir)
     notifier = ServiceNotifier()
     try:
+        assert config.data_dir is not None
+        check_not_abandoned(config.data_dir, ready_fd)
         config = _prepare_dir_and_port(config)
         assert config.data_dir is not None
         with register_process(config.data_dir), keep_container_range_if_refused(config.data_dir):
@@ -220,6 +222,7 @@ async def serve_cluster(
     with explain_start_errors(cluster.system, directory, StartError):
         if not await start_cluster(cluster, control, check):
             return
+    cluster.node_factory.keep_containers = True  # A start that fails must not end the adopted pods.
     try:
         await _start_daemon_actors(cluster, directory, control)
         note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note, await describe_surplus_nodes(cluster))))

@@ -11,6 +11,7 @@ import pytest
 from orchestrator.apiserver.flags import read_features
 from orchestrator.cli import up
 from orchestrator.cli.background import MemberNotReady
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.main import main
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, write_record
@@ -118,6 +119,25 @@ def test_a_member_that_waits_for_a_majority_remembers_its_options(start, tmp_pat
         start("--keep-options", "--tls-san", "a")
     config, _ = start()
     assert (config.listen, config.tls_names) == (("0.0.0.0", 7002), ("a",))
+
+
+@pytest.mark.parametrize(("error", "nodes"), [(KeyboardInterrupt(), 3), (CommandError("refused"), 2)])
+def test_an_interrupted_start_is_remembered_and_a_failed_start_is_not(start, tmp_path, monkeypatch, error, nodes):
+    def fail(config):
+        raise error
+
+    start("--nodes", "2")
+    with monkeypatch.context() as patch:
+        patch.setattr(up, "start_detached_daemon", fail)
+        assert main(["up", "--detach", "--data-dir", str(tmp_path), "--nodes", "3"]) != 0
+    assert start()[0].nodes == nodes
+
+
+@pytest.mark.parametrize("command", ["up", "join", "status"])
+def test_a_partly_deleted_cluster_is_named(tmp_path, capsys, command):
+    (tmp_path / "reset.deleting").touch()
+    assert main([command, "--data-dir", str(tmp_path)]) == 1
+    assert "is partly deleted; `podium reset" in capsys.readouterr().err
 
 
 def test_remembered_paths_do_not_lead_through_the_working_directory(start, tmp_path, monkeypatch):

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.daemon.datadir import STOP_MARKER
 from tests.e2e import workloads
 from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
@@ -89,8 +90,18 @@ def test_exits_and_logs_outlast_the_containers(own: Daemon, tmp_path_factory, re
     own.kubectl("wait", "pod/web", "--for=jsonpath={.status.containerStatuses[0].restartCount}=1")
     [once] = own.json("get", "pod", "once")["status"]["containerStatuses"]
     assert (once["restartCount"], once["state"]["terminated"]["exitCode"]) == (0, 137 if restores else 3)
+    assert own.json("get", "pod", "once")["status"].get("reason") == (None if restores else "Terminated")
     assert own.kubectl("logs", "once").startswith("began\n")
     assert own.kubectl("logs", "web", "--previous").startswith("began\n")
+
+
+def test_a_repeated_down_gives_the_pods_of_a_killed_daemon_their_signal(own: Daemon) -> None:
+    start_database(own)
+    (own.data_dir / STOP_MARKER).touch()
+    own.kill()
+    own.down("--grace-period", "600")
+    assert (read_database_log(own), list_containers(own)) == (["began", "flushed"], [])
+    assert own.down() == f"Podium is not running in {own.data_dir}\n"
 
 
 def test_the_grace_period_can_be_cut(own: Daemon) -> None:

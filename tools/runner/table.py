@@ -70,6 +70,7 @@ STEPS = [
         Part("hosts", "full", "e2e/hosts/test_other_hosts.py"),
         Part("host-changes", "full", "e2e/hosts/test_changes.py"),
         Part("shutdown", "full", "e2e/test_down.py"),
+        Part("interruptions", "full", "e2e/test_interruptions.py e2e/test_restart_webhook.py"),
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),
         Part("recorded-pods", "full", "differential/pods"),

@@ -27,7 +27,7 @@ from orchestrator.cli.backup.original import OriginalCluster, check_original_mem
 from orchestrator.cli.backup.settings import load_settings
 from orchestrator.cli.backup.unpacking import unpack_archive
 from orchestrator.cli.backup.volumes import install_volumes, list_replaced_volumes
-from orchestrator.cli.clusters.files import CLUSTER_FILES
+from orchestrator.cli.clusters.files import CLUSTER_FILES, check_not_partly_deleted
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store.gateway import is_store_running
 from orchestrator.client.nodes.incarnation import RESTORE
@@ -161,6 +161,7 @@ def _check_target(data_dir: Path, obstacles: list[Path], *, force: bool) -> None
         read_record(folder) or read_process_id(folder) or is_store_running(folder) for folder in contents.daemon_dirs
     ):
         raise BackupError(f"Podium runs in {data_dir}; `{format_podium_command('down', data_dir)}` first")
+    check_not_partly_deleted("podium backup restore", data_dir)
     if obstacles and not force:
         content = f"has {obstacles[0].name}" if contents.kind is DataDirKind.EMPTY else f"holds {contents.kind.value}"
         raise BackupError(f"{data_dir} already {content}; choose another --data-dir, or move that aside with --force")

@@ -1,4 +1,4 @@
-"""Saves the exits and logs of the pods that an earlier daemon left behind, before they are removed."""
+"""Stops the pods that an earlier daemon left behind, and saves their exits and logs before they are removed."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from actors.log import Log
+from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_all_pods, signal_containers
 from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY, compute_owner_hash
 from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -17,6 +18,26 @@ if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 
 log = Log(name="orchestrator.nodes")
+
+
+async def stop_orphaned_pods(data_dir: Path, engine: DockerEngine | None, seconds: float) -> None:
+    """Give all containers their stop signal and ``seconds`` to exit, then remove their pods. No hooks run."""
+
+    async def stop_pods(runtime: Runtime, archive: ContainerArchive) -> None:
+        try:
+            if runtime.name == "process":
+                await runtime.start(lambda uid: None)
+            await signal_containers(runtime, seconds)
+            await remove_all_pods(runtime, PodStopOptions(), archive)
+        except (RuntimeFailure, OSError) as failure:
+            log.warning("pods were not stopped gracefully", reason=str(failure))
+        finally:
+            await runtime.close()
+
+    async with asyncio.TaskGroup() as group:
+        for folder in await asyncio.to_thread(lambda: sorted(data_dir.glob("nodes/*/"))):
+            for runtime in _open_runtimes(folder, f"{compute_owner_hash(data_dir)}-{folder.name}", engine):
+                group.create_task(stop_pods(runtime, ContainerArchive(folder / "volumes")))
 
 
 async def archive_orphaned_pods(data_dir: Path, engine: DockerEngine | None) -> None:

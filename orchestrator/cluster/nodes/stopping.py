@@ -75,15 +75,16 @@ async def remove_pods(runtime: Runtime, stopping: PodStopOptions, archive: Conta
     """
     try:
         await runtime.start(lambda uid: None)
-        await _signal_containers(runtime, min(stopping.seconds, SIGNAL_SECONDS))
-        await _remove_all_pods(runtime, stopping, archive)
+        await signal_containers(runtime, min(stopping.seconds, SIGNAL_SECONDS))
+        await remove_all_pods(runtime, stopping, archive)
     except RuntimeFailure as failure:
         log.error("containers remain", reason=failure.message)
     finally:
         await runtime.close()
 
 
-async def _signal_containers(runtime: Runtime, seconds: float) -> None:
+async def signal_containers(runtime: Runtime, seconds: float) -> None:
+    """Send all containers their stop signal, and wait up to ``seconds`` for their exits."""
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(seconds):
             running = await _list_running_containers(runtime)
@@ -102,7 +103,7 @@ async def _list_running_containers(runtime: Runtime) -> list[str]:
     ]
 
 
-async def _remove_all_pods(runtime: Runtime, stopping: PodStopOptions, archive: ContainerArchive | None) -> None:
+async def remove_all_pods(runtime: Runtime, stopping: PodStopOptions, archive: ContainerArchive | None) -> None:
     pods = await runtime.pods()
     remaining = len(pods)
     limit = asyncio.Semaphore(MAX_REMOVALS)

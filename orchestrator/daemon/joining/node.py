@@ -77,6 +77,8 @@ class JoinedNode:
         try:
             await self._start_components()
         except BaseException:
+            if hasattr(self, "components"):
+                self.components.nodes.keep_containers = True
             await self._stop_components()
             raise
         return self

@@ -17,7 +17,7 @@ from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, recor
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.servers import refresh_addresses
-from orchestrator.daemon.lifecycle import announce_start, prepare_start
+from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, prepare_start
 from orchestrator.daemon.process import (
     StopProgressReporter,
     begin_graceful_stop,
@@ -44,6 +44,7 @@ def run_joined_node(data_dir: Path, ready_fd: int | None = None) -> int:
         config = ClusterConfig(
             **{**settings(_load_membership(data_dir).settings), "data_dir": data_dir, "kernel": os.geteuid() == 0}
         )
+        check_not_abandoned(data_dir, ready_fd)
         with register_process(data_dir):
             config, control = prepare_start(config, notifier, detached=ready_fd is not None), RunControl()
             with asyncio.Runner(loop_factory=create_event_loop) as runner:
@@ -95,6 +96,7 @@ async def serve_node(
     node = JoinedNode(data_dir, config, membership, leave_cluster)
     with explain_start_errors(node.system, data_dir, JoinError):
         await node.__aenter__()
+    node.components.nodes.keep_containers = True  # A start that fails must not end the adopted pods.
     try:
         await node.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await node.follow_addresses(control.request_restart)
