@@ -33,7 +33,8 @@ class Actor:
         A message whose type is not in the annotation of ``message`` becomes a dead letter and its asker gets
         ``Refused``. To reject any other message in the same way, use ``return await super().receive(message)``.
         """
-        raise Refused(UNHANDLED, f"{type(self).__qualname__} has no case for {type(message).__qualname__}")
+        hint = "" if self._overrides_hook("receive") else ", because it defines no method named receive"
+        raise Refused(UNHANDLED, f"{type(self).__qualname__} has no case for {type(message).__qualname__}{hint}")
 
     async def stop(self, exit: Exit) -> None:
         """Called once when the instance ends for any reason, after its tasks and children have ended."""

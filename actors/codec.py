@@ -24,6 +24,7 @@ from actors.encoding.report import Report
 from actors.encoding.supplement import WRAPPED, split_extension
 from actors.encoding.typed import Formats, TypedCodec
 from actors.errors import Unpackable
+from actors.log import warn_once
 from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
 from actors.trace import Trace
 
@@ -169,6 +170,11 @@ class Codec:
             raise self.build_unpackable_error(value, error) from error
 
     def build_unpackable_error(self, value: Any, error: Exception) -> Unpackable:
+        """Raises ``TypeError`` if ``value`` is the class of a message or struct."""
+        if isinstance(value, msgspec.StructMeta):
+            raise TypeError(
+                f"expected an instance, found the class {value.__name__}: write {value.__name__}(...)"
+            ) from None
         for name in getattr(type(value), "__struct_fields__", ()):
             try:
                 self.encode_raw(getattr(value, name))
@@ -176,9 +182,11 @@ class Codec:
                 return Unpackable(type(value).__qualname__, name, str(cause) or type(cause).__name__)
         return Unpackable(type(value).__qualname__, "", str(error) or type(error).__name__)
 
-    def encode_envelope(self, cls: type[Message], sender: str | None) -> bytes:
+    def encode_envelope(self, cls: type, sender: str | None) -> bytes:
         """Encode the envelope of a type and its sender. Raises ``Unpackable`` if no receiver could decode the type."""
         self._check_decodable(cls)
+        if not issubclass(cls, Message | msgspec.StructMeta):
+            warn_once("a message must be an instance of a subclass of Tell or Ask", cls, type=cls.__qualname__)
         packed: bytes = self._pack((type_name(cls), sender))
         return packed
 

@@ -284,6 +284,8 @@ class System(Runtime, HasDeprecatedMembers):
 
         Type checkers compare ``args`` with the constructor, and give the ref the messages that ``receive`` takes.
         """
+        if not hasattr(self, "root"):
+            raise RuntimeError("the system has not started: use it as in `async with System() as system`")
         cell = self.root if parent is None else self._require_parent_cell(parent)
         return await self._spawn_under(cell, what, args, name, options)
 

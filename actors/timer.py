@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from actors._core import current
 from actors._core.call import PLAIN, TickCall, encode_call
 from actors._core.cell import OwnedTimer, State
+from actors._core.slips import build_seconds_error
 from actors.encoding.report import Report
 from actors.message import Tell
 from actors.ref import Ref
@@ -187,6 +188,10 @@ class Timer:
     def __init__(
         self, cell: Cell, to: Ref[Any], message: Tell, seconds: float, every: float | None, activity: bool = True
     ) -> None:
+        try:
+            self._due = cell.system.clock.monotonic() + seconds
+        except TypeError:
+            raise build_seconds_error("the delay, before the message", seconds) from None
         if every is not None and every <= 0:
             raise ValueError(f"expected an interval above 0 seconds, found {every}")
         self._body = cell.system.codec.encode(message)  # Later changes to the message's lists or models have no effect.
@@ -195,7 +200,6 @@ class Timer:
         self._message = message
         self._every = every
         self._trace = current.current_cause()
-        self._due = cell.system.clock.monotonic() + seconds
         self._queued = False  # whether a message has been sent and has not left the mailbox
         self._room: asyncio.Future[bool] | None = None  # set while that message waits for room
         self.cancelled = False

@@ -10,5 +10,6 @@ Modules in reading order:
   and ``stop``), ``restart_manager`` (restarts them),
   ``keyed`` (an actor for each key), ``links``, ``owned`` (an actor's tasks), ``abandon`` (work that nobody waits for).
 - The end of a system: ``signals`` (SIGTERM), ``drain`` (finishes work before a stop), ``shutdown``.
+- Errors: ``slips`` (names common mistakes).
 - Lookup: ``names`` (registered names), ``ring`` (consistent hashing).
 """

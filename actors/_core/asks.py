@@ -13,6 +13,7 @@ from itertools import takewhile
 from typing import Any
 
 from actors._core.call import encode_call
+from actors._core.slips import build_seconds_error
 from actors._core.task_asks import TaskAsk
 from actors.clock import Clock, Handle
 from actors.trace import Trace
@@ -63,7 +64,10 @@ class PendingAsks:
         correlation = self._last_correlation = self._last_correlation + 1
         if seconds is None:
             seconds = math.inf
-        deadline = self._clock.monotonic() + seconds
+        try:
+            deadline = self._clock.monotonic() + seconds
+        except TypeError:
+            raise build_seconds_error("timeout", seconds) from None
         deadlines = self._deadlines.get(seconds)
         if deadlines is None:
             deadlines = self._create_deadlines(seconds)

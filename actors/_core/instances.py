@@ -9,6 +9,7 @@ from actors._core.keyed import KeyedRestartManager
 from actors._core.restart_manager import RestartManager
 from actors.actor import Actor
 from actors.context import Context
+from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.remoting.placement import Placed
 from actors.supervision import DynamicSupervisor, Keyed, Supervisor
@@ -31,6 +32,11 @@ class SupervisorActor(Actor):
         # A copy, because children appended meanwhile are started by whoever appends them.
         for spec in tuple(getattr(self._spec, "children", ())):
             await self.context.spawn(spec)
+
+    async def receive(self, message: Any) -> Any:
+        target = "the actor of a key, ref.of(key)" if isinstance(self._spec, Keyed) else "one of its children"
+        kind = type(self._spec).__name__
+        raise Refused(UNHANDLED, f"a {kind} has no case for {type(message).__qualname__}: send it to {target}")
 
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
         """Does nothing: the restart manager enforces the restart limit, and no other final exit is a failure."""
@@ -63,6 +69,9 @@ def create_instance(cell: Cell) -> Actor:
         _attach_restart_manager(cell, factory)
     elif spec.nodes:
         actor = Placed(spec.nodes[0], factory, *spec.args, **spec.kwargs)
+    elif not callable(factory):
+        name = type(factory).__name__
+        raise TypeError(f"expected the class of an actor and its arguments, found an instance of {name}")
     else:
         actor = factory(*spec.args, **spec.kwargs) if spec.kwargs else factory(*spec.args)
         if not isinstance(actor, Actor):

@@ -13,6 +13,7 @@ from actors._core.call import read_call
 from actors._core.cell import Cell, Instance, State
 from actors._core.hook_task import HookTask, StartResult, begin_start, create_hook_task
 from actors._core.owned import get_task_name
+from actors._core.slips import describe_hook_error
 from actors._core.variables import run_in_context
 from actors.errors import StartFailed
 from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe_error
@@ -51,7 +52,7 @@ async def start(cell: Cell) -> None:
             cell.release_worker()
         if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
             raise
-        start_error = StartFailed(cell.path, describe_error(error))
+        start_error = StartFailed(cell.path, describe_hook_error(error, "start"))
         start_error.explained = getattr(error, "explained", False)
         raise start_error from error
     cell.become_running()
@@ -204,8 +205,8 @@ async def _wait_for_stop_hook(cell: Cell, task: HookTask) -> None:
         await wait_until_done(clock, CANCEL_GRACE_SECONDS, [task])
     if cell.hook_task is task:
         cell.hook_task = None
-    if task.done() and not task.cancelled() and task.exception() is not None:
-        log.error("stop crashed", actor=cell.path, exc_info=task.exception())
+    if task.done() and not task.cancelled() and (error := task.exception()) is not None:
+        log.error("stop crashed", actor=cell.path, error=describe_hook_error(error, "stop"), exc_info=error)
 
 
 async def wait_until_done(clock: Clock, seconds: float, futures: Iterable[asyncio.Future[Any]]) -> bool:

@@ -27,7 +27,7 @@ from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
-from actors.log import log
+from actors.log import log, warn_once
 from actors.message import Message, find_class_name
 from actors.ref import Ref
 from actors.spans import Spans
@@ -259,8 +259,13 @@ class Runtime(ABC):
             return
         is_known_type = route.decode is not None
         if correlation:
-            reason = str(error) if is_known_type else f"the type {route.type_name} is not known here"
+            reason = (
+                str(error) if is_known_type else f"the type {route.type_name} is not known here as a Tell or an Ask"
+            )
             self.refuse(correlation, Refused("undecodable", reason))
+        elif is_known_type:  # Further lines of a pydantic error quote the value, which may be secret.
+            cause = str(error).partition("\n")[0]
+            warn_once("a message does not fit its annotations", route.type_name, message=route.type_name, cause=cause)
         self.dead_letters.publish(cell.path, frame, "undecodable" if is_known_type else "unknown type")
 
     def _get_mailbox_capacity(self, path: str) -> int:

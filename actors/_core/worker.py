@@ -18,10 +18,11 @@ from actors._core.call import PLAIN, TickCall, read_call
 from actors._core.cell import RUNNING, Cell
 from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
 from actors._core.parked import ParkedWorker
+from actors._core.slips import describe_hook_error
 from actors._core.variables import FINISHED, resume_in_context
 from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused
-from actors.exit import CANCELLED, CRASHED, KILLED, Exit, describe_error
+from actors.exit import CANCELLED, CRASHED, KILLED, Exit
 from actors.log import log
 from actors.message import type_name
 
@@ -357,7 +358,7 @@ class Workers:
         if isinstance(error, asyncio.CancelledError):
             exit_ = Exit(KILLED if cell.state is not RUNNING else CANCELLED, "its handler was cancelled")
         else:
-            exit_ = Exit(CRASHED, describe_error(error))
+            exit_ = Exit(CRASHED, describe_hook_error(error, "receive"))
         if frame is not None:
             correlation, _, _ = read_call(frame[1])
             if correlation:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar, get_origin
 
 T = TypeVar("T")
@@ -44,7 +44,8 @@ def encode_custom_value(value: Any) -> Any:
         from actors.encoding.pydantic_models import dump_model  # pydantic is optional
 
         return dump_model(value, tuple(_encoders))
-    raise TypeError(f"expected a type that msgspec can encode or a Ref, found {type(value).__qualname__}")
+    hint = "; an await is missing" if isinstance(value, Coroutine) else ""
+    raise TypeError(f"expected a type that msgspec can encode or a Ref, found {type(value).__qualname__}{hint}")
 
 
 def decode_custom_value(annotation: Any, data: Any) -> Any:
