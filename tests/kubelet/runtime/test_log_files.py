@@ -40,3 +40,10 @@ def test_a_rotation_deletes_the_files_beyond_a_lowered_limit(tmp_path):
         (tmp_path / name).write_text(name)
     rotate_log(str(tmp_path / "log"), 3)
     assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"log.1": "log", "log.2": "log.1"}
+
+
+def test_a_burst_of_output_is_spread_over_files_of_the_configured_size(tmp_path):
+    writer = LogWriter(str(tmp_path / "log"), 100, 9)
+    writer.write(1, b"a\n" * 4 + b"b" * 200 + b"\nc\n")
+    os.close(writer.file)
+    assert [path.stat().st_size for path in sorted(tmp_path.iterdir())] == [42, 241, 84, 84]

@@ -71,14 +71,17 @@ class LogWriter:
         )
 
     def append(self, text: bytes) -> None:
-        if not text:
-            return
-        if self.size + len(text) > self.max_bytes and self.size:
-            os.close(self.file)
-            rotate_log(self.path, self.max_files)
-            self.__init_file()
-        os.write(self.file, text)
-        self.size += len(text)
+        """Write whole entries. A file exceeds its size only if a single entry does."""
+        while text:
+            end = text.rfind(b"\n", 0, max(self.max_bytes - self.size, 0)) + 1
+            if end or not self.size:
+                end = end or text.index(b"\n") + 1
+                self.size += os.write(self.file, text[:end])
+                text = text[end:]
+            else:
+                os.close(self.file)
+                rotate_log(self.path, self.max_files)
+                self.__init_file()
 
     def __init_file(self) -> None:
         self.file = os.open(self.path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND | os.O_CLOEXEC, 0o640)
