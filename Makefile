@@ -140,7 +140,8 @@ cri: ## regenerate the messages for container runtimes, device plugins and CSI d
 	@$(PROTOC)/bin/python -m pip install --quiet grpcio-tools==1.74.0 setuptools
 	@$(PROTOC)/bin/python -m grpc_tools.protoc -I . --python_out=. --pyi_out=. $(CRI)
 
-reference: $(DEV) ## regenerate the manual's pages on commands and settings
+reference: $(DEV) ## regenerate the manual's pages on commands and settings, and the members of the blocking cluster
+	@$(BIN)/python -m tools.proxy_members
 	@$(BIN)/python -m tools.docs reference
 
 docs: $(DEV) ## build the documentation site into .cache/docs/site

@@ -37,14 +37,17 @@ if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller as Controller
     from orchestrator.controllers.framework.standalone import run_controllers as run_controllers
     from orchestrator.embedding import Cluster as Cluster
+    from orchestrator.embedding import Fields as Fields
     from orchestrator.embedding import Unmet as Unmet
+    from orchestrator.embedding.blocking import BlockingCluster as BlockingCluster
     from orchestrator.embedding.plan import Plan as Plan
     from orchestrator.kubelet.runtime.behaviour import Behaviour as Behaviour
     from orchestrator.kubelet.runtime.behaviour import Rule as Rule
 
 PUBLIC = {
     "StatusError": "orchestrator.apimachinery.errors",
-    **dict.fromkeys(("Cluster", "Unmet"), "orchestrator.embedding"),
+    **dict.fromkeys(("Cluster", "Fields", "Unmet"), "orchestrator.embedding"),
+    "BlockingCluster": "orchestrator.embedding.blocking",
     **dict.fromkeys(("Behaviour", "Rule"), "orchestrator.kubelet.runtime.behaviour"),
     "Plan": "orchestrator.embedding.plan",
     **dict.fromkeys(

@@ -13,10 +13,12 @@ from orchestrator import __version__ as __version__
 if TYPE_CHECKING:
     from orchestrator import Apply as Apply
     from orchestrator import Behaviour as Behaviour
+    from orchestrator import BlockingCluster as BlockingCluster
     from orchestrator import Cluster as Cluster
     from orchestrator import Controller as Controller
     from orchestrator import Delete as Delete
     from orchestrator import Emit as Emit
+    from orchestrator import Fields as Fields
     from orchestrator import Observed as Observed
     from orchestrator import Plan as Plan
     from orchestrator import RequeueAfter as RequeueAfter

@@ -3,11 +3,12 @@
 In reading order:
 
 - ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``released``
-  (its deprecated members), ``blocking`` and ``remote`` (for code on another thread)
+  (its deprecated members), ``blocking`` and ``proxies/`` (for code on another thread)
 - ``fields``, ``kind_names``, ``manifests``, ``client_models``, ``goal``, ``errors`` (arguments and results of verbs)
 - ``writing`` (``apply`` and ``patch``), ``watch`` (the result of ``watch``), ``watching`` (its source of changes)
 - ``unmet``, ``evidence``, ``unschedulable``, ``diagnosis`` (explain a failed wait or the state of an object)
-- ``https_setup``, ``https_server``, ``request_log``, ``webhooks`` (for HTTPS clients), ``system_pods``
+- ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),
+  ``system_pods``
 - ``virtual_time/`` (the clock, and programs that run on it)
 - ``faults`` and ``plan`` (what can fail), ``injection/`` (puts faults into effect), ``daemon`` (a daemon's cluster that
   accepts faults)

@@ -7,6 +7,7 @@ async with Cluster(nodes=3, clock="virtual") as cluster:
 
 from __future__ import annotations
 
+import builtins
 import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
@@ -30,7 +31,6 @@ from orchestrator.cluster.config import scheduler as read_scheduler
 from orchestrator.cluster.early_listener import EarlyListener
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.embedding import https_setup
-from orchestrator.embedding.blocking import BlockingCluster
 from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.members import Membership
 from orchestrator.embedding.released import OverridableRuntime
@@ -42,6 +42,7 @@ from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
 from orchestrator.store.archive.retention import ArchiveRetention
 
 if TYPE_CHECKING:
+    from orchestrator.embedding.blocking import BlockingCluster
     from orchestrator.embedding.forks.forking import PodsByWorkload
     from orchestrator.embedding.forks.recorded import Skipped
     from orchestrator.kubelet.runtime.behaviour import Rule
@@ -148,6 +149,8 @@ class Cluster(ClusterVerbs):
     @classmethod
     def start(cls, nodes: int = 1, **options: Any) -> BlockingCluster:
         """Start the cluster in a thread of its own, for code without an event loop. ``options`` are ``Cluster``'s."""
+        from orchestrator.embedding.blocking import BlockingCluster  # That class is derived from this class.
+
         return BlockingCluster(
             lambda: cls(nodes, **options), serve=bool(options.get("serve")) and options.get("clock") != "virtual"
         )
@@ -185,12 +188,14 @@ class Cluster(ClusterVerbs):
 class Fork(Cluster):
     """A simulated cluster in virtual time that begins with the objects of ``dump``, each pod on its node."""
 
+    skipped: builtins.list[Skipped]
+    """The objects that could not be copied into this cluster, each with the reason."""
+
     def __init__(self, dump: Sequence[Object], rules: Sequence[Rule] = (), **options: Any) -> None:
         super().__init__(0, clock="virtual", **options)
         self._dump = dump
         self._inherited_rules = rules
-        self.skipped: list[Skipped] = []
-        """The objects that could not be copied into this cluster, each with the reason."""
+        self.skipped = []
         self.before: PodsByWorkload = {}
         """The pods of each workload when this copy of a cluster started."""
 

@@ -71,7 +71,7 @@ def set_original(obj: Fields, original: Object) -> None:
 def _register_with_yaml(representer: type[SafeRepresenter]) -> None:
     """Make PyYAML write ``Fields`` as a mapping. A dumper has its own table once a type has been added to it."""
     if "yaml_representers" in vars(representer):
-        representer.yaml_representers.setdefault(Fields, SafeRepresenter.represent_dict)
+        representer.add_representer(Fields, SafeRepresenter.represent_dict)
     for subclass in representer.__subclasses__():
         _register_with_yaml(subclass)
 

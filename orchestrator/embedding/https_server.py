@@ -159,6 +159,11 @@ class EmbeddedServer(HttpServer):
     def has_connections(self) -> bool:
         return bool(self._server.connections)
 
+    def list_connection_descriptors(self) -> list[int]:
+        transports = [connection.transport for connection in self._server.connections]
+        sockets = [transport.get_extra_info("socket") for transport in transports if transport is not None]
+        return [opened.fileno() for opened in sockets if opened is not None and opened.fileno() >= 0]
+
     def is_awaited(self) -> bool:
         """Whether a client waits for the cluster, as ``pace`` sees it."""
         pace, now = self.pace, time.monotonic()

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any
 
-from actors import Clock
+from actors import Clock, Ref
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
 from actors.testing.loop import DeterministicLoop
@@ -17,6 +17,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
+from orchestrator.embedding.blocked_loop import BlockedLoopGuard
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
@@ -60,6 +61,9 @@ class EmbeddedRuntime(FaultyCluster):
         """The clock given by the embedder; None: the loop's own."""
         self._system_pods = system_pods
         self.rules = tuple(rules)
+        self.own_controllers: list[Ref[Any]] = []
+        """The controllers that the program runs, the oldest first."""
+        self._guard: BlockedLoopGuard | None = None
         self.watch_tasks = RequestTasks(Exception)
         """A task for each open watch of the program. The reader of a watch gets its exception."""
         if isinstance(clock, VirtualClock):
@@ -68,11 +72,27 @@ class EmbeddedRuntime(FaultyCluster):
     async def __aenter__(self) -> EmbeddedRuntime:
         with self.let_time_pass():
             await super().__aenter__()
+        if self._listener is not None:
+            self._guard = BlockedLoopGuard(self._listener, self._list_connection_descriptors)
         return self
+
+    def _list_connection_descriptors(self) -> list[int]:
+        return [] if self.http_server is None else self.http_server.list_connection_descriptors()
+
+    def has_https_clients(self) -> bool:
+        """Whether a client is connected or connecting. Any thread may ask while the loop is idle."""
+        return self._guard is not None and (self._guard.has_new_client() or bool(self._list_connection_descriptors()))
+
+    def explain_failure(self, error: BaseException | None) -> None:
+        """Add a note to the program's ``error`` if a blocking call has kept the cluster from answering."""
+        if error is not None and self._guard is not None and self._guard.explanation:
+            error.add_note(self._guard.explanation)
+            self._guard.explanation = ""
 
     @property
     def is_virtual(self) -> bool:
-        return isinstance(self.injected_clock, VirtualClock) or isinstance(running_loop(), DeterministicLoop)
+        loop = self.system.loop if self.usable.is_set() else running_loop()
+        return isinstance(self.injected_clock, VirtualClock) or isinstance(loop, DeterministicLoop)
 
     def get_revision(self) -> int:
         """The store's revision. 0 if it takes a message to find out: the store restarts, or has several members."""
@@ -101,6 +121,8 @@ class EmbeddedRuntime(FaultyCluster):
                 try:
                     await self.guests.stop()
                 finally:
+                    if self._guard is not None:
+                        self._guard.stop()
                     await self.watch_tasks.close()
                     await super()._stop_components()
         finally:

@@ -111,6 +111,7 @@ class ClusterVerbs(ReleasedMembers):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
+        self._runtime.explain_failure(error)
         await self._runtime.__aexit__(kind, error, traceback)
 
     @cached_property
@@ -226,7 +227,7 @@ class ClusterVerbs(ReleasedMembers):
             await self.pause(POLL_SECONDS)
 
     async def list(
-        self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", fields: str = "", **labels: str
+        self, /, what: str, *, namespace: NamespaceSelection = "", selector: str = "", fields: str = "", **labels: str
     ) -> builtins.list[Fields]:
         """The objects of a kind that match ``labels`` (``app="web"``) and ``selector``. Namespace None means all."""
         kind = await self.kind(what)
@@ -246,7 +247,7 @@ class ClusterVerbs(ReleasedMembers):
         await self.client.delete(kind, name, namespace or self.namespace, **options)
 
     def watch(
-        self, what: str, *, namespace: NamespaceSelection = "", selector: str = "", revision: int = 0, **labels: str
+        self, /, what: str, *, namespace: NamespaceSelection = "", selector: str = "", revision: int = 0, **labels: str
     ) -> Watch:
         """Every change from this call on, or after ``revision``, in order."""
         scope = "" if namespace is None else namespace or self.namespace
@@ -388,7 +389,8 @@ class ClusterVerbs(ReleasedMembers):
 
     async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
         """Run the program's own controller beside the built-in ones. It has an administrator's rights."""
-        return await self._runtime.run(controller, name)
+        self._runtime.own_controllers.append(ref := await self._runtime.run(controller, name))
+        return ref
 
     # Time
 

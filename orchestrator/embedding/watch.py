@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Awaitable, Callable
 from contextlib import aclosing, suppress
+from functools import partial
 from typing import Any, Self
 
 from orchestrator.client.errors import TransportError
@@ -56,7 +57,7 @@ class Watch(AsyncGenerator[WatchEvent, None]):
 
     def __init__(self, runtime: EmbeddedRuntime, resolve_query: QueryResolver, revision: int) -> None:
         self._runtime = runtime
-        self._start_collector = lambda: _Collector(runtime, resolve_query, revision)
+        self._start_collector = partial(_Collector, runtime, resolve_query, revision)
         self._is_closed = False
         self._collector: _Collector | None = None
         if runtime.usable.is_set() and running_loop() is not None:

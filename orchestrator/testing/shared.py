@@ -2,61 +2,86 @@
 
 from __future__ import annotations
 
-import asyncio
-import inspect
-from collections.abc import Coroutine
-from concurrent.futures import Future
+import copy
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
-from actors.testing import DeterministicLoop
 from orchestrator.embedding.blocking import BlockingCluster
-from orchestrator.embedding.remote import CrossLoopProxy
-
-NAMESPACED_VERBS = frozenset(("apply", "get", "find", "list", "delete", "wait"))
-"""Verbs whose default namespace is the test's."""
-
-
-async def _await_thread_future(future: Future[Any]) -> Any:
-    if isinstance(asyncio.get_running_loop(), DeterministicLoop):
-        return future.result()  # A deterministic loop cannot await a thread, so this blocks.
-    return await asyncio.wrap_future(future)
+from orchestrator.embedding.faults import describe
+from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy, get_portal
+from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 
-class NamespacedCluster:
-    """The verbs of ``Cluster`` in one namespace: awaitable ones for an async test, blocking ones otherwise."""
+class NamespacedCluster(ClusterProxy):
+    """The shared cluster with a new namespace as the default of every method. ``awaited`` is for async code."""
 
     def __init__(self, blocking: BlockingCluster, namespace: str, *, awaited: bool, folder: Path | None = None) -> None:
-        self._blocking = blocking
-        blocking.cluster.folder = folder  # Sharing this setting is safe, because tests run one at a time.
-        self._is_async = awaited
-        self.namespace = namespace
-        self.client = CrossLoopProxy(blocking.cluster.client, self._run_on_cluster_loop)
-        self.faults = CrossLoopProxy(blocking.cluster.faults, self._run_on_cluster_loop)
+        view = copy.copy(blocking.cluster)  # The copy has the same runtime.
+        view.namespace = self._own_namespace = namespace
+        view.folder = blocking.folder = folder  # Sharing this setting is safe, because tests run one at a time.
+        super().__init__(view, get_portal(blocking), awaitable=awaited)
         blocking.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}})
         blocking.wait("serviceaccount/default", "exists", namespace=namespace)
 
-    def __getattr__(self, name: str) -> Any:
-        verb = getattr(self._blocking.cluster, name)
-        if not inspect.iscoroutinefunction(verb):
-            return verb
-
-        def call_in_namespace(*args: Any, **options: Any) -> Any:
-            if name in NAMESPACED_VERBS:
-                options.setdefault("namespace", self.namespace)
-            return self._run_on_cluster_loop(verb(*args, **options))
-
-        return call_in_namespace
-
-    def _run_on_cluster_loop(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
-        """Run ``coroutine`` on the cluster's loop; the result is an awaitable for an async test."""
-        future = asyncio.run_coroutine_threadsafe(coroutine, self._blocking.cluster.system.loop)
-        return _await_thread_future(future) if self._is_async else future.result()
-
-    def kubeconfig(self) -> str:
-        """A kubeconfig whose default namespace is the test's."""
-        return self._blocking.kubeconfig(namespace=self.namespace)
-
     def delete_own_namespace(self) -> None:
         """Delete the namespace without waiting until it is gone."""
-        self._blocking.delete("namespace", self.namespace)
+        if self.call(self.cluster.find("namespace", self._own_namespace)) is not None:
+            self.call(self.cluster.delete("namespace", self._own_namespace))
+
+
+@contextmanager
+def restore_afterwards(shared: ClusterProxy) -> Iterator[None]:
+    """End the faults, behaviours, controllers, programs and watches that begin within this context."""
+    checkpoint = get_portal(shared).call_function(lambda: Checkpoint(shared.cluster))
+    try:
+        yield
+    finally:
+        shared.call(checkpoint.restore())
+
+
+class Checkpoint:
+    """What is in force in a cluster before a test, for example because a fixture of the module has set it up."""
+
+    def __init__(self, cluster: ClusterVerbs) -> None:
+        self._cluster = cluster
+        self._runtime = runtime = get_runtime(cluster)
+        self._rules = runtime.rules
+        self._faults = list(runtime.standing_faults)
+        self._fault_count = runtime.fault_count
+        self._unreachable_nodes = self._find_unreachable_nodes()
+        self._powered_off = set(runtime.off)
+        self._controller_count = len(runtime.own_controllers)
+        self._guest_count = len(runtime.guests)
+        self._watch_tasks = set(runtime.watch_tasks)
+
+    async def restore(self) -> None:
+        """Raises the exception that a program beside the cluster has ended with."""
+        runtime = self._runtime
+        if runtime.rules != self._rules:
+            runtime.behave(*self._rules)
+        for task in set(runtime.watch_tasks) - self._watch_tasks:
+            task.cancel()
+        with runtime.let_time_pass():
+            if runtime.fault_count != self._fault_count:
+                await self._restore_faults()
+            while len(runtime.own_controllers) > self._controller_count:
+                await runtime.system.stop_actor(runtime.own_controllers.pop())
+            await runtime.guests.stop(keep=self._guest_count)
+
+    async def _restore_faults(self) -> None:
+        faults, runtime = self._cluster.faults, self._runtime
+        unreachable_nodes = self._find_unreachable_nodes() - self._unreachable_nodes
+        await faults.heal()
+        await self._cluster.wait("namespace/default", "exists")  # The test may have killed the API server.
+        for node in sorted(runtime.off - self._powered_off):
+            await faults.revive(node)
+        for node in sorted(unreachable_nodes):
+            await self._cluster.wait(f"node/{node}", "Ready")
+        for fault in self._faults:
+            await faults.do(fault)
+        inherited = tuple(map(describe, self._faults))  # These faults may yet match a request of a later test.
+        runtime.fault_warnings.extend([line for line in runtime.take_fault_warnings() if not line.endswith(inherited)])
+
+    def _find_unreachable_nodes(self) -> set[str]:
+        return set(filter(self._runtime.is_node_unreachable, self._runtime.node_names()))

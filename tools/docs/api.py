@@ -17,13 +17,12 @@ CLUSTER_PACKAGES = (
     "orchestrator",
     "orchestrator.testing",
     "orchestrator.embedding.injection.injector",
-    "orchestrator.embedding.blocking",
 )
 INTERNAL_BASES = "orchestrator.embedding."
 """A class is documented with the members that it inherits from the classes of this package."""
 ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")
 """Callbacks of actors, which are documented only at ``Actor``."""
-INTERNAL_CONSTRUCTORS = ("Context", "Faults", "BlockingCluster", "BlockingFaults", "Groups", "Ref", "Stream", "Timer")
+INTERNAL_CONSTRUCTORS = ("Context", "Faults", "BlockingCluster", "Groups", "Ref", "Stream", "Timer")
 """Classes whose objects only the library creates."""
 
 

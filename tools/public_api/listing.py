@@ -24,6 +24,11 @@ ADVICE = (
 REQUIRED = " required"
 OWNER_KINDS = ("name", "member", "command", "message", "struct")
 """The kinds of entries that can have arguments, flags or fields."""
+SPELLED_OUT = {
+    f"argument orchestrator.embedding.blocking.BlockingCluster.{method} **"
+    for method in ("advance", "beside", "delete", "settle")
+}
+"""Released ``**options`` that accepted only the arguments of ``Cluster``'s method, which are listed by name."""
 
 
 def collect_entries(released: set[str]) -> set[str]:
@@ -43,7 +48,7 @@ def collect_entries(released: set[str]) -> set[str]:
 
 def find_incompatibilities(released: set[str], current: set[str]) -> list[str]:
     """List the released entries that are missing, and the new requirements of released functions and messages."""
-    available = {entry.removesuffix(REQUIRED) for entry in current}
+    available = {entry.removesuffix(REQUIRED) for entry in current} | SPELLED_OUT
     missing = [entry for entry in released if entry.removesuffix(REQUIRED) not in available]
     owners = _select_subjects(released, *OWNER_KINDS)
     required = [entry for entry in current - released if entry.endswith(REQUIRED) and _parse_owner(entry) in owners]

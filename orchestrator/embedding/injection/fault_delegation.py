@@ -1,4 +1,4 @@
-"""Wraps the methods of ``cluster.faults`` as methods of other classes, with the same arguments."""
+"""Wraps the methods of ``cluster.faults`` as methods of the cluster, with the same arguments."""
 
 from __future__ import annotations
 
@@ -21,14 +21,3 @@ def delegate_to_faults(method: Method[P, T]) -> Callable[Concatenate[Any, P], Co
         return await method(owner.faults, *args, **options)
 
     return call_fault_method
-
-
-def make_blocking_fault_method(method: Method[P, T]) -> Callable[Concatenate[Any, P], T]:
-    """A blocking wrapper of ``method``: it calls it on ``owner.injecting`` and runs it with ``owner.call``."""
-
-    @wraps(method)
-    def call_and_wait(owner: Any, /, *args: P.args, **options: P.kwargs) -> T:
-        result: T = owner.call(method(owner.injecting, *args, **options))
-        return result
-
-    return call_and_wait

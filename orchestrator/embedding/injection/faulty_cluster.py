@@ -120,6 +120,9 @@ class FaultyCluster(ClusterRuntime):
         """The newest faults, a line each: when and what."""
         self.fault_warnings: deque[str] = deque(maxlen=MAX_RECENT_FAULTS)
         """A line for each fault that has ended without matching a request, until ``take_fault_warnings``."""
+        self.standing_faults: deque[Fault] = deque(maxlen=MAX_RECENT_FAULTS)
+        """The newest faults in force that only ``Heal`` ends."""
+        self.fault_count = 0
         self._start_time = 0.0
         self.counts: Counter[str] = Counter()
         """How often each fault was injected, and how often each of its effects occurred."""
@@ -282,6 +285,9 @@ class FaultyCluster(ClusterRuntime):
 
     def _apply_fault(self, fault: Fault) -> bool | Awaitable[bool]:
         self.fault_history.append(f"{self.age():8.3f} s  {describe(fault)}")
+        self.fault_count += 1
+        if _lasts_until_healed(fault):
+            self.standing_faults.append(fault)
         match fault:
             case Kill(path=path):
                 return self.system.kill(path)
@@ -356,11 +362,18 @@ class FaultyCluster(ClusterRuntime):
 
     def _heal_faults(self) -> None:
         self.links.heal()
+        self.standing_faults.clear()
         self._failing_starts.clear()
         self._set_disk_delay(0.0)
         self._fail_pull("", "")
         for name in self._list_node_names():
             self.node_factory.simulation.set_clock_skew(name, 0.0)
+
+
+def _lasts_until_healed(fault: Fault) -> bool:
+    if isinstance(fault, Drop | Delay | Late | Refuse | TimeOut):
+        return not fault.times
+    return isinstance(fault, Partition | HoldWatch | OldList | Lag | SlowDisk | FailPull | ClockSkew)
 
 
 def _affected_nodes(fault: Fault) -> Sequence[str]:

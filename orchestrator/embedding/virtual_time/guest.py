@@ -81,6 +81,9 @@ class GuestGroup:
     def __init__(self) -> None:
         self._guests: list[Guest] = []
 
+    def __len__(self) -> int:
+        return len(self._guests)
+
     def add(self, guest: Guest) -> None:
         self._guests.append(guest)
 
@@ -88,10 +91,10 @@ class GuestGroup:
         """Whether one of these programs opened the connection that comes from ``port``."""
         return any(guest.loop.owns_port(port) for guest in self._guests)
 
-    async def stop(self) -> None:
-        """End all guests, the newest first. Raises the first exception that one ended with."""
+    async def stop(self, keep: int = 0) -> None:
+        """End all but the ``keep`` oldest guests, the newest first. Raises the first exception that one ended with."""
         failures = []
-        while self._guests:
+        while len(self._guests) > keep:
             try:
                 await self._guests.pop().stop()
             except Exception as failure:

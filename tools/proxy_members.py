@@ -1,0 +1,44 @@
+"""Generates the members of the cluster's proxies from ``Cluster`` and ``Faults``: ``python -m tools.proxy_members``.
+
+A proxy forwards any member at run time. Type checkers, editors and ``help`` need the members to be declared.
+"""
+
+from __future__ import annotations
+
+import inspect
+from pathlib import Path
+
+from orchestrator.embedding.cluster import Fork
+from orchestrator.embedding.injection.injector import Faults
+from tools.public_api.members import list_public_members
+
+MODULE = Path(__file__).parents[1] / "orchestrator/embedding/proxies/members.py"
+NOT_FORWARDED = {"client", "faults", "fork", "start"}
+"""The members that return proxies."""
+HEADER = '''\
+"""The members of ``Cluster`` and ``Faults`` in their proxies. Do not edit: ``make reference`` generates this file."""
+
+from __future__ import annotations
+
+from orchestrator.embedding.cluster import Fork
+from orchestrator.embedding.injection.injector import Faults
+from orchestrator.embedding.proxies.forwarding import Proxy, forward_attribute, forward_method
+'''
+
+
+def render_module() -> str:
+    return "\n\n".join([HEADER, _render_class("ClusterMembers", Fork), _render_class("FaultMembers", Faults)])
+
+
+def _render_class(title: str, source: type) -> str:
+    names = sorted(name for name in list_public_members(source) - NOT_FORWARDED if not name.startswith("_"))
+    return f"class {title}(Proxy):\n" + "".join(f"    {name} = {_render_member(source, name)}\n" for name in names)
+
+
+def _render_member(source: type, name: str) -> str:
+    is_method = inspect.isfunction(getattr(source, name, None))
+    return f'forward_method("{name}", {source.__name__}.{name})' if is_method else f'forward_attribute("{name}")'
+
+
+if __name__ == "__main__":
+    MODULE.write_text(render_module(), encoding="utf-8")
