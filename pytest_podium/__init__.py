@@ -77,19 +77,20 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     users = [item for item in items if {"_podium_defaults", "_podium_shared"} & set(getattr(item, "fixturenames", ()))]
     if users and not describe_hidden_package():  # For a hidden package, each of these tests fails in its setup.
         load_implementation(config, "client_fixtures").prepare_items(users)
-        load_implementation(config, "cluster_fixtures").prepare_items(users)
+        load_implementation(config, "cluster_fixtures")
 
 
 @pytest.fixture
 def cluster(request: pytest.FixtureRequest, _podium_defaults: Any) -> Iterator[Any]:
-    """A cluster for this test alone, or a namespace in a shared one. Its methods block if the test is not async."""
+    """A cluster for this test alone, or a namespace in a shared one. Its methods block in code that is not async."""
     yield from load_implementation(request.config, "cluster_fixtures").provide_cluster(request, _podium_defaults)
 
 
 @pytest.fixture
 def kube_client(request: pytest.FixtureRequest, cluster: Any) -> Any:
     """The typed client of the test's cluster, for async tests: ``await kube_client.get(PODS, name, namespace)``."""
-    return load_implementation(request.config, "cluster_fixtures").get_client(cluster)
+    load_implementation(request.config, "cluster_fixtures")  # Its hooks run the test.
+    return cluster.client
 
 
 @pytest.fixture(scope="session")
@@ -98,9 +99,9 @@ def _podium_shared(request: pytest.FixtureRequest) -> Iterator[Any]:
 
 
 @pytest.fixture(scope="module")
-def shared_cluster(request: pytest.FixtureRequest, _podium_shared: Any) -> Any:
+def shared_cluster(request: pytest.FixtureRequest, _podium_shared: Any) -> Iterator[Any]:
     """The cluster in which the module's ``shared`` tests have their namespaces, with blocking methods."""
-    return load_implementation(request.config, "cluster_fixtures").get_shared_cluster(request, _podium_shared)
+    yield from load_implementation(request.config, "cluster_fixtures").provide_shared_cluster(request, _podium_shared)
 
 
 @pytest.fixture(scope="module")

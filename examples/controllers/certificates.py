@@ -59,10 +59,10 @@ class Certificates(Controller, kind="certificates.example.com/v1"):
 
     owns = ("secrets",)
 
-    def plan(self, certificate: Any, observed: Any, now: datetime) -> Any:
+    def plan(self, obj: Any, observed: Any, now: datetime) -> Any:
         secret = observed.secret
         if secret is None or expiry(secret) < now + LEFT:
-            made = Apply(secret_for(certificate, now + LASTS))
+            made = Apply(secret_for(obj, now + LASTS))
             return made, SetCondition("Valid", True, "Issued"), RequeueAt(now + LASTS - LEFT)
         return RequeueAt(expiry(secret) - LEFT)
 

@@ -1,6 +1,6 @@
 import asyncio
 
-from orchestrator import Cluster
+from podium import Cluster
 
 
 async def main():

@@ -2,7 +2,7 @@
 
 import pytest
 
-from orchestrator import Unmet
+from podium import Unmet
 
 
 async def test_pods_leave_a_dead_node(cluster):
@@ -18,6 +18,19 @@ def test_the_same_verbs_block_in_a_test_that_is_not_async(cluster):
     cluster.apply("web.yaml")
     cluster.wait("deployment/web", "Available")
     assert len(cluster.list("pods", app="web")) == 3
+
+
+@pytest.fixture
+def web(cluster):
+    cluster.apply("web.yaml")
+    yield cluster.wait("deployment/web", "Available")
+    cluster.delete("deployment/web")
+
+
+async def test_a_deployment_scales_up(cluster, web):
+    web.spec.replicas = 5
+    await cluster.apply(web)
+    await cluster.wait("deployment/web", lambda web: web.status.readyReplicas == 5)
 
 
 @pytest.mark.cluster(nodes=1, cpu="120m")  # each pod asks for 50m

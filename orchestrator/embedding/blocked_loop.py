@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import selectors
 import socket
 import sys
@@ -13,6 +12,7 @@ from collections.abc import Callable, Iterable
 from contextlib import suppress
 from types import FrameType
 
+from actors import System
 from actors.log import Log
 
 POLL_SECONDS = 0.25
@@ -31,14 +31,14 @@ log = Log(name="orchestrator.embedding")
 
 
 class BlockedLoopGuard:
-    """A thread that watches the running loop. ``list_connections`` returns the descriptors of open connections."""
+    """A thread that watches the system's loop. ``list_connections`` returns the descriptors of open connections."""
 
-    def __init__(self, listener: socket.socket, list_connections: Callable[[], Iterable[int]]) -> None:
+    def __init__(self, system: System, listener: socket.socket, list_connections: Callable[[], Iterable[int]]) -> None:
         self.explanation = ""
         """The latest call that has kept a client waiting, and the remedy."""
         self._listener = listener
         self._list_connections = list_connections
-        self._loop, self._loop_thread = asyncio.get_running_loop(), threading.get_ident()
+        self._system, self._loop = system, system.loop
         self._has_responded, self._is_stopping = threading.Event(), threading.Event()
         self._thread = threading.Thread(target=self._watch_loop, name="podium loop guard", daemon=True)
         self._thread.start()
@@ -64,7 +64,7 @@ class BlockedLoopGuard:
                     self._handle_waiting_clients(waiting, polls)
 
     def _handle_waiting_clients(self, descriptors: list[int], polls: int) -> None:
-        frame = sys._current_frames().get(self._loop_thread)
+        frame = sys._current_frames().get(self._system.thread)
         if frame is None or frame.f_globals.get("__name__") not in WAITING_MODULES or polls < REPORT_POLLS:
             return
         self.explanation = f"A client waited for the cluster during a blocking call{_locate_call(frame)}. {ADVICE}"

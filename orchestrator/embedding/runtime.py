@@ -73,7 +73,7 @@ class EmbeddedRuntime(FaultyCluster):
         with self.let_time_pass():
             await super().__aenter__()
         if self._listener is not None:
-            self._guard = BlockedLoopGuard(self._listener, self._list_connection_descriptors)
+            self._guard = BlockedLoopGuard(self.system, self._listener, self._list_connection_descriptors)
         return self
 
     def _list_connection_descriptors(self) -> list[int]:

@@ -3,7 +3,7 @@
 In reading order:
 
 - ``cluster_fixtures`` and ``client_fixtures`` (implement the pytest plugin ``pytest_podium``, for which ``plugin`` is
-  another name) with ``shared`` (one cluster for many tests),
+  another name) with ``provisioning`` and ``loops/`` (start a test's cluster), ``shared`` (one cluster for many tests),
   ``beside`` and ``operators/`` (run the program under test), ``isolation/`` (keeps it away from other clusters) and
   ``failure`` (the report of a failed test)
 - ``running`` (runs a program reproducibly from a seed), ``record`` (records every message of such a run)

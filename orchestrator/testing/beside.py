@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.embedding.blocking import BlockingCluster
+from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy, run_on_cluster
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.isolation.environment import add_startup_folder
 
@@ -46,15 +46,10 @@ class BackgroundRunner:
         """
         from orchestrator.testing.operators.running import start_operator
 
-        def load_operator(cluster: Any) -> Any:
-            return start_operator(cluster, self._loader.load([path, *more], options), self._defaults, options)
-
-        async def start_with_cluster() -> None:
-            await load_operator(await self._cluster.begin())
-
-        if isinstance(self._cluster, BlockingCluster):  # The import runs in this thread, because it may send requests.
-            return self._cluster.call(load_operator(self._cluster.cluster))
-        return start_with_cluster()
+        operator = self._loader.load([path, *more], options)  # In the caller's thread, because it may send requests.
+        if not isinstance(self._cluster, ClusterProxy):  # The project's own fixture provides a ``Cluster``.
+            return start_operator(self._cluster, operator, self._defaults, options)
+        return run_on_cluster(self._cluster, start_operator(self._cluster.cluster, operator, self._defaults, options))
 
     def command(self, *arguments: str | Path, **environment: str) -> subprocess.Popen[bytes]:
         """Run a program with ``KUBECONFIG`` until the test ends. Its output is the test's."""

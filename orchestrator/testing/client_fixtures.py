@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from orchestrator.testing.beside import BackgroundRunner
-from orchestrator.testing.cluster_fixtures import LazyCluster, get_setup
+from orchestrator.testing.cluster_fixtures import get_setup
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.isolation.held_clients import read_address
 
@@ -34,8 +34,7 @@ def provide_defaults(request: pytest.FixtureRequest) -> Iterator[ClientDefaults]
 
 def write_kubeconfig(defaults: ClientDefaults, cluster: Any, path: Path) -> None:
     defaults.isolate(path)  # Another fixture may have changed the defaults.
-    if not isinstance(cluster, LazyCluster):  # A lazy cluster connects when it starts.
-        defaults.connect(cluster)
+    defaults.connect(cluster)
 
 
 def provide_shared_kubeconfig(request: pytest.FixtureRequest, cluster: Any) -> Iterator[Path]:

@@ -118,6 +118,7 @@ STEPS = [
         Part("replay", "full", "cluster/test_determinism.py cluster/test_replay.py"),
         Part("versions", "full", "oracle/test_earlier_versions.py"),
         Part("forks", "full", "testing/test_fork_outcomes.py"),
+        Part("manual-types", "full", "docs/test_types.py"),
         Part("search", "full", "testing/explore/test_search.py"),
     ),
     # Explorers: the full suite continues with the seeds after those of CI.
