@@ -36,7 +36,7 @@ LIMITS = {
     "operations": 20,
 }
 """The number of seeds within which the explorer of each suite must find a bug."""
-COPIED = ("actors", "orchestrator", "tests", "examples", "pyproject.toml")
+COPIED = ("actors", "orchestrator", "pytest_podium", "tests", "examples", "pyproject.toml")
 RUN_SECONDS = 3600.0
 """Time limit for one patch. A bug that makes the explorer hang does not count as found, because no seed is printed."""
 SEEDS = re.compile(r"^seeds: (\d+) (\d+)$", re.MULTILINE)

@@ -66,11 +66,9 @@ def definition(shared_cluster: BlockingCluster) -> None:
 @pytest.fixture(scope="module")
 def operators(definition: None, shared_kubeconfig: Path) -> Iterator[Operator]:
     """The operator that these tests share, not started yet."""
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setenv("KUBECONFIG", str(shared_kubeconfig))
-        held = Operator()
-        yield held
-        held.stop()
+    held = Operator()
+    yield held
+    held.stop()
 
 
 @pytest.fixture

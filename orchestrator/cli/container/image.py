@@ -20,7 +20,7 @@ from orchestrator.version import __version__
 
 REPOSITORY = "podium"
 FOLDER = Path(__file__).parent
-PACKAGES = ("actors", "orchestrator", "podium")
+PACKAGES = ("actors", "orchestrator", "podium", "pytest_podium")
 EXCLUDED_FOLDERS = ("__pycache__", "node_modules")
 DEFAULT_BASE_IMAGE = "debian:bookworm-slim"
 FAILURE_LINES = 15

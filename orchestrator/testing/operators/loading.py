@@ -10,7 +10,6 @@ import importlib
 import importlib.util
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -20,7 +19,7 @@ from kopf._core.intents.registries import SmartOperatorRegistry
 
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.isolation.held_clients import find_servers
-from orchestrator.testing.isolation.patching import patch_module, replace_attribute
+from orchestrator.testing.isolation.patching import patch_module
 from orchestrator.testing.operators.imports import (
     follow_imports,
     forget_modules,
@@ -28,6 +27,7 @@ from orchestrator.testing.operators.imports import (
     list_project_modules,
     observe_imports,
 )
+from orchestrator.testing.operators.metrics import isolate_metrics, unregister_metrics
 
 
 class OperatorLoader:
@@ -39,7 +39,7 @@ class OperatorLoader:
         self._registries = [kopf.get_default_registry()]
         self._named_packages: set[str] = set()
         defaults.cleanup.callback(self._unload)
-        patch_module(defaults.cleanup, "prometheus_client", self._preserve_metrics)
+        patch_module(defaults.cleanup, "prometheus_client", partial(isolate_metrics, defaults.cleanup))
 
     def load(self, sources: Sequence[str | Path], options: Mapping[str, Any]) -> kopf.OperatorRegistry:
         """The handlers of files, packages and modules. Raises ``RuntimeError`` for a client of another cluster."""
@@ -111,18 +111,13 @@ class OperatorLoader:
                     "this test. Import the operator's modules inside the tests, or create the client in a handler."
                 )
 
-    def _preserve_metrics(self, module: Any) -> None:
-        """Restore the registry of prometheus_client afterwards, which an operator changes at each import."""
-        for name in ("_collector_to_names", "_names_to_collectors"):
-            replace_attribute(self._defaults.cleanup, module.REGISTRY, name, dict(getattr(module.REGISTRY, name, {})))
-
     def _unload(self) -> None:
         modules = self._list_modules() - self._defaults.modules_before_test
         kopf.set_default_registry(original := self._registries[0])
         for section, handler in _list_handlers(original):
             if _get_module(handler) in modules:
                 getattr(original, section)._handlers.remove(handler)
-        _unregister_metrics(modules)
+        unregister_metrics(modules)
         forget_modules(modules)
 
 
@@ -134,18 +129,9 @@ def _import_file(path: Path, existing: set[str]) -> None:
     spec = importlib.util.spec_from_file_location(name, path)
     if spec is None or spec.loader is None:
         raise ImportError(f"expected a Python file, found {path}")
-    _unregister_metrics({other for other in existing if Path(get_globals(other)["__file__"]).resolve() == path})
+    unregister_metrics({other for other in existing if Path(get_globals(other)["__file__"]).resolve() == path})
     sys.modules[name] = module = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(module)
-
-
-def _unregister_metrics(modules: set[str]) -> None:
-    """Let ``modules`` run again: prometheus_client refuses a second metric of the same name."""
-    if metrics := sys.modules.get("prometheus_client.metrics"):
-        for value in (value for module in modules for value in get_globals(module).values()):
-            if issubclass(type(value), metrics.MetricWrapperBase):
-                with suppress(KeyError):
-                    metrics.REGISTRY.unregister(value)
 
 
 def _list_handlers(registry: kopf.OperatorRegistry) -> Iterator[tuple[str, Any]]:

@@ -36,7 +36,7 @@ async def start_operator(
     settings.process.ultimate_exiting_timeout = None  # With a timeout, kopf would kill the test's process.
     kinds = {handler.reason.value for handler in registry._webhooks.get_all_handlers()}
     if kinds:
-        _configure_webhooks(cluster, settings)
+        _configure_webhooks(cluster, registry, settings)
     clusterwide = not (options.get("namespaces") or options.get("namespace"))
     options = {"clusterwide": clusterwide, "standalone": True, "vault": IsolatedVault(defaults, settings), **options}
     ready, stop = asyncio.Event(), asyncio.Event()
@@ -53,15 +53,17 @@ async def start_operator(
         await cluster.pause(POLL_SECONDS)
     for kind in sorted(kinds):
         await cluster.wait(
-            f"{kind}webhookconfigurations/{WEBHOOK_CONFIGURATION_NAME}",
+            f"{kind}webhookconfigurations/{settings.admission.managed}",
             lambda configuration: bool(configuration and configuration.webhooks),
         )
 
 
-def _configure_webhooks(cluster: ClusterVerbs, settings: kopf.OperatorSettings) -> None:
+def _configure_webhooks(
+    cluster: ClusterVerbs, registry: kopf.OperatorRegistry, settings: kopf.OperatorSettings
+) -> None:
     serving = cluster.webhooks()
     settings.admission.managed = WEBHOOK_CONFIGURATION_NAME
-    settings.admission.server = kopf.WebhookServer(
+    settings.admission.server = server = kopf.WebhookServer(
         addr=serving.host,
         port=serving.port,
         certfile=serving.certfile,
@@ -69,6 +71,12 @@ def _configure_webhooks(cluster: ClusterVerbs, settings: kopf.OperatorSettings) 
         cafile=serving.cafile,
         file_check_interval=QUIET_SECONDS,
     )
+
+    @kopf.on.startup(registry=registry)
+    async def restore_webhook_server(**_: Any) -> None:
+        """The operator's startup handlers set a server for production, or a public tunnel."""
+        settings.admission.server = server
+        settings.admission.managed = settings.admission.managed or WEBHOOK_CONFIGURATION_NAME
 
 
 class OperatorThread:

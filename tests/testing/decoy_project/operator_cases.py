@@ -1,10 +1,13 @@
 """``beside.kopf`` with operators of several modules."""
 
 import importlib
+import socket
 import sys
 
 import decoy
 import pytest
+
+from podium import StatusError
 
 pytestmark = pytest.mark.cluster(nodes=0)
 
@@ -55,6 +58,17 @@ CALLS = []
 def log_in(**_):
     CALLS.append(1)
     return kopf.ConnectionInfo(server=f"http://127.0.0.1:{decoy.PORT}", priority=100)
+""",
+    "serving.py": """
+import kopf, os, prometheus_client
+prometheus_client.start_http_server(int(os.environ["PORT"]), "127.0.0.1")
+@kopf.on.startup()
+def configure(settings, **_):
+    settings.admission.server = kopf.WebhookServer(addr="127.0.0.1", certfile="/absent.pem", pkeyfile="/absent.pem")
+    settings.admission.managed = "own.example.com"
+@kopf.on.validate("secrets")
+def refuse(**_):
+    raise kopf.AdmissionError("no secrets")
 """,
     "failing.py": "import kopf\n@kopf.on.startup()\ndef start(**_): raise kopf.PermanentError('no')",
     **{f"stale_{name}.py": source for name, source in STALE_CLIENTS.items()},
@@ -120,6 +134,20 @@ def test_a_login_to_the_developers_cluster_is_replaced(cluster, beside):
     beside.kopf("login", "second.py")
     cluster.wait("configmap/second", "exists")
     assert sys.modules["login"].CALLS == [1]
+
+
+@pytest.fixture(scope="module")
+def port():
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        return listener.getsockname()[1]
+
+
+@pytest.mark.parametrize("attempt", range(2))
+def test_an_operator_may_configure_its_own_servers(cluster, beside, monkeypatch, port, attempt):
+    monkeypatch.setenv("PORT", str(port))
+    beside.kopf("serving.py")
+    with pytest.raises(StatusError, match="no secrets"):
+        cluster.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "one"}})
 
 
 def test_a_failed_start_is_raised(beside):
