@@ -186,7 +186,9 @@ class Codec:
         """Encode the envelope of a type and its sender. Raises ``Unpackable`` if no receiver could decode the type."""
         self._check_decodable(cls)
         if not issubclass(cls, Message | msgspec.StructMeta):
-            warn_once("a message must be an instance of a subclass of Tell or Ask", cls, type=cls.__qualname__)
+            warn_once(
+                "a message must be an instance of a subclass of Tell or Ask", type_name(cls), type=cls.__qualname__
+            )
         packed: bytes = self._pack((type_name(cls), sender))
         return packed
 

@@ -12,8 +12,8 @@ from actors.log import warn_once
 
 _TIMESTAMP = re.compile(rb"(?:\xd6|\xd7|\xc7\x0c)\xff")
 """The beginning of a MessagePack timestamp."""
-TYPE_SAMPLE = 128
-"""The types of members are compared in this many first values, and then in one of this many, because that is slow."""
+TYPE_SAMPLE, TYPE_INTERVAL = 128, 1024
+"""Comparing the types of members is slow, so it is done for the first values, and then at an interval."""
 
 
 def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, supplement: bytes) -> None:
@@ -28,7 +28,7 @@ def check_read_back(codec: Codec, typed: TypedCodec, value: Any, plain: bytes, s
         if difference is not None:
             raise ValueError(difference.cause)
     count = typed.stored_count = typed.stored_count + 1
-    if count < TYPE_SAMPLE or not count % TYPE_SAMPLE or type(value) is not type(decoded):
+    if count <= TYPE_SAMPLE or not count % TYPE_INTERVAL or type(value) is not type(decoded):
         warn_about_type_change(typed, value, decoded)
     if not typed.needs_supplement and b"\xff" in plain and _TIMESTAMP.search(plain):
         typed.check(value, plain, supplement)

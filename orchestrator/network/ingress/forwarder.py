@@ -23,6 +23,7 @@ from orchestrator.http.http2.errors import NotHttp2, StreamClosed
 from orchestrator.http.proxying import AUTO_HEADERS, make_proxy_session, send_100_continue, tunnel_upgrade
 from orchestrator.network.ingress.mirroring import MirrorBody, MirrorTarget, tee_body
 from orchestrator.network.proxy.service_ports import Endpoint
+from orchestrator.pki.client_context import create_client_context
 
 if TYPE_CHECKING:
     from orchestrator.http.http2.client import Http2Client, Http2Response
@@ -65,8 +66,7 @@ def round_robin(endpoints: Sequence[Endpoint], begin: int) -> Iterator[Endpoint]
 
 
 def _make_http2_tls_context() -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context = create_client_context(verify=False)
     context.set_alpn_protocols(["h2"])
     return context
 
