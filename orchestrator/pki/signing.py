@@ -100,14 +100,14 @@ def sign_request_spec(ca: CertKeyPair, spec: Object, now: float) -> bytes | None
 
 
 def requested_kubelet_user(spec: Object) -> str:
-    """The user ``system:node:NAME`` for whose kubelet a client certificate is requested; "" for other requests."""
+    """The user ``system:node:NAME`` for whose kubelet a client certificate is requested; "" for other signers.
+
+    Raises ValueError for a request that breaks the rules of the signer.
+    """
     if spec.get("signerName") != KUBELET_CLIENT:
         return ""
-    try:
-        request = parse_signing_request(base64.b64decode(spec["request"]))
-        _check_kubelet_client(request, set(spec.get("usages") or ()))
-    except ValueError:
-        return ""
+    request = parse_signing_request(base64.b64decode(spec["request"]))
+    _check_kubelet_client(request, set(spec.get("usages") or ()))
     return common_name(request)
 
 
@@ -162,7 +162,7 @@ def _read_alternative_names(request: x509.CertificateSigningRequest) -> dict[str
     try:
         names = request.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
-        names = x509.SubjectAlternativeName([])
+        return {"DNS": [], "Email": [], "IP": [], "URI": []}
     return {
         "DNS": list(names.get_values_for_type(x509.DNSName)),
         "Email": list(names.get_values_for_type(x509.RFC822Name)),

@@ -11,6 +11,7 @@ from typing import Any, Self
 from actors import child
 from orchestrator.apiserver.authentication.tokens import TokenSigner
 from orchestrator.client.client import Client
+from orchestrator.client.recorder import EventRecorder, EventWriter
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.pki.certificates import key_pem, new_key
@@ -62,6 +63,8 @@ async def start_control_plane(*names: str, tokens: bool = True, **options: Any) 
             if entry.name in names:
                 arguments = {name: options[name] for name in entry.options if name in options}
                 client = harness.create_controller_client(entry.controller)
-                factory = partial(entry.controller, client, informers, **arguments)
+                writer = await harness.system.spawn(child(EventWriter, client, entry.event_source))
+                recorder = EventRecorder(writer)
+                factory = partial(entry.controller, client, informers, recorder, **arguments)
                 await harness.system.spawn(child(factory), name=entry.name)
         yield harness

@@ -16,7 +16,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, Kind
+from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, EVENTS, Kind
 from orchestrator.client.protocol import Identity
 from orchestrator.client.requests import update
 from orchestrator.controllers.accounts.certificate_signing import compute_deletion_time
@@ -221,6 +221,24 @@ async def test_requests_of_kubelets_are_approved_by_permission(user: str, grante
         assert [condition["reason"] for condition in status.get("conditions", [])] == (
             ["AutoApproved"] if approved else []
         )
+        refusal = f"{user} may not create certificatesigningrequests/nodeclient"
+        assert await list_refusals(harness) == ([] if approved else [refusal])
+
+
+async def list_refusals(harness: ControlPlaneHarness) -> list[str]:
+    events = [item.decode() for item in (await harness.client.list(EVENTS)).items]
+    return [event["message"] for event in events if event["reason"] == "NotAutoApproved"]
+
+
+async def test_an_event_says_why_the_request_of_a_kubelet_is_invalid() -> None:
+    csr = signing_request("system:node:n", "system:nodes", host="n", signerName=KUBELET, usages=KUBELET_USAGES)
+    async with start_control_plane(
+        "certificate-signing", sign=partial(sign_request_spec, make_authority()), kubelet_of=requested_kubelet_user
+    ) as harness:
+        await harness.client.create(CERTIFICATESIGNINGREQUESTS, csr)
+        await harness.settle()
+        assert await get_request_status(harness) == {}
+        assert await list_refusals(harness) == ["DNS subjectAltNames are not allowed"]
 
 
 async def test_a_request_of_a_user_is_not_approved() -> None:

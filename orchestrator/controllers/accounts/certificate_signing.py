@@ -65,7 +65,7 @@ def needs_signing(request: View) -> bool:
 
 KubeletUserLookup = Callable[[Object], str]
 """Returns the user name of the kubelet for which a certificate is requested, given the request's spec; "" if it is not
-for a kubelet."""
+for a kubelet. Raises ValueError."""
 
 
 def is_undecided(request: View) -> bool:
@@ -102,10 +102,12 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         remaining = compute_deletion_time(request, self.correct_timestamp) - self.now()
         if remaining <= 0:
             return await self._write_or_retry(key, delete(CERTIFICATESIGNINGREQUESTS, key, uid=request.uid))
-        kubelet = self._kubelet_of(request.spec) if self._kubelet_of and is_undecided(request) else ""
+        kubelet = self._find_kubelet_user(request) if is_undecided(request) else ""
         if kubelet:
             message = await self._review_auto_approval(request.spec, kubelet)
             if not message:
+                requestor = request.spec.get("username")
+                self._report_unapproved(request, f"{requestor} may not create certificatesigningrequests/nodeclient")
                 return requeue_after(min(remaining, PERMISSION_SECONDS))
             approved = request.encoded.decode()
             approved["status"] = {**request.status, "conditions": [build_approved_condition(message)]}
@@ -114,6 +116,16 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         if status is None:
             return requeue_after(remaining)
         return await self._write_or_retry(key, update_status(CERTIFICATESIGNINGREQUESTS, request, status))
+
+    def _find_kubelet_user(self, request: View) -> str:
+        try:
+            return self._kubelet_of(request.spec) if self._kubelet_of else ""
+        except ValueError as error:
+            self._report_unapproved(request, str(error))
+            return ""
+
+    def _report_unapproved(self, request: View, reason: str) -> None:
+        self.event(CERTIFICATESIGNINGREQUESTS, request, "NotAutoApproved", reason, warning=True)
 
     async def _review_auto_approval(self, spec: Object, kubelet: str) -> str:
         """Why the requestor may have a certificate for ``kubelet``; "" if it may not."""

@@ -29,7 +29,10 @@ async def request_certificate(client: Client, node: str, clock: Clock) -> CertKe
         if certificate:
             return CertKeyPair(certificate, pem)
         if clock.monotonic() > deadline:
-            raise JoinError(f"request {name} waits for approval: `kubectl certificate approve {name}`, then join again")
+            raise JoinError(
+                f"request {name} waits for approval: `podium describe csr {name}` on the server says why it was not "
+                "approved automatically"
+            )
         await clock.sleep(POLL_SECONDS)
 
 
