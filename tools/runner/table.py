@@ -54,7 +54,7 @@ def build_python_step(version: str, suite: Suite) -> Step:
 
 STEPS = [
     Step("unit", "ci", PYTEST),
-    build_python_step("3.14", "ci"),
+    Step("newest-dependencies", "ci", "python3.14 tools/test_dependency_versions.py newest"),
     Step("check", "ci", "make check"),
     Step("docs", "ci", "python -m tools.docs build"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
@@ -165,7 +165,7 @@ STEPS = [
     Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
     build_python_step("3.12", "full"),
     build_python_step("3.13", "full"),
-    Step("lowest-dependencies", "full", "python tools/test_lowest_dependencies.py"),
+    Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest"),
     Step("engines", "full", "python -m tests.engines", serial=True),
     Step("vm", "full", f"{PYTEST} -m vm tests/engines/test_vm.py", serial=True),
     Step("clients", "full", "sh tests/clients/run.sh"),

@@ -90,7 +90,7 @@ def test_an_empty_body_is_nothing() -> None:
         ("a: *b", "unknown anchor 'b' referenced"),
         ("a: &b [*b]", "unknown anchor 'b' referenced"),
         ("a: .nan", "unsupported value"),
-        ("[" * 100_000, "exceeded max depth|yaml: line"),
+        ("[" * 100_000, "exceeded max(imum nesting)? depth|yaml: line"),
         ("<<: 1", "map merge requires map"),
         ("!!binary '#'", "invalid base64"),
     ],
