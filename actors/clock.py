@@ -5,7 +5,12 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Callable
+from types import BuiltinFunctionType
 from typing import Protocol
+
+from actors.log import log
+
+FROZEN_CLOCK_SAMPLES = 100
 
 
 class Handle(Protocol):
@@ -46,7 +51,9 @@ class LoopClock:
     def __init__(self, loop: asyncio.AbstractEventLoop | None = None) -> None:
         self._loop = asyncio.get_running_loop() if loop is None else loop
         has_own_time = type(self._loop).time is not asyncio.BaseEventLoop.time
-        self.monotonic: Callable[[], float] = self._loop.time if has_own_time else time.monotonic
+        is_patched = not isinstance(time.monotonic, BuiltinFunctionType)
+        warn_if_frozen(self._loop)
+        self.monotonic: Callable[[], float] = self._loop.time if has_own_time or is_patched else time.monotonic
         self.time: Callable[[], float] = getattr(self._loop, "wall_time", time.time)
 
     async def sleep(self, seconds: float) -> None:
@@ -56,3 +63,11 @@ class LoopClock:
     def call_later(self, seconds: float, function: Callable[[], object]) -> asyncio.TimerHandle:
         """Call ``function`` once after ``seconds`` of the loop's time."""
         return self._loop.call_later(seconds, function)
+
+
+def warn_if_frozen(loop: asyncio.AbstractEventLoop) -> None:
+    """Log a warning if a library such as freezegun has stopped the clock of ``loop``."""
+    if isinstance(time.monotonic, BuiltinFunctionType) or type(loop).time is not asyncio.BaseEventLoop.time:
+        return
+    if len({loop.time() for _ in range(FROZEN_CLOCK_SAMPLES)}) == 1:
+        log.warning("the event loop's clock is frozen, so its timers never fire; pass real_asyncio=True to freeze_time")

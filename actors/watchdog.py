@@ -158,7 +158,7 @@ class _HeartbeatThread(threading.Thread):
             pass  # The loop is closed.
 
     def _capture_loop_stack(self) -> list[str]:
-        frame = sys._current_frames().get(self._loop_thread)
+        frame = getattr(sys, "_current_frames", dict)().get(self._loop_thread)
         return traceback.format_stack(frame)[-STACK_LINES:] if frame is not None else []
 
     def _find_actor_path(self, task: asyncio.Task[Any]) -> str:

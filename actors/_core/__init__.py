@@ -5,7 +5,8 @@ Modules in reading order:
 - Message delivery: ``runtime`` (the services that actors share), ``cell`` (the runtime state of one actor), ``worker``
   (the tasks that run handlers), ``parked`` (how idle workers wait), ``current`` (the running actor), ``accepted`` (the
   message types of an actor), ``variables`` (the context variables of an actor), ``call`` (the header of an ask),
-  ``asks`` (pending replies), ``task_asks`` (asks in the tasks of a handler), ``heap`` (keeps freed memory).
+  ``asks`` (pending replies), ``task_asks`` (asks in the tasks of a handler), ``heap`` (keeps freed memory),
+  ``task_support`` (starts and switches tasks).
 - Life cycle: ``instances`` (creates them), ``lifecycle`` (starts and stops them), ``hook_task`` (runs their ``start``
   and ``stop``), ``restart_manager`` (restarts them),
   ``keyed`` (an actor for each key), ``links``, ``owned`` (an actor's tasks), ``abandon`` (work that nobody waits for).

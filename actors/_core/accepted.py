@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from functools import lru_cache
 from types import UnionType
-from typing import Any, Union, get_args, get_origin, get_type_hints
+from typing import Any, Protocol, Union, get_args, get_origin, get_type_hints
 
 MAX_CACHED_METHODS = 256
 
@@ -47,6 +47,6 @@ def _evaluate_annotation(receive: Any, argument: str) -> list[type] | None:
     types = [get_origin(hint) or hint for hint in hints]
     if not all(isinstance(type_, type) and type_ not in (Any, object) for type_ in types):
         return None
-    if any(getattr(type_, "_is_protocol", False) for type_ in types):
+    if any(Protocol in type_.__bases__ for type_ in types):
         return None
     return types

@@ -8,6 +8,8 @@ An ordinary task would cost several times as much as the rest of a spawn, so thi
 - ``start`` begins eagerly, as with ``eager_start`` of Python 3.12: in the spawner's turn, as the current task.
 - The task object is initialized when one of its attributes is first read.
 - The event loop first runs the task when ``start`` is suspended, the task is cancelled, or ``stop`` is requested.
+
+Without ``CAN_SWITCH_TASKS``, the task is an ordinary task, and ``start`` begins in a later turn.
 """
 
 from __future__ import annotations
@@ -15,13 +17,14 @@ from __future__ import annotations
 import asyncio
 import threading
 import types
-from asyncio.tasks import _enter_task, _leave_task
+from asyncio import Future, Task  # the bases of the classes below, which nest_asyncio may replace in asyncio later
 from collections.abc import Callable, Generator
 from contextvars import Context
 from typing import TYPE_CHECKING, Any
 
 import anyio
 
+from actors._core.task_support import CAN_SWITCH_TASKS, enter_task, leave_task
 from actors._core.variables import FINISHED, resume_in_context
 from actors.exit import CANCELLED, Exit
 
@@ -34,7 +37,7 @@ CANCELLED_WAIT_SECONDS = 30.0
 _initializing = threading.RLock()  # Another thread, such as a profiler, may be the first to read an attribute.
 
 
-class StartResult(asyncio.Future["BaseException | None"]):
+class StartResult(Future["BaseException | None"]):
     """The exception of a suspended ``start``, or None. Cancelling a task that awaits this future cancels ``start``."""
 
     task: asyncio.Task[None]
@@ -45,7 +48,7 @@ class StartResult(asyncio.Future["BaseException | None"]):
         return not self.done() and self.task.cancel(msg)
 
 
-class HookTask(asyncio.Task[None]):
+class HookTask(Task[None]):
     """Finishes a suspended ``start``, and calls ``stop`` on request. ``create_hook_task`` creates it."""
 
     __slots__ = ("_actor", "_cell", "_exit", "_first_step", "_requested", "_start", "_variables", "stop_deadline")
@@ -88,13 +91,11 @@ class HookTask(asyncio.Task[None]):
     def _schedule_first_step(self) -> None:
         step, self._first_step = self._first_step, None
         if step is not None:
-            hooks: Any = self.get_coro()
-            hooks.send(None)  # A coroutine that has not begun could not catch a cancellation.
             self.get_loop().call_soon(step, context=self._variables)
 
     async def _run_hooks(self) -> None:
         try:
-            await asyncio.sleep(0)  # ``_schedule_first_step`` runs the coroutine up to here.
+            await asyncio.sleep(0)  # ``_initialize_task`` runs the coroutine up to here.
         except asyncio.CancelledError as error:
             if self._start is not None or self.stop_deadline is None:  # Deliver the cancellation to the next wait.
                 self.cancel(*error.args[:1])
@@ -158,11 +159,8 @@ class _UnusedHookTask(HookTask):
         with _initializing:
             if type(self) is _UnusedHookTask:
                 cell, variables = object.__getattribute__(self, "_cell"), object.__getattribute__(self, "_variables")
-                self._start = self._exit = self._requested = self.stop_deadline = None
-                keeper: Any = _StepKeeper()
-                task_name = f"{cell.path}: start and stop"
-                asyncio.Task.__init__(self, HookTask._run_hooks(self), loop=keeper, name=task_name, context=variables)
-                asyncio.Future.__init__(self, loop=cell.system.loop)  # replaces the keeper
+                _initialize_task(self, _StepKeeper(), cell, variables)
+                Future.__init__(self, loop=cell.system.loop)  # replaces the keeper
                 self.__class__ = HookTask  # type: ignore[assignment]
         return getattr(self, name)
 
@@ -175,10 +173,19 @@ class _UnusedHookTask(HookTask):
         return self.__repr__()
 
 
+def _initialize_task(task: HookTask, loop: Any, cell: Cell, variables: Context) -> None:
+    task._start = task._exit = task._requested = task._first_step = task.stop_deadline = None
+    hooks = HookTask._run_hooks(task)
+    hooks.send(None)  # A coroutine that has not begun could not catch a cancellation.
+    Task.__init__(task, hooks, loop=loop, name=f"{cell.path}: start and stop", context=variables)
+
+
 def create_hook_task(cell: Cell, actor: Instance) -> HookTask:
     """Create the task of ``actor``, with the context variables of the instance, and store it in ``cell``."""
-    task = cell.hook_task = _UnusedHookTask.__new__(_UnusedHookTask)
+    task = cell.hook_task = HookTask.__new__(_UnusedHookTask if CAN_SWITCH_TASKS else HookTask)
     task._cell, task._actor, task._variables = cell, actor, cell.variables
+    if not CAN_SWITCH_TASKS:
+        _initialize_task(task, cell.system.loop, cell, cell.variables)
     return task
 
 
@@ -190,8 +197,10 @@ def begin_start(cell: Cell, actor: Instance) -> StartResult | None:
     spawner: Any = cell.worker
     loop, variables = cell.system.loop, cell.variables
     task = cell.worker = create_hook_task(cell, actor)
-    _leave_task(loop, spawner)
-    _enter_task(loop, task)
+    if not CAN_SWITCH_TASKS:
+        return task.continue_start(_call_start(actor), None)
+    leave_task(loop, spawner)
+    enter_task(loop, task)
     try:
         steps = variables.run(actor.start).__await__()
         awaited = variables.run(next, steps, FINISHED)
@@ -199,9 +208,13 @@ def begin_start(cell: Cell, actor: Instance) -> StartResult | None:
         cell.worker = spawner
         raise
     finally:
-        _leave_task(loop, task)
-        _enter_task(loop, spawner)
+        leave_task(loop, task)
+        enter_task(loop, spawner)
     if awaited is FINISHED:
         cell.worker = spawner
         return None
     return task.continue_start(steps, awaited)
+
+
+def _call_start(actor: Instance) -> Generator[Any, Any, None]:
+    yield from actor.start().__await__()

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from actors._core import current
 from actors._core.asks import OK
 from actors._core.call import read_call
+from actors._core.task_support import schedule_task
 from actors.codec import Frame
 from actors.errors import AskCycle, Refused
 from actors.exit import CRASHED, KILLED, Exit, describe_error
@@ -52,7 +53,7 @@ def start_task(cell: Cell, coroutine: Coroutine[Any, Any, Any], name: str, trace
     context = cell.variables.copy()
     if trace is not None:
         context.run(current.cause.set, trace)
-    task = cell.system.loop.create_task(coroutine, name=f"{cell.path}: {name}", context=context)
+    task = schedule_task(cell.system.loop, coroutine, f"{cell.path}: {name}", context)
     _register_task(cell, task)
     return task
 
@@ -81,7 +82,7 @@ async def wait_for_room(cell: Cell, forwarded: Later, frame: Frame) -> None:
     letter.
     """
     room, to = forwarded.reply, forwarded.to
-    assert isinstance(room, asyncio.Future), "only called for forwarded messages"
+    assert asyncio.isfuture(room), "only called for forwarded messages"
     assert to is not None, "as above"
     try:
         to._check_cycle(cell)
@@ -115,7 +116,7 @@ def start_deferred_reply(cell: Cell, later: Later, correlation: int, frame: Fram
     cell.begin_reply()
     cell.system.asks.redirect(correlation, None)
     work = later.reply
-    if isinstance(work, asyncio.Future):
+    if asyncio.isfuture(work):
         _register_task(cell, work)
     else:
         work = start_task(cell, work, later.name, cell.trace)
@@ -165,7 +166,7 @@ def _send_later_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.
 
 
 def get_task_name(work: asyncio.Future[Any]) -> str:
-    return work.get_name() if isinstance(work, asyncio.Task) else "a future"
+    return work.get_name() if hasattr(work, "get_name") else "a future"
 
 
 def _unregister_task(cell: Cell, task: asyncio.Future[Any]) -> bool:

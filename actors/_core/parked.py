@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from asyncio.tasks import _enter_task, _leave_task
 from collections.abc import Callable, Generator
 from contextvars import Context
 from typing import Any, NoReturn
+
+from actors._core.task_support import enter_task, leave_task
 
 
 class ParkedWorker:
@@ -36,13 +37,13 @@ class ParkedWorker:
             self.wake()
             return
         self.done = True
-        _leave_task(loop, current)
+        leave_task(loop, current)
         try:
             self._context.run(self._wake_up, self)
         except (KeyboardInterrupt, SystemExit) as error:  # Raise the error in the event loop, not in the caller.
             loop.call_soon(_raise_error, error)
         finally:
-            _enter_task(loop, current)
+            enter_task(loop, current)
 
     # The waiting task calls the methods below.
 

@@ -19,6 +19,7 @@ from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
 from actors._core.call import PLAIN, read_call
 from actors._core.task_asks import TaskAsk, TaskAsks
+from actors._core.task_support import schedule_task
 from actors.clock import Clock, LoopClock
 from actors.clock_jumps import ClockJumpMonitor
 from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached
@@ -211,7 +212,7 @@ class Runtime(ABC):
 
     def create_task(self, coroutine: Coroutine[Any, Any, Any], name: str) -> asyncio.Task[Any]:
         """Start a task of the library itself, in a context without a current actor. It is kept until it ends."""
-        task = self.loop.create_task(coroutine, name=name, context=self.context.copy())
+        task = schedule_task(self.loop, coroutine, name, self.context.copy())
         self._tasks[task] = None
         task.add_done_callback(self._on_task_done)
         return task

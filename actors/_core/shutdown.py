@@ -9,6 +9,7 @@ import anyio
 
 from actors._core import current, lifecycle
 from actors._core.drain import drain
+from actors._core.task_support import schedule_task
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
 from actors.remoting.keys.handover import Handover
@@ -62,7 +63,7 @@ class Shutdown:
         if cell is not None and cell.system is system and asyncio.current_task() in (cell.worker, *(cell.tasks or ())):
             # Use a separate task: the stop would cancel the calling task and any task made by ``Runtime.create_task``.
             context = system.context.copy()
-            self._task = system.loop.create_task(self.run(drain_seconds), name="stop for an actor", context=context)
+            self._task = schedule_task(system.loop, self.run(drain_seconds), "stop for an actor", context)
             return
         self._done = system.loop.create_future()
         try:
@@ -71,7 +72,7 @@ class Shutdown:
         finally:
             if system.claims is None or not self._remoting.peers:
                 system._mark_closed()
-            stopping = system.loop.create_task(self._stop_system(), name="shutdown", context=system.context.copy())
+            stopping = schedule_task(system.loop, self._stop_system(), "shutdown", system.context.copy())
             stopping.add_done_callback(self._on_system_stopped)
             await _wait_despite_cancellation(stopping)
 

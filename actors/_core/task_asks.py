@@ -59,7 +59,8 @@ def is_waiting_for(waiter: asyncio.Task[Any], task: asyncio.Task[Any]) -> bool:
     pending: list[asyncio.Future[Any]] = [task]
     visited: set[asyncio.Future[Any]] = {task}
     while pending:
-        for callback, _ in getattr(pending.pop(), "_callbacks", None) or ():
+        awaited_future = pending.pop()
+        for callback, _ in getattr(awaited_future, "_callbacks", None) or ():
             for future in _find_woken_futures(callback):
                 if future is waiter:
                     return True
@@ -72,7 +73,7 @@ def is_waiting_for(waiter: asyncio.Task[Any], task: asyncio.Task[Any]) -> bool:
 def _find_woken_futures(callback: Any) -> Iterator[asyncio.Future[Any]]:
     """The tasks and futures that a done callback of asyncio or anyio resumes or completes."""
     owner = getattr(callback, "__self__", None)
-    if isinstance(owner, asyncio.Task):
+    if asyncio.isfuture(owner) and hasattr(owner, "get_coro"):
         if "wakeup" in getattr(callback, "__name__", ""):
             yield owner
         return
@@ -84,7 +85,7 @@ def _find_woken_futures(callback: Any) -> Iterator[asyncio.Future[Any]]:
         return
     for value in values:
         future = getattr(value, "_on_completed_fut", value)  # A task group waits on this future when its block ends.
-        if isinstance(future, asyncio.Future):
+        if asyncio.isfuture(future):
             yield future
 
 

@@ -19,6 +19,7 @@ from actors._core.cell import RUNNING, Cell
 from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
 from actors._core.parked import ParkedWorker
 from actors._core.slips import describe_hook_error
+from actors._core.task_support import CAN_SWITCH_TASKS
 from actors._core.variables import FINISHED, resume_in_context
 from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused
@@ -102,6 +103,7 @@ class Workers:
             self._loop.call_soon(self._reset_direct_asks, context=self._system.context)
         if (
             in_loop_thread
+            and CAN_SWITCH_TASKS
             and self._direct_asks_left
             and self._parked
             and self._depth < MAX_DEPTH

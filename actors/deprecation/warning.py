@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import sys
+import inspect
 import warnings
 from types import FrameType
 
@@ -15,7 +15,7 @@ def warn_deprecated(name: str, replacement: str = "") -> None:
     """Warn that ``name`` is deprecated. The warning points at the nearest line of the calling program."""
     advice = f"; use {replacement} instead" if replacement else ": it is internal and has no replacement"
     level = 1
-    frame: FrameType | None = sys._getframe()
+    frame: FrameType | None = inspect.currentframe()
     while frame is not None and _is_skipped(str(frame.f_globals.get("__name__"))):
         level += "importlib._bootstrap" not in frame.f_code.co_filename  # ``warn`` does not count these frames.
         frame = frame.f_back

@@ -13,6 +13,7 @@ from typing import Any, Self, TypeVar
 from actors._core import current
 from actors._core.cell import State
 from actors._core.owned import start_background
+from actors._core.task_support import schedule_task
 from actors.log import log
 
 T = TypeVar("T")
@@ -60,7 +61,7 @@ class BackgroundTasks(_TaskSet):
         if cell is not None and cell.system.loop is loop and (cell.actor is not None or cell.state is State.STARTING):
             task: asyncio.Task[T] = start_background(cell, coroutine, name)
         else:
-            task = loop.create_task(coroutine, name=name)
+            task = schedule_task(loop, coroutine, name)
             task.add_done_callback(_log_failure)
         self._tasks[task] = None
         task.add_done_callback(self._forget_task)
@@ -87,7 +88,7 @@ class RequestTasks(_TaskSet):
         await self.close()
 
     def start(self, coroutine: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
-        task = asyncio.get_running_loop().create_task(coroutine, name=name)
+        task = schedule_task(asyncio.get_running_loop(), coroutine, name)
         self._tasks[task] = None
         task.add_done_callback(self._forget_task)
         return task

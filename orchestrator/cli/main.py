@@ -13,6 +13,7 @@ from collections.abc import Callable, Sequence
 from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
 from orchestrator.cli.commands import COMMANDS, FIRST_COMMANDS, FOREIGN_COMMANDS, UNIX_COMMANDS, VERBS, Command
 from orchestrator.cli.errors import CommandError, print_error
+from orchestrator.cli.parser_actions import list_actions, list_subparsers
 from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
 from orchestrator.daemon.joining.errors import JoinError
 
@@ -51,11 +52,11 @@ def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argpars
 
 def _keep_options_of_parent(parser: argparse.ArgumentParser) -> None:
     """Keep a subcommand's default from replacing an option that stands before it, as in ``create -n shop job``."""
-    own_names = {action.dest for action in parser._actions if action.option_strings}
-    for action in parser._actions:
-        for subparser in action.choices.values() if isinstance(action, argparse._SubParsersAction) else ():
+    own_names = {action.dest for action in list_actions(parser) if action.option_strings}
+    for action in list_actions(parser):
+        for subparser in list_subparsers(action):
             _keep_options_of_parent(subparser)
-            for option in subparser._actions:
+            for option in list_actions(subparser):
                 if option.dest in own_names and option.default == parser.get_default(option.dest):
                     option.default = argparse.SUPPRESS
 
@@ -79,7 +80,7 @@ def _may_expect_value(command: Command, word: str) -> bool:
         return False
     parser = argparse.ArgumentParser()
     _add_arguments(command, parser)
-    return not any(word in action.option_strings and action.nargs == 0 for action in parser._actions)
+    return not any(word in action.option_strings and action.nargs == 0 for action in list_actions(parser))
 
 
 def _add_arguments(command: Command, parser: argparse.ArgumentParser) -> None:

@@ -25,6 +25,7 @@ from orchestrator.cluster.membership import format_system_name
 from orchestrator.health import BackgroundWork
 from orchestrator.pki.errors import PkiError
 from orchestrator.pki.keyring import Keyring, merge_keyrings
+from orchestrator.pki.system_time import read_system_time
 
 ACTOR_NAME = "certificates"
 CHECK_SECONDS = 3.0
@@ -125,7 +126,7 @@ class KeyRenewer(Actor):
         self._checked_at = time.monotonic()
         try:
             # TLS compares certificates with the machine's clock, also if the cluster's clock is virtual.
-            snapshot = await self.context.blocking(renew_keys, self._config, time.time(), self._pki.snapshot)
+            snapshot = await self.context.blocking(renew_keys, self._config, read_system_time(), self._pki.snapshot)
             if snapshot is not None:
                 if snapshot.inventory.expiries != self._pki.expiries or snapshot.keyring != self._keyring:
                     self.context.log.info("certificates are renewed")
@@ -144,7 +145,7 @@ class KeyRenewer(Actor):
     def _merge_keyring(self, offered: Keyring) -> None:
         directory = open_key_directory(self._config)
         with directory.lock():
-            directory.update_keyring(partial(merge_keyrings, other=offered), time.time())
+            directory.update_keyring(partial(merge_keyrings, other=offered), read_system_time())
 
     async def _distribute_forever(self, client: Client) -> None:
         """Pass changed keys on. This is a task, so that two members that offer keys to each other do not deadlock."""
@@ -222,7 +223,7 @@ class KeyRenewer(Actor):
             and self._confirmations.get(member, (None,))[0] != keyring
         ]
         return {
-            "nextExpiry": {"name": name, "time": rfc3339(expiry), "seconds": round(expiry - time.time())},
+            "nextExpiry": {"name": name, "time": rfc3339(expiry), "seconds": round(expiry - read_system_time())},
             "rotating": [name for name, entries in keyring.entries.items() if len(entries) > 1],
             "pendingMembers": pending,
             "problem": self._problem,

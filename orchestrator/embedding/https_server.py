@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import socket
-import time
 from collections.abc import Callable
 from contextvars import ContextVar
 from functools import partial
@@ -166,7 +165,7 @@ class EmbeddedServer(HttpServer):
 
     def is_awaited(self) -> bool:
         """Whether a client waits for the cluster, as ``pace`` sees it."""
-        pace, now = self.pace, time.monotonic()
+        pace, now = self.pace, asyncio.get_running_loop().time()
         return pace is not None and pace.is_client_waiting(self._server.connections, now, in_flight=self._in_flight)
 
     def _is_guest(self, transport: asyncio.BaseTransport | None) -> bool:
@@ -200,7 +199,9 @@ class EmbeddedServer(HttpServer):
         if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
             return await call_next(exchange)
         read = request.path_qs if request.method == "GET" else ""
-        polls = self.pace is not None and self.pace.record_request(request.protocol, read, time.monotonic())
+        polls = self.pace is not None and self.pace.record_request(
+            request.protocol, read, asyncio.get_running_loop().time()
+        )
         self._in_flight += 1
         try:
             # With a rest after each response, a client that polls quickly would keep time from ever jumping.

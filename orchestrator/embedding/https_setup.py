@@ -6,13 +6,13 @@ import json
 import os
 import socket
 import tempfile
-import time
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import Pki, load_or_create_pki
+from orchestrator.pki.system_time import read_system_time
 
 HOST = "127.0.0.1"
 RAM_DIRECTORIES = (Path("/dev/shm"),)
@@ -38,11 +38,11 @@ def prepare_pki(config: ClusterConfig, folder: Path | None = None) -> Pki:
     assert config.listen is not None, "only a cluster that listens needs keys"
     url = f"https://{HOST}:{config.listen[1]}"
     if config.data_dir is not None:
-        return load_or_create_pki(config, url, time.time())
+        return load_or_create_pki(config, url, read_system_time())
     if folder is not None:
-        return load_or_create_pki(replace(config, data_dir=folder), url, time.time())
+        return load_or_create_pki(replace(config, data_dir=folder), url, read_system_time())
     with tempfile.TemporaryDirectory(prefix="podium-", dir=find_writable_folder(RAM_DIRECTORIES)) as name:
-        return load_or_create_pki(replace(config, data_dir=Path(name)), url, time.time())
+        return load_or_create_pki(replace(config, data_dir=Path(name)), url, read_system_time())
 
 
 def set_kubeconfig_namespace(kubeconfig: str, namespace: str) -> str:

@@ -14,6 +14,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.embedding.https_setup import HOST, RAM_DIRECTORIES, find_writable_folder
 from orchestrator.pki.certificates import make_ca, make_serving_cert
+from orchestrator.pki.system_time import read_system_time
 
 
 class WebhookServing:
@@ -27,7 +28,7 @@ class WebhookServing:
         self.port = port or find_free_port()
         folder = Path(tempfile.mkdtemp(prefix="podium-webhooks-", dir=find_writable_folder(RAM_DIRECTORIES)))
         weakref.finalize(self, shutil.rmtree, folder, ignore_errors=True)
-        now = datetime.datetime.now(datetime.UTC)
+        now = datetime.datetime.fromtimestamp(read_system_time(), datetime.UTC)
         authority = make_ca(now, "podium-webhooks")
         make_serving_cert(authority, now, (HOST, "localhost")).save(folder, "webhooks")
         self.certfile, self.keyfile = folder / "webhooks.crt", folder / "webhooks.key"

@@ -14,6 +14,7 @@
 | ``member_identity`` | recognises the certificates of store members |
 | ``recovery`` | the token by which a node proves that it holds an expired certificate |
 | ``self_issued`` | trusts server certificates whose subject equals the name of their issuer |
+| ``system_time`` | reads the machine's clock, whatever a test has patched |
 | ``errors`` | the error for an unusable key |
 
 ``cryptography`` is imported inside functions, because it takes 12 MB of memory that most starts do not need.

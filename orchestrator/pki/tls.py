@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ssl
-import time
 from collections.abc import Callable
 
 from actors.remoting.reloading import ReloadingContext
@@ -12,6 +11,7 @@ from orchestrator.pki.inspection import RENEWAL_SECONDS, CertificateSpec, read_v
 from orchestrator.pki.key_directory import issue_certificate
 from orchestrator.pki.keyring import KeyEntry
 from orchestrator.pki.loading import load_certificate_and_key
+from orchestrator.pki.system_time import read_system_time
 
 
 class TransientCertificate:
@@ -22,7 +22,7 @@ class TransientCertificate:
     ) -> None:
         self._spec = spec
         self._get_issuer = get_issuer
-        self._read_time = read_time or (lambda: time.time())
+        self._read_time = read_time or read_system_time
         self._issuer: KeyEntry | None = None
         self._renew_at = 0.0
         self._pair = CertKeyPair(b"", b"")

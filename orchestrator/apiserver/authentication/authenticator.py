@@ -14,6 +14,7 @@ from orchestrator.apiserver.authentication.tokens import InvalidToken, TokenClai
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.client.protocol import Identity
+from orchestrator.pki.system_time import read_system_time
 
 ANONYMOUS = Identity("system:anonymous", ("system:unauthenticated",))
 AUTHENTICATED = "system:authenticated"
@@ -60,7 +61,11 @@ def get_certificate_seconds_left(certificate: Mapping[str, Any]) -> float:
 
     Like TLS, this function uses the machine's clock, even if the cluster's clock is virtual.
     """
-    return _parse_certificate_time(certificate["notAfter"]) - time.time() if "notAfter" in certificate else math.inf
+    if "notAfter" not in certificate:
+        return math.inf
+    expiry = _parse_certificate_time(certificate["notAfter"])
+    seconds_left = expiry - time.time()  # much faster, but a test may have moved this clock
+    return seconds_left if seconds_left > 0 else expiry - read_system_time()
 
 
 def describe_certificate(certificate: Mapping[str, Any]) -> str:

@@ -7,7 +7,6 @@ therefore delays only its own watch.
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import Any
@@ -53,10 +52,18 @@ class FinishWatch(msgspec.Struct, frozen=True):
 class FrameQueue(asyncio.Queue[Any]):
     """The frames of a watch that wait for the client."""
 
-    _queue: deque[Any]
+    queued_bytes = 0
 
-    def count_bytes(self) -> int:
-        return sum(len(frame.encoded) for frame in self._queue if isinstance(frame, Changes))
+    def put_nowait(self, item: Any) -> None:
+        super().put_nowait(item)
+        if isinstance(item, Changes):
+            self.queued_bytes += len(item.encoded)
+
+    def get_nowait(self) -> Any:  # ``get`` calls this method too.
+        frame = super().get_nowait()
+        if isinstance(frame, Changes):
+            self.queued_bytes -= len(frame.encoded)
+        return frame
 
 
 class WatchSink(Actor):
@@ -185,7 +192,7 @@ class WatchWriter:
         """The memory that the watch holds for its client."""
         if self._current_bytes is None:
             self._current_bytes = sum(len(part) for item in self.response.items or () for part in item.parts())
-        return self._current_bytes + self.frames.count_bytes()
+        return self._current_bytes + self.frames.queued_bytes
 
     async def run(self, stream: MonitoredStream) -> None:
         """Write events until the timeout, the end of the store's watch or the client's disconnect."""

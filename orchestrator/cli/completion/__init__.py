@@ -16,6 +16,7 @@ from argcomplete.completers import ChoicesCompleter, DirectoriesCompleter, Files
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
 from orchestrator.cli.commands import Command
 from orchestrator.cli.completion import names
+from orchestrator.cli.parser_actions import list_actions, list_subparsers
 from orchestrator.cli.show.output import OUTPUT_COMPLETIONS
 from orchestrator.version import NEWEST_MINOR, OLDEST_MINOR
 
@@ -53,11 +54,10 @@ def complete_command_line(
 
 
 def _attach_completers(parser: argparse.ArgumentParser) -> None:
-    for action in parser._actions:
-        if isinstance(action, argparse._SubParsersAction):
-            for subparser in action.choices.values():
-                _attach_completers(subparser)
-        elif not action.choices and (completer := _choose_completer(action)):
+    for action in list_actions(parser):
+        for subparser in list_subparsers(action):
+            _attach_completers(subparser)
+        if not action.choices and (completer := _choose_completer(action)):
             action.completer = completer  # type: ignore[attr-defined]
         if action.dest == "cluster":
             argcomplete.safe_actions.add(

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import asyncio
 import heapq
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+from actors.clock import warn_if_frozen
 from actors.testing.loop import EPOCH
 from orchestrator.embedding.virtual_time.ready_callbacks import get_ready_queue, run_ready_callbacks
 
@@ -119,12 +119,12 @@ class VirtualClock:
 
     def rest(self, seconds: float) -> None:
         """Pause virtual time for ``seconds`` of real time, so that an external client has time to react."""
-        self._rest_until = time.monotonic() + seconds
+        self._rest_until = asyncio.get_running_loop().time() + seconds
 
     @property
     def resting(self) -> bool:
         """Whether the latest ``rest`` still lasts."""
-        return time.monotonic() < self._rest_until
+        return self._rest_until > 0 and asyncio.get_running_loop().time() < self._rest_until
 
     async def pass_while(self, seconds: float, wanted: Callable[[], bool]) -> None:
         """Let up to ``seconds`` pass, also during a rest. ``wanted`` is asked before each jump.
@@ -162,6 +162,7 @@ class VirtualClock:
             await self.still()
             due = None if self._external_waits or self.resting else self._next_deadline()
             if due is None:
+                warn_if_frozen(asyncio.get_running_loop())
                 await asyncio.sleep(IDLE_POLL_SECONDS)
                 continue
             try:

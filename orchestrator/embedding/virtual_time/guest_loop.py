@@ -10,12 +10,9 @@ import asyncio
 import contextvars
 import selectors
 import socket
-import sys
-import threading
 import weakref
-from asyncio import events
 from collections.abc import Callable
-from contextlib import ExitStack
+from contextlib import ExitStack, nullcontext
 from typing import Any, TypeVar
 
 from actors import Clock, Handle
@@ -41,17 +38,21 @@ class NonBlockingSelector(selectors.DefaultSelector):
     """A selector that never blocks. The cluster's loop does the waiting, and calls ``on_ready`` for a ready socket.
 
     That loop watches the descriptor of epoll or kqueue. On Windows, which has neither, it watches each socket.
+    ``on_poll`` learns for how long each poll would have blocked: zero if there is work, and None without a timer.
     """
 
-    def __init__(self, on_ready: Callable[[], None]) -> None:
+    def __init__(self, on_ready: Callable[[], None], on_poll: Callable[[float | None], None]) -> None:
         super().__init__()
+        self._on_poll = on_poll
         self._host_loop, self._on_ready = asyncio.get_running_loop(), on_ready
         self._has_descriptor = hasattr(self, "fileno")
         if self._has_descriptor:
             self._host_loop.add_reader(self.fileno(), on_ready)
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
-        return super().select(0)
+        ready = super().select(0)
+        self._on_poll(0 if ready else timeout)
+        return ready
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
         key = super().register(fileobj, events, data)
@@ -81,13 +82,13 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def __init__(self, clock: Clock) -> None:
         self._cluster_clock = clock
-        super().__init__(NonBlockingSelector(self.run_due_work))
+        super().__init__(NonBlockingSelector(self.run_due_work, self._stop_when_idle))
         self._clock_resolution = RESOLUTION_SECONDS
         self._host_loop = asyncio.get_running_loop()
         self._wall_clock_patch = WallClockPatch(clock) if isinstance(clock, VirtualClock) else None
         self._sockets: weakref.WeakValueDictionary[int, socket.socket] = weakref.WeakValueDictionary()
         """The connections that this loop has opened, by local port."""
-        self._due: float | None = None
+        self._iterations = 0
         self._timer: Handle | None = None
 
     def time(self) -> float:
@@ -107,40 +108,31 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def run_due_work(self) -> None:
         """Do the work that is due now. Called in a callback of the cluster's loop, never in a task."""
-        hooks = sys.get_asyncgen_hooks()
-        with ExitStack() as stack:
-            if self._wall_clock_patch is not None:
-                stack.enter_context(self._wall_clock_patch)
-            self._thread_id = threading.get_ident()
-            sys.set_asyncgen_hooks(self._asyncgen_firstiter_hook, self._asyncgen_finalizer_hook)  # type: ignore[attr-defined]
-            events._set_running_loop(self)
+        if self.is_closed():
+            return
+        self._iterations = 0
+        with self._wall_clock_patch or nullcontext():
+            asyncio._set_running_loop(None)  # asyncio exports this function for other implementations of loops.
             try:
-                for _ in range(MAX_ITERATIONS):
-                    self._run_once()  # type: ignore[attr-defined]
-                    if not self._ready:  # type: ignore[attr-defined]
-                        break
+                self.run_forever()
             finally:
-                events._set_running_loop(self._host_loop)
-                sys.set_asyncgen_hooks(*hooks)
-                self._thread_id = None  # type: ignore[assignment]
-        self._schedule_next_run()
+                asyncio._set_running_loop(self._host_loop)
 
-    def _schedule_next_run(self) -> None:
-        """Schedule the next turn for ready callbacks or the earliest timer. A ready socket triggers its own turn."""
-        if self._ready:  # type: ignore[attr-defined]
-            self._host_loop.call_soon(self.run_due_work)
+    def _stop_when_idle(self, idle_seconds: float | None) -> None:
+        """End the turn unless work is due, and schedule the next turn. A ready socket triggers its own turn."""
+        self._iterations += 1
+        is_busy = idle_seconds is not None and idle_seconds < RESOLUTION_SECONDS
+        if is_busy and self._iterations < MAX_ITERATIONS:
             return
-        scheduled: list[asyncio.TimerHandle] = self._scheduled  # type: ignore[attr-defined]
-        due = scheduled[0].when() if scheduled else None
-        if due == self._due:
-            return
+        self.stop()
         if self._timer is not None:
             self._timer.cancel()
-        self._due = due
-        self._timer = None if due is None else self._cluster_clock.call_later(due - self.time(), self._on_timer_due)
+        if is_busy:
+            self._schedule_turn()
+        elif idle_seconds is not None:
+            self._timer = self._cluster_clock.call_later(idle_seconds, self._schedule_turn)
 
-    def _on_timer_due(self) -> None:
-        self._due = self._timer = None
+    def _schedule_turn(self) -> None:
         self._host_loop.call_soon(self.run_due_work)
 
     def release(self) -> None:

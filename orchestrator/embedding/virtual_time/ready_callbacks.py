@@ -14,8 +14,9 @@ MAX_ITERATIONS = 64
 
 def get_ready_queue(loop: asyncio.AbstractEventLoop) -> deque[asyncio.Handle] | None:
     """The queue of ready callbacks, if ``loop`` is one of asyncio's own and not in debug mode; else None."""
-    plain = isinstance(loop, asyncio.BaseEventLoop) and type(loop)._run_once is asyncio.BaseEventLoop._run_once  # type: ignore[attr-defined]
-    return loop._ready if plain and not loop.get_debug() else None  # type: ignore[attr-defined]
+    run_once = getattr(asyncio.BaseEventLoop, "_run_once", None)
+    is_plain = getattr(type(loop), "_run_once", False) is run_once and hasattr(asyncio.Handle, "_run")
+    return getattr(loop, "_ready", None) if is_plain and not loop.get_debug() else None
 
 
 async def run_ready_callbacks(loop: asyncio.AbstractEventLoop, ready: deque[asyncio.Handle]) -> int:

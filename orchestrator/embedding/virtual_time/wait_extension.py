@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 
 from orchestrator.embedding.https_server import EmbeddedServer
 
@@ -17,14 +16,14 @@ class WaitExtension:
 
     def __init__(self, server: EmbeddedServer | None, timeout: float) -> None:
         self._server = server
-        self._start_time = time.monotonic()
+        self._start_time = asyncio.get_running_loop().time()
         self._timeout = timeout
         self._last_request_time = self._start_time
         self._requests = server.requests if server else 0
 
     async def wait_for_clients(self) -> bool:
         """Wait briefly in real time while virtual time stands still. Returns whether a client may still react."""
-        now = time.monotonic()
+        now = asyncio.get_running_loop().time()
         if self._server is None or not self._server.clients:
             return False
         if now > self._start_time + self._timeout or now > self._last_request_time + REACTION_SECONDS:
@@ -39,5 +38,5 @@ class WaitExtension:
         previous_count, self._requests = self._requests, self._server.requests
         if self._requests == previous_count:
             return False
-        self._last_request_time = time.monotonic()
+        self._last_request_time = asyncio.get_running_loop().time()
         return True

@@ -113,7 +113,7 @@ class LimitedWebServer(web.Server):
     ) -> web.BaseRequest:
         assert isinstance(connection, LimitedConnection)
         connection.begin_request(body)
-        return web.BaseRequest(message, body, connection, writer, task, self._loop)
+        return web.BaseRequest(message, body, connection, writer, task, task.get_loop())
 
 
 def log_refused_login(request: web.BaseRequest, reason: str) -> None:
@@ -174,16 +174,24 @@ class LimitedConnection(web.RequestHandler):
         super().set_parser(*args, **options)
 
     def data_received(self, data: bytes) -> None:
-        continues_body = not (self._messages[-1][1] if self._messages else self._body).is_eof()
-        awaited_head = not self._is_serving and not self._messages
+        waiting = self._get_waiting_requests()
+        continues_body = not (waiting[-1][1] if waiting else self._body).is_eof()
+        awaited_head = not self._is_serving and not waiting
         super().data_received(data)
         if self._is_switched or not data:
             return
         if continues_body:
             if self._is_serving:
                 self._read_deadline.set(STALL_SECONDS)
-        elif not (awaited_head and self._messages):
+        elif not (awaited_head and self._get_waiting_requests()):
             self._count_head_bytes(len(data))
+
+    def _get_waiting_requests(self) -> Sequence[tuple[object, StreamReader]]:
+        """The heads and bodies of requests whose handlers have not started.
+
+        If aiohttp renames its private queue, the bodies of such requests count towards the limit of heads.
+        """
+        return getattr(self, "_messages", ())
 
     def pause_writing(self) -> None:
         super().pause_writing()
@@ -204,7 +212,7 @@ class LimitedConnection(web.RequestHandler):
     def begin_request(self, body: StreamReader) -> None:
         self._body, self._is_serving, self._is_idle = body, True, False
         self._has_handler_returned = False
-        if self._head_bytes and not self._messages:
+        if self._head_bytes and not self._get_waiting_requests():
             self._head_bytes = 0
             self._server.large_heads.discard(self)
         if body.is_eof():
@@ -247,7 +255,7 @@ class LimitedConnection(web.RequestHandler):
             self._refuse(b"408 Request Timeout", f"the request head did not arrive within {HEAD_SECONDS:.0f} s")
         elif self._body.is_eof():
             return
-        elif self._reading_paused:  # The handler is slow, not the client.
+        elif not self.transport.is_reading():  # The handler is slow, not the client.
             self._read_deadline.set(STALL_SECONDS)
         else:
             self._abort()

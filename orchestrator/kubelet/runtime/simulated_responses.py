@@ -76,7 +76,7 @@ def build_http_response(head: bytes, pages: HttpResponses) -> bytes:
     request_line = head.split(b"\r\n", 1)[0].decode("latin-1").split()
     path = request_line[1].partition("?")[0] if len(request_line) > 1 else "/"
     code, text = find_page(pages, path)
-    reason = HTTPStatus(code).phrase if code in HTTPStatus._value2member_map_ else ""
+    reason = next((status.phrase for status in HTTPStatus if status == code), "")
     body = text.encode()
     lines = (f"HTTP/1.1 {code} {reason}", "Content-Type: text/plain; charset=utf-8", f"Content-Length: {len(body)}")
     return "\r\n".join((*lines, "", "")).encode() + (b"" if request_line[:1] == ["HEAD"] else body)

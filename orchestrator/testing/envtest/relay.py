@@ -3,17 +3,16 @@
 It takes the port at once and passes it on, so that connections wait for a server that is still starting. As etcd it
 answers the health checks, which are all that envtest asks of one.
 
-``python -I -S`` runs this file, which imports only what is part of the interpreter: ``socket`` and ``signal`` would
-double its start.
+``python -I -S`` runs this file, which therefore imports only the standard library.
 """
 
 from __future__ import annotations
 
-import _signal  # type: ignore[import-not-found]
 import os
 import select
+import signal
 import sys
-from _socket import (
+from socket import (
     AF_INET,
     AF_INET6,
     AF_UNIX,
@@ -76,8 +75,8 @@ def request_server(socket_path: str, message: bytes, descriptors: list[int]) -> 
     numbers = b"".join(number.to_bytes(4, sys.byteorder) for number in descriptors)
     link.sendmsg([len(message).to_bytes(4, "big")], [(SOL_SOCKET, SCM_RIGHTS, numbers)])
     link.sendall(message)
-    for number in (_signal.SIGTERM, _signal.SIGINT):
-        _signal.signal(number, lambda received, frame: link.shutdown(SHUT_WR))
+    for number in (signal.SIGTERM, signal.SIGINT):
+        signal.signal(number, lambda received, frame: link.shutdown(SHUT_WR))
     return link
 
 
@@ -89,7 +88,7 @@ def run_etcd(arguments: list[str], message: bytes) -> socket:
     while clients in (ready := select.select([link, clients], [], [])[0]):
         if link in ready:
             break
-        client = socket(fileno=clients._accept()[0])  # type: ignore[attr-defined]
+        client, _ = clients.accept()
         client.recv(REQUEST_BYTES)
         client.sendall(HEALTHY_RESPONSE)
         client.close()

@@ -137,6 +137,7 @@ async def test_client_certificates_have_reasons(entries, read_reason, tmp_path, 
             await settle()
             assert reason in entries.pop()["reason"]
         monkeypatch.setattr(time, "time", (now + lifetime).timestamp)
+        monkeypatch.setattr("orchestrator.apiserver.authentication.authenticator.read_system_time", time.time)
         assert "certificate of ann expired" in await read_reason(server, "", ssl=create_context(authority, now))
 
 

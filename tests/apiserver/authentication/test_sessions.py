@@ -184,6 +184,7 @@ async def test_a_session_and_an_open_connection_end_with_their_certificate(tmp_p
         session = await server.log_in("", ssl=client_tls)
         with monkeypatch.context() as patches:
             patches.setattr(time, "time", lambda: now.timestamp() + 3601)
+            patches.setattr("orchestrator.apiserver.authentication.authenticator.read_system_time", time.time)
             assert (await server.call("", CONFIG_MAPS, ssl=client_tls))[0] == 401
         await server.time.advance(3000)
         assert await identify(server.api.api, session) is not None

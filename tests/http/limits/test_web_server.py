@@ -21,6 +21,7 @@ from orchestrator.http.limits.web_server import (
     MAX_HEAD_BYTES,
     MAX_HEADER_BYTES,
     MAX_LARGE_HEADS,
+    LimitedConnection,
     LimitedWebServer,
 )
 from orchestrator.http.server import HTTP2_PREFACE, DualProtocolServer
@@ -120,6 +121,19 @@ async def test_a_client_that_does_not_read_is_disconnected():
         assert len(server.connection_table) == 1
         await time.advance(2)
         assert len(server.connection_table) == 0
+
+
+async def test_requests_and_limits_work_without_the_private_queue_of_aiohttp(monkeypatch):
+    assert "_messages" in web.RequestHandler.__slots__
+    monkeypatch.setattr(LimitedConnection, "_get_waiting_requests", lambda self: ())
+    body = bytes(2 * MAX_HEAD_BYTES)
+    async with start_server() as (_, _, clients):
+        client = await clients.connect().send(
+            b"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n" % len(body) + body
+        )
+        await run_until(lambda: client.is_closed or client.received.endswith(body))
+        assert not client.is_closed
+    await test_a_head_has_a_limited_size()
 
 
 async def test_a_head_has_a_limited_size():

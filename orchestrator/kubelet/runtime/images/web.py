@@ -6,10 +6,10 @@ after half a second. After SIGTERM it serves for ``GRACE_SECONDS`` more, until l
 
 from __future__ import annotations
 
-import _signal  # type: ignore[import-not-found]
-import _socket
 import os
 import select
+import signal
+import socket
 import time
 
 GRACE_SECONDS = 1.0
@@ -61,24 +61,24 @@ class DemoWebServer:
 
     def __init__(self, address: str, port: int, name: str, everywhere: bool = False) -> None:
         self.name, self.address = name, address
-        family = _socket.AF_INET6 if everywhere else _socket.AF_INET
-        self.listener = _socket.socket(family, _socket.SOCK_STREAM)
-        self.listener.setsockopt(_socket.SOL_SOCKET, _socket.SO_REUSEADDR, 1)
+        family = socket.AF_INET6 if everywhere else socket.AF_INET
+        self.listener = socket.socket(family, socket.SOCK_STREAM)
+        self.listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if everywhere:
-            self.listener.setsockopt(_socket.IPPROTO_IPV6, _socket.IPV6_V6ONLY, 0)
+            self.listener.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
         self.listener.bind(("::" if everywhere else address, port))
         self.listener.listen(256)
         self.listener.setblocking(False)
         self.epoll = select.epoll()
         self.epoll.register(self.listener.fileno(), select.EPOLLIN)
-        self.connections: dict[int, tuple[_socket.socket, bytes]] = {}
+        self.connections: dict[int, tuple[socket.socket, bytes]] = {}
         self.deadline: float | None = None
         # A signal handler alone does not end a poll (PEP 475).
         self.wake, waker = os.pipe()
         for end in (self.wake, waker):
             os.set_blocking(end, False)
         self.epoll.register(self.wake, select.EPOLLIN)
-        _signal.set_wakeup_fd(waker)
+        signal.set_wakeup_fd(waker)
 
     def stop(self, number: int, frame: object) -> None:
         if self.deadline is None:
@@ -101,13 +101,13 @@ class DemoWebServer:
 
     def accept(self) -> None:
         try:
-            descriptor, _ = self.listener._accept()  # type: ignore[attr-defined]
+            connection, _ = self.listener.accept()
         except OSError:
             return
         if len(self.connections) >= MAX_CONNECTIONS:
-            os.close(descriptor)
+            connection.close()
             return
-        connection = _socket.socket(fileno=descriptor)
+        descriptor = connection.fileno()
         connection.settimeout(5.0)
         self.connections[descriptor] = (connection, b"")
         self.epoll.register(descriptor, select.EPOLLIN)
@@ -141,7 +141,7 @@ def find_own_address() -> str:
             entries = [line.split() for line in hosts]
     except OSError:
         entries = []
-    hostname = _socket.gethostname().encode()
+    hostname = socket.gethostname().encode()
     return next((entry[0].decode() for entry in entries if hostname in entry[1:]), "0.0.0.0")
 
 
@@ -152,8 +152,8 @@ def main() -> None:
     server = DemoWebServer(address, port, name, everywhere=bool(os.environ.get("POD_IPV6")))
     if address == "0.0.0.0":
         server.address = find_own_address()
-    _signal.signal(_signal.SIGTERM, server.stop)
-    _signal.signal(_signal.SIGINT, server.stop)
+    signal.signal(signal.SIGTERM, server.stop)
+    signal.signal(signal.SIGINT, server.stop)
     os.write(1, f"{name} listens on {address}:{port}\n".encode())
     server.run()
 

@@ -10,8 +10,6 @@ and small modules: ``socket`` and ``json`` would take three times as long to loa
 
 from __future__ import annotations
 
-import _signal  # type: ignore[import-not-found]
-import _socket
 import errno
 import fcntl
 import marshal
@@ -23,6 +21,7 @@ from resource import RLIM_INFINITY, RLIMIT_CORE, setrlimit
 
 from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES, restrict_scopes
 from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_pod_namespaces, start_pod_init
+from orchestrator.kubelet.runtime.process.shim_modules import accept_connection, signal, socket
 from orchestrator.kubelet.runtime.process.shim_process import CHUNK, MARSHAL_VERSION, ShimProcess
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, children_of, environment_of, kill_tree
 
@@ -43,9 +42,9 @@ GRACE_SECONDS = 0.2
 class ShimConnection:
     """One client connection: that of the daemon, or of one exec or attach session."""
 
-    def __init__(self, shim: Shim, sock: _socket.socket) -> None:
+    def __init__(self, shim: Shim, sock: socket.socket) -> None:
         self.shim = shim
-        self.sock: _socket.socket | None = sock
+        self.sock: socket.socket | None = sock
         self.incoming = b""
         self.outgoing = b""
         self.process: ShimProcess | None = None
@@ -113,7 +112,7 @@ class ShimConnection:
 
 
 class Shim:
-    def __init__(self, folder: str, listener: _socket.socket, lock: int, init_pid: int) -> None:
+    def __init__(self, folder: str, listener: socket.socket, lock: int, init_pid: int) -> None:
         self.folder, self.listener, self.lock = folder, listener, lock
         self.init_pid = init_pid
         """Process 1 of the pod's PID namespace; 0 if the pod has none."""
@@ -140,11 +139,11 @@ class Shim:
         wake, waker = os.pipe()
         for fd in (wake, waker):
             os.set_blocking(fd, False)
-        _signal.signal(_signal.SIGCHLD, lambda number, frame: None)
-        for number in (_signal.SIGPIPE, _signal.SIGHUP, _signal.SIGINT):
-            _signal.signal(number, _signal.SIG_IGN)
-        _signal.signal(_signal.SIGTERM, lambda number, frame: self.shut_down())
-        _signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
+        signal.signal(signal.SIGCHLD, lambda number, frame: None)
+        for number in (signal.SIGPIPE, signal.SIGHUP, signal.SIGINT):
+            signal.signal(number, signal.SIG_IGN)
+        signal.signal(signal.SIGTERM, lambda number, frame: self.shut_down())
+        signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
         self.watch_fd(wake, select.EPOLLIN, self.reap_children)
         self.watch_fd(self.listener.fileno(), select.EPOLLIN, self.accept)
         while not self.ending:
@@ -154,8 +153,7 @@ class Shim:
                     handler(fd, events)
 
     def accept(self, fd: int, events: int) -> None:
-        descriptor, _ = self.listener._accept()  # type: ignore[attr-defined]
-        self.connections.append(ShimConnection(self, _socket.socket(fileno=descriptor)))
+        self.connections.append(ShimConnection(self, accept_connection(self.listener)))
 
     def reap_children(self, fd: int, events: int) -> None:
         os.read(fd, CHUNK)
@@ -223,7 +221,7 @@ class Shim:
     def do_forget(self, connection: ShimConnection, container: str) -> None:
         process = self.processes.pop(container, None)
         if process is not None:
-            process.kill(_signal.SIGKILL)
+            process.kill(signal.SIGKILL)
             process.release_namespaces()
         connection.send(("ok", []))
 
@@ -272,7 +270,7 @@ class Shim:
 
     def shut_down(self) -> None:
         for process in self.processes.values():
-            process.kill(_signal.SIGKILL)
+            process.kill(signal.SIGKILL)
         self.ending = True
         deadline = time.monotonic() + GRACE_SECONDS
         while any(candidate.pid and not candidate.finished for candidate in self.processes.values()):
@@ -299,7 +297,7 @@ class Shim:
         if process.connection is connection and process.spec.get("outlives_client"):
             process.close_input()
         elif process.connection is connection:
-            process.kill(_signal.SIGKILL)
+            process.kill(signal.SIGKILL)
         elif connection in process.watchers:
             process.watchers.remove(connection)
             if process.stdin_once and connection.writes:
@@ -315,12 +313,12 @@ class Shim:
                 connection.send(("states", states))
 
 
-def open_listener() -> _socket.socket:
+def open_listener() -> socket.socket:
     try:
         os.unlink("shim.sock")
     except FileNotFoundError:
         pass
-    listener = _socket.socket(_socket.AF_UNIX, _socket.SOCK_STREAM)
+    listener = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     listener.bind("shim.sock")
     os.chmod("shim.sock", 0o600)
     listener.listen(64)

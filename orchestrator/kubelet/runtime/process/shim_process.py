@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import _signal  # type: ignore[import-not-found]
 import fcntl
 import marshal
 import os
@@ -18,6 +17,7 @@ from orchestrator.kubelet.runtime.process.isolation.beneath import read_file_ben
 from orchestrator.kubelet.runtime.process.isolation.landlock import deny_unix_sockets, restrict_files
 from orchestrator.kubelet.runtime.process.isolation.namespaces import ContainerNamespaces
 from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, LogWriter
+from orchestrator.kubelet.runtime.process.shim_modules import signal
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, drop_privileges
 
 TYPE_CHECKING = False
@@ -172,9 +172,9 @@ class ShimProcess:
                 fcntl.ioctl(child[0], termios.TIOCSCTTY, 0)
             for target, fd in enumerate(child):
                 os.dup2(fd, target)
-            _signal.set_wakeup_fd(-1)
-            for number in (_signal.SIGCHLD, _signal.SIGPIPE, _signal.SIGTERM, _signal.SIGINT, _signal.SIGHUP):
-                _signal.signal(number, _signal.SIG_DFL)
+            signal.set_wakeup_fd(-1)
+            for number in (signal.SIGCHLD, signal.SIGPIPE, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+                signal.signal(number, signal.SIG_DFL)
             setrlimit(RLIMIT_CORE, (0, 0))
             if self.spec.get("memory"):
                 # Only the soft limit is set, so that a resize can raise it.
@@ -314,7 +314,7 @@ class ShimProcess:
         """Send a signal to the program. Only SIGKILL reaches the rest of its process group too."""
         if self.pid and not self.finished:
             try:
-                (os.killpg if number == _signal.SIGKILL else os.kill)(self.pid, number)
+                (os.killpg if number == signal.SIGKILL else os.kill)(self.pid, number)
             except ProcessLookupError:
                 pass
 
@@ -326,9 +326,9 @@ class ShimProcess:
         self.signal = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
         self.code = 128 + self.signal if self.signal else os.WEXITSTATUS(status)
         exited_at = time.time_ns()
-        for pid in session_pids(self.pid) if self.connection is None or self.signal == _signal.SIGKILL else ():
+        for pid in session_pids(self.pid) if self.connection is None or self.signal == signal.SIGKILL else ():
             try:
-                os.kill(pid, _signal.SIGKILL)
+                os.kill(pid, signal.SIGKILL)
             except OSError:
                 pass
         for fd in list(self.output_fds):

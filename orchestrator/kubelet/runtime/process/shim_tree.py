@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-import _signal  # type: ignore[import-not-found]
 import os
 
 from orchestrator.kubelet.runtime.process.isolation import syscalls
+from orchestrator.kubelet.runtime.process.shim_modules import signal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -52,9 +52,9 @@ def environment_of(pid: int) -> list[bytes]:
 def kill_tree(pid: int) -> None:
     """Stop a process before its children are read, so that it cannot start further ones, and kill them all."""
     try:
-        os.kill(pid, _signal.SIGSTOP)
+        os.kill(pid, signal.SIGSTOP)
         for child in children_of(pid):
             kill_tree(child)
-        os.kill(pid, _signal.SIGKILL)
+        os.kill(pid, signal.SIGKILL)
     except OSError:
         return

@@ -7,13 +7,13 @@ the same namespaces in the same way.
 
 from __future__ import annotations
 
-import _signal  # type: ignore[import-not-found]
 import fcntl
 import os
 
 from orchestrator.kubelet.runtime.process.isolation import syscalls
 from orchestrator.kubelet.runtime.process.isolation.rootfs import enter_new_root, mount_tmpfs
 from orchestrator.kubelet.runtime.process.isolation.syscalls import call_kernel, set_process_option
+from orchestrator.kubelet.runtime.process.shim_modules import signal
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -53,8 +53,8 @@ def start_pod_init() -> int:
         try:
             os.dup2(shim_alive, 0)
             os.closerange(1, os.sysconf("SC_OPEN_MAX"))
-            _signal.signal(_signal.SIGCHLD, _signal.SIG_IGN)
-            _signal.signal(_signal.SIGINT, _signal.SIG_DFL)
+            signal.signal(signal.SIGCHLD, signal.SIG_IGN)
+            signal.signal(signal.SIGINT, signal.SIG_DFL)
             # The pod sees this process, so /proc/1/root and /proc/1/cwd must not lead to the machine's files.
             os.chroot("/proc/self/fdinfo")
             os.chdir("/")
@@ -135,7 +135,7 @@ class _Helper:
         return self._pid
 
     def __exit__(self, *_: object) -> None:
-        os.kill(self._pid, _signal.SIGKILL)
+        os.kill(self._pid, signal.SIGKILL)
         os.waitpid(self._pid, 0)
 
 
