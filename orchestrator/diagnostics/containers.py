@@ -10,6 +10,11 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.client.kinds import PODS, SECRETS
 from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log, read_time
+from orchestrator.diagnostics.simulated import (
+    BEHAVIOUR_REMEDY,
+    PULL_REMEDY,
+    choose_remedy,
+)
 from orchestrator.diagnostics.sources import explain_missing_source, iter_environment_sources, iter_volume_sources
 from orchestrator.diagnostics.text import (
     event_timestamp,
@@ -122,10 +127,11 @@ def _explain_running_pull(pod: Object, container: Object, status: Object) -> Sea
     ):
         return None
     duration = format_short_duration(max((yield from read_time()) - parse_time(event_timestamp(start)), 0))
+    remedy = "Wait. If that is too long for the size of the image, check the connection of the node to the registry."
     return RootCause(
         f"{object_title(PODS, pod)} waits while its node pulls the image {image} of container {name}, "
         f"for {duration} so far",
-        "Wait. If that is too long for the size of the image, check the connection of the node to the registry.",
+        (yield from choose_remedy(pod, remedy, f"Wait. {PULL_REMEDY}")),
     )
 
 
@@ -206,10 +212,9 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
                 "does not exist",
                 f"kubectl create secret docker-registry{format_namespace_flag(pod)} {secret['name']}",
             )
-    return RootCause(
-        f"{name}: the {where} cannot be pulled{detail}",
-        "Correct the name or tag, or set imagePullSecrets if the registry wants a password.",
-    )
+    remedy = "Correct the name or tag, or set imagePullSecrets if the registry wants a password."
+    remedy = yield from choose_remedy(pod, remedy, f"Correct the name or tag. {PULL_REMEDY}")
+    return RootCause(f"{name}: the {where} cannot be pulled{detail}", remedy)
 
 
 def _explain_config_error(pod: Object, container: Object, waiting: Object) -> Search[RootCause]:
@@ -262,9 +267,10 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
         return killed
     if code == 0:
         policy = pod["spec"].get("restartPolicy", "Always")
+        remedy = "Let the program run in the foreground, or use a Job."
         return RootCause(
             f"{name} ends by itself with exit code 0, and restartPolicy {policy} starts it again{times}",
-            "Let the program run in the foreground, or use a Job.",
+            (yield from choose_remedy(pod, remedy, f"Use a Job. {BEHAVIOUR_REMEDY}")),
         )
     meaning = EXIT_CODE_MEANINGS.get(code) or (f"killed by {SIGNALS[code]}" if code in SIGNALS else "")
     last_message = to_clause(ended.get("message") or "")
@@ -288,7 +294,9 @@ def _explain_killed_run(pod: Object, container: Object, start: str, code: int, t
         return None
     name = f"container {container['name']} of {object_title(PODS, pod)}"
     field = "lifecycle.postStart" if event["reason"] == HOOK_FAILED else _name_probe(event)
-    remedy = f"Correct {field}, give it more time, or mend the program."
+    remedy = yield from choose_remedy(
+        pod, f"Correct {field}, give it more time, or mend the program.", f"Correct {field}. {BEHAVIOUR_REMEDY}"
+    )
     if event_timestamp(event) >= start:
         message = to_clause(event["message"])
         return RootCause(f"{name} is restarted because its probe fails: {message} ({field}){times}", remedy)
@@ -334,9 +342,10 @@ def _explain_pending_probe(pod: Object, container: Object, status: Object) -> Se
     field, since = f"{probe_type}Probe", status["state"]["running"].get("startedAt", "")
     event = yield from find_latest_event(pod, "Unhealthy", since=since, container=name, prefixes=(probe_type.title(),))
     if event is not None:
+        check = "Check the path and port of the probe"
         return RootCause(
             f"{title} is not ready: {to_clause(event['message'])} ({field} of container {name})",
-            "Check the path and port of the probe, and the log of the container.",
+            (yield from choose_remedy(pod, f"{check}, and the log of the container.", f"{check}. {BEHAVIOUR_REMEDY}")),
         )
     if not container.get(field):
         return None

@@ -19,6 +19,7 @@ from orchestrator.diagnostics.search import FORBIDDEN, Search, get_object, list_
 from orchestrator.diagnostics.sources import iter_environment_sources, iter_volume_sources
 from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import format_labels, get_labels, is_condition_true, name_workload, object_title
+from orchestrator.diagnostics.workloads.autoscaler import describe_deciding_metric
 from orchestrator.diagnostics.workloads.pods import list_selected
 from orchestrator.diagnostics.workloads.replicas import WORKLOAD_KINDS
 
@@ -39,12 +40,12 @@ def summarize_object(kind: Kind, name: str, namespace: str = "") -> Search[str]:
 
 
 def _list_facts(kind: Kind, name: str, namespace: str) -> Facts:
+    kind = next((known for known in DESCRIBERS if (known.group, known.resource) == (kind.group, kind.resource)), kind)
     obj = yield from get_object(kind, name, namespace)
     if obj is None:
         return []
-    for known, describe in DESCRIBERS.items():
-        if (known.group, known.resource) == (kind.group, kind.resource):
-            return (yield from describe(obj))
+    if kind in DESCRIBERS:
+        return (yield from DESCRIBERS[kind](obj))
     conditions = format_names((f"{entry['type']}={entry.get('status')}" for entry in iter_conditions(obj)), "")
     return [f"its conditions are {conditions}" if conditions else "it exists, and has no conditions to check"]
 
@@ -259,7 +260,8 @@ def _describe_autoscaler(scaler: Object) -> Facts:
     spec, target = scaler["spec"], scaler["spec"]["scaleTargetRef"]
     return [
         f"it keeps {target['kind'].lower()}/{target['name']} between {spec.get('minReplicas', 1)} and "
-        f"{spec['maxReplicas']} replicas, and now wants {(scaler.get('status') or {}).get('desiredReplicas', 0)}"
+        f"{spec['maxReplicas']} replicas, and now wants {(scaler.get('status') or {}).get('desiredReplicas', 0)}",
+        describe_deciding_metric(scaler),
     ]
 
 

@@ -6,6 +6,7 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, NODES
 from orchestrator.diagnostics.search import RootCause, Search, list_objects
+from orchestrator.diagnostics.simulated import NODE_REMEDY, is_simulated
 from orchestrator.diagnostics.text import (
     event_timestamp,
     find_condition,
@@ -16,6 +17,7 @@ from orchestrator.diagnostics.text import (
 )
 
 STATIC_POD_REASONS = ("InvalidStaticPod", "FailedMirrorPod")
+MACHINE_REMEDY = "Check the machine, its network and its kubelet."
 PRESSURE_RESOURCES = {"MemoryPressure": "memory", "DiskPressure": "disk space", "PIDPressure": "process ids"}
 
 
@@ -45,7 +47,7 @@ def explain_node(node: Object) -> RootCause | None:
         since = ready.get("lastTransitionTime", "")
         return RootCause(
             f"{name} has not been heard from since {since}: {to_clause(ready.get('message', ''))}",
-            "Check the machine, its network and its kubelet. Its pods move elsewhere after five minutes.",
+            f"{NODE_REMEDY if is_simulated(node) else MACHINE_REMEDY} Its pods move elsewhere after five minutes.",
         )
     if ready["status"] != "True":
         return RootCause(f"{name} is not ready: {to_clause(ready.get('message', ''))}", "Repair what it names there.")

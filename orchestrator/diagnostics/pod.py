@@ -6,10 +6,11 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.diagnostics.containers import explain_not_ready, explain_not_running, explain_restarts
 from orchestrator.diagnostics.deletion import explain_pending_deletion
-from orchestrator.diagnostics.node import explain_node
+from orchestrator.diagnostics.node import MACHINE_REMEDY, explain_node
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.scheduling import explain_unscheduled
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
+from orchestrator.diagnostics.simulated import NODE_REMEDY, choose_remedy
 from orchestrator.diagnostics.text import (
     find_condition,
     find_latest_event,
@@ -48,7 +49,7 @@ def explain_pod(pod: Object) -> Search[RootCause | None]:
             return disrupted
         return RootCause(
             f"{disrupted.sentence}; it stays, because {node_reason.sentence}",
-            _suggest_out_of_service_taint(pod),
+            (yield from _suggest_out_of_service_taint(pod)),
             node_reason.path,
         )
     status = pod.get("status") or {}
@@ -102,9 +103,10 @@ def _explain_disruption(name: str, pod: Object) -> RootCause | None:
     return RootCause(f"{name} {description}: {to_clause(target.get('message', ''))}", suggest_replacement(pod))
 
 
-def _suggest_out_of_service_taint(pod: Object) -> str:
+def _suggest_out_of_service_taint(pod: Object) -> Search[str]:
     taint = f"kubectl taint nodes {pod['spec'].get('nodeName')} node.kubernetes.io/out-of-service=:NoExecute"
-    return f"Check the machine, its network and its kubelet. If it is off for good: {taint}"
+    remedy = yield from choose_remedy(pod, MACHINE_REMEDY, NODE_REMEDY)
+    return f"{remedy} If it is off for good: {taint}"
 
 
 def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
@@ -112,7 +114,7 @@ def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
     if node_reason is not None:
         return RootCause(
             f"{name} is being deleted, but its node cannot confirm it: {node_reason.sentence}",
-            _suggest_out_of_service_taint(pod),
+            (yield from _suggest_out_of_service_taint(pod)),
         )
     hook = yield from find_latest_event(pod, "FailedPreStopHook")
     if hook is not None:

@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.client.kinds import NETWORKPOLICIES, PODS
+from orchestrator.client.kinds import NETWORKPOLICIES, NODES, PODS
 from orchestrator.diagnostics.search import RootCause, Search, list_objects
+from orchestrator.diagnostics.simulated import NETWORK_REMEDY, is_simulated
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
@@ -29,7 +30,9 @@ def explain_network_policy(policy: Object) -> Search[RootCause | None]:
         )
     event = yield from find_latest_event(policy, "NotEnforced")
     if event is not None:
-        return RootCause(f"{name} has no effect: {quote_event(event)}", "Run the nodes as root, with nft.")
+        nodes = yield from list_objects(NODES, "")
+        remedy = NETWORK_REMEDY if nodes and all(map(is_simulated, nodes)) else "Run the nodes as root, with nft."
+        return RootCause(f"{name} has no effect: {quote_event(event)}", remedy)
     return None
 
 

@@ -6,7 +6,7 @@ In reading order:
   (its deprecated members), ``blocking`` and ``proxies/`` (for code on another thread)
 - ``fields``, ``kind_names``, ``manifests``, ``client_models``, ``goal``, ``errors`` (arguments and results of verbs)
 - ``writing`` (``apply`` and ``patch``), ``watch`` (the result of ``watch``), ``watching`` (its source of changes)
-- ``unmet``, ``evidence``, ``unschedulable``, ``diagnosis`` (explain a failed wait or the state of an object)
+- ``unmet``, ``evidence``, ``diagnosis`` (explain a failed wait or the state of an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),
   ``system_pods``
 - ``virtual_time/`` (the clock, and programs that run on it)

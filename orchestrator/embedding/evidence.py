@@ -12,15 +12,18 @@ from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES, PODS, Kind
+from orchestrator.cluster.identities import ADMIN_IDENTITY
+from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding.kind_names import kind_of_object
-from orchestrator.embedding.unmet import Evidence, is_ready, unready_pods
+from orchestrator.embedding.unmet import MAX_LISTED_PODS, Evidence, is_ready, unready_pods
 from orchestrator.store.protocol import CauseStep, Get, GetCauses, StoreRequest, Value
 
 
-async def gather_evidence(client: Client, store: Ref[StoreRequest], kind: Kind, obj: Object | None) -> Evidence:
+async def gather_evidence(runtime: ClusterRuntime, kind: Kind, obj: Object | None) -> Evidence:
     """Read the cluster state that explains the object ``obj``. If the server fails, the result has only ``obj``."""
     if obj is None:
         return Evidence(None)
+    client, store = runtime.client, runtime.store
     try:
         all_pods = (await client.list(PODS)).objects()
         nodes = (await client.list(NODES)).objects()
@@ -28,7 +31,26 @@ async def gather_evidence(client: Client, store: Ref[StoreRequest], kind: Kind, 
         steps, trigger = await _trace_causes(store, kind, obj, unready_pods(pods))
     except (StatusError, TransportError, ActorError):
         return Evidence(obj)
-    return Evidence(obj, pods, nodes, all_pods, steps, trigger)
+    pod_reasons = {
+        pod["metadata"]["name"]: await explain_state(runtime, PODS, pod) for pod in unready_pods(pods)[:MAX_LISTED_PODS]
+    }
+    reason = "" if pod_reasons else await explain_state(runtime, kind, obj)
+    return Evidence(obj, pods, nodes, all_pods, steps, trigger, pod_reasons=pod_reasons, reason=reason)
+
+
+async def explain_state(runtime: ClusterRuntime, kind: Kind, obj: Object) -> str:
+    """The cause that ``why`` gives for the object's state; "" if it finds nothing wrong or the server fails."""
+    from orchestrator.embedding.diagnosis import find_reason  # Only failures need the diagnostics.
+
+    name, namespace = obj["metadata"]["name"], obj["metadata"].get("namespace", "")
+    now = runtime.system.clock.time()
+    try:
+        cause = await find_reason(runtime.client, runtime.api, ADMIN_IDENTITY, kind, name, namespace, now)
+    except (StatusError, TransportError, ActorError):
+        return ""
+    if cause is None:
+        return ""
+    return cause.sentence.removeprefix(f"pod/{name}").lstrip(": ") if kind == PODS else cause.sentence
 
 
 def select_related_pods(kind: Kind, obj: Object, pods: Sequence[Object]) -> list[Object]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
@@ -10,7 +10,6 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.kind_names import title_of_key
-from orchestrator.embedding.unschedulable import explain_unschedulable
 from orchestrator.store.protocol import CauseStep
 
 MAX_LISTED_PODS = 3
@@ -32,6 +31,10 @@ class Evidence(msgspec.Struct, frozen=True):
     """The chain of causes that created this pod, newest first, as far as it differs from ``steps``."""
     obstacle: str = ""
     """Why the wait could not succeed, if ``found`` does not show the reason."""
+    pod_reasons: Mapping[str, str] = {}
+    """What ``why`` says about the first unready pods, by their names."""
+    reason: str = ""
+    """What ``why`` says about an object that has no unready pods."""
 
 
 class Unmet(AssertionError):
@@ -49,6 +52,8 @@ class Unmet(AssertionError):
     def text(self) -> str:
         lines = [f"waited for {self.what} {self.goal}: {describe_shortfall(self.evidence, self.goal)}"]
         lines += format_unready_pod_lines(self.evidence)
+        if self.evidence.reason:
+            lines.append(f"  why: {self.evidence.reason}")
         if self.evidence.steps:
             lines.append(f"  because: {format_cause_chain(self.evidence.steps)}")
         if self.evidence.trigger:
@@ -96,7 +101,7 @@ def format_unready_pod_lines(evidence: Evidence) -> list[str]:
     troubled = unready_pods(evidence.pods)
     lines = [
         f"  pod/{pod['metadata']['name']}  {format_pod_phase(pod)}  "
-        f"{explain_unready_pod(pod, evidence.nodes, evidence.all_pods)}"
+        f"{evidence.pod_reasons.get(pod['metadata']['name'], '')}"
         for pod in troubled[:MAX_LISTED_PODS]
     ]
     if len(troubled) > MAX_LISTED_PODS:
@@ -123,35 +128,6 @@ def is_ready(pod: Object) -> bool:
         and ready_condition.get("status") == "True"
         and "deletionTimestamp" not in pod["metadata"]
     )
-
-
-def explain_unready_pod(pod: Object, nodes: Sequence[Object], pods: Sequence[Object]) -> str:
-    """The most specific reason why a pod is not ready."""
-    if not pod["spec"].get("nodeName"):
-        scheduled = find_condition(pod, "PodScheduled") or {}
-        return explain_unschedulable(pod, nodes, pods) or str(scheduled.get("message") or "not scheduled yet")
-    node = next((candidate for candidate in nodes if candidate["metadata"]["name"] == pod["spec"]["nodeName"]), None)
-    if node is None or (find_condition(node, "Ready") or {}).get("status") != "True":
-        return f"its node {pod['spec']['nodeName']} is {'not ready' if node else 'gone'}"
-    status = pod.get("status") or {}
-    statuses = [*(status.get("initContainerStatuses") or ()), *(status.get("containerStatuses") or ())]
-    descriptions = [text for text in map(_describe_container, statuses) if text]
-    where = f"on {pod['spec']['nodeName']}"
-    return f"{'; '.join(descriptions) or status.get('message') or 'its containers have not started'}, {where}"
-
-
-def _describe_container(status: Object) -> str:
-    name, state, restarts = status["name"], status.get("state") or {}, status.get("restartCount", 0)
-    restart_note = f", restarted {restarts} times" if restarts else ""
-    if "waiting" in state:
-        waiting = state["waiting"]
-        detail = f": {waiting['message']}" if waiting.get("message") else ""
-        return f"container {name} waits: {waiting.get('reason', 'unknown')}{detail}{restart_note}"
-    if "terminated" in state and state["terminated"].get("exitCode"):
-        return f"container {name} ended with {state['terminated']['exitCode']}{restart_note}"
-    if "running" in state and not status.get("ready"):
-        return f"container {name} runs but is not ready{restart_note}"
-    return ""
 
 
 def format_cause_chain(steps: Sequence[CauseStep]) -> str:

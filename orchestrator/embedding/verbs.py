@@ -293,7 +293,7 @@ class ClusterVerbs(ReleasedMembers):
                         deadline = now + timeout
                     continue
                 await clock.sleep(min(max(first_pause, POLL_SHARE * (now - start_time)), POLL_SECONDS))
-            evidence = await gather_evidence(self.client, self._runtime.store, kind, obj)
+            evidence = await gather_evidence(self._runtime, kind, obj)
         if not obstacle and isinstance(is_met, FunctionGoal) and is_met.error is not None:
             obstacle = f"it raises {type(is_met.error).__name__}: {is_met.error}"
         evidence = msgspec.structs.replace(evidence, obstacle=obstacle)

@@ -11,8 +11,9 @@ from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS, NODES, PODS
 from orchestrator.embedding.cluster import Cluster
+from orchestrator.embedding.evidence import explain_state
 from orchestrator.embedding.kind_names import find_builtin_kind, title_of_key
-from orchestrator.embedding.unmet import Unmet, explain_unready_pod, format_pod_phase, unready_pods
+from orchestrator.embedding.unmet import Unmet, format_pod_phase, unready_pods
 from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState
 from orchestrator.store.protocol import GetRecentValues, Parts
@@ -80,12 +81,11 @@ async def _format_summary(cluster: Cluster) -> str:
 
 async def _format_unready_pods(cluster: Cluster) -> str:
     """A line for each of the first pods that are not ready, with the reason."""
-    nodes = (await cluster.client.list(NODES)).objects()
     pods = (await cluster.client.list(PODS)).objects()
     troubled = unready_pods(pods)
     lines = [
         f"{pod['metadata']['namespace']}/{pod['metadata']['name']}  {format_pod_phase(pod)} "
-        f" {explain_unready_pod(pod, nodes, pods)}"
+        f" {await explain_state(get_runtime(cluster), PODS, pod)}"
         for pod in troubled[:MAX_PODS]
     ]
     if len(troubled) > MAX_PODS:

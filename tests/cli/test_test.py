@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import subprocess
 import sys
@@ -81,7 +82,7 @@ def test_the_command_gets_a_cluster_and_its_exit_code_is_passed_on(tmp_path: Pat
     assert [code for code, _, _ in results] == [2, 3]
     assert [out.split()[0] for _, out, _ in results] == ["2", "3"]
     assert results[0][1].split()[1] != results[1][1].split()[1]
-    assert "default/p  Pending  no node fits: 2 without the label a=b" in results[0][2]
+    assert re.search("default/p  Pending  fits no node: .*a=b", results[0][2])
     assert list(tmp_path.iterdir()) == []
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from math import inf
 
 import pytest
+import yaml
 
 from orchestrator import Behaviour, Rule
 from orchestrator.client import kinds
@@ -127,3 +128,25 @@ async def test_a_workload_names_the_config_map_that_has_changed_since_its_start(
     assert "configmap" not in await summarize_facts(cluster._runtime.api, kind, name, "default", 0.0)
     await apply_all(cluster, settings | {"data": {"MODE": "new"}})
     assert "configmap/settings has changed" in await summarize_facts(cluster._runtime.api, kind, name, "default", 0.0)
+
+
+async def test_a_network_policy_on_simulated_nodes_needs_another_runtime(cluster):
+    await apply_all(cluster, POLICY)
+    await cluster.advance(5)
+    assert "Next: The simulated runtime has no network" in await cluster.why("networkpolicy/web")
+
+
+@pytest.mark.parametrize("used_mib", [90, 190], ids=["holds the replicas", "reaches the maximum"])
+async def test_an_autoscaler_names_the_metric_that_decides(cluster, used_mib):
+    cluster.behave(Rule(Behaviour(cpu_millis=2, memory_bytes=used_mib * 2**20), image="*"))
+    deployment, scaler = yaml.safe_load(workload(more="replicas: 3")), yaml.safe_load(SCALER)
+    deployment["spec"]["template"]["spec"]["containers"][0]["resources"] = {
+        "requests": {"cpu": "200m", "memory": "200Mi"}
+    }
+    target = {"type": "Utilization", "averageUtilization": 60}
+    scaler["spec"]["metrics"] = [
+        {"type": "Resource", "resource": {"name": name, "target": target}} for name in ("cpu", "memory")
+    ]
+    await apply_all(cluster, deployment, scaler)
+    await cluster.advance(420)
+    assert "the deciding metric is memory" in (await cluster.why("hpa/web", chain=True)).splitlines()[0]

@@ -8,7 +8,6 @@ import pytest
 
 from orchestrator import Cluster, Unmet
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.embedding.unschedulable import explain_unschedulable
 from tests.embedding.manifests import WEB
 
 
@@ -26,9 +25,11 @@ async def test_a_pod_that_fits_on_no_node_is_explained_with_amounts_and_causes()
         await cluster.kill("node-1")
         await cluster.advance(minutes=6)
         text = await get_wait_failure(cluster)
-    assert text == (
+    assert re.sub("(of node/node-1\\)).*", r"\1", text) == (
         "waited for deployment/web Available: 2 of 3 pods ready\n"
-        "  pod/web-#-#  Pending  no node fits: 1 not ready, 2 too little cpu (requested 500m, free 100m and 100m)\n"
+        "  pod/web-#-#  Pending  fits no node: on node-2, node-3, it asks for 500m cpu (resources.requests), and the "
+        "node with the most room, node-2, has 100m left beside pod/web-#-#; on node-1, it does not tolerate the taints "
+        "of the nodes: node.kubernetes.io/out-of-service=nodeshutdown:NoExecute (spec.taints of node/node-1)\n"
         "  because: deployment/web (you, revision N) -> replicaset/web-# (revision N) -> pod/web-#-# (revision N)\n"
         "  after: node/node-1 (you, revision N) -> pod/web-#-# (revision N)\n"
         "replay: pytest test_web.py::test_it --seed 7"
@@ -41,7 +42,7 @@ async def test_an_image_that_cannot_be_pulled_is_named() -> None:
         await cluster.apply(WEB.replace("replicas: 3", "replicas: 1"))
         text = await get_wait_failure(cluster)
     assert "0 of 1 pods ready" in text
-    assert "container main waits: " in text
+    assert "of container main cannot be pulled" in text
     assert 'failed to pull image "nginx:1": manifest unknown' in text
 
 
@@ -71,31 +72,32 @@ async def test_other_kinds_are_explained_by_their_condition() -> None:
     )
 
 
-def node(name: str, cpu: str, *, ready: str = "True", **spec: object) -> Object:
-    status = {
-        "conditions": [{"type": "Ready", "status": ready}],
-        "allocatable": {"cpu": cpu, "memory": "1Gi", "pods": "2"},
-    }
-    return {"metadata": {"name": name}, "spec": spec, "status": status}
-
-
-def pod(cpu: str, node: str = "", **spec: object) -> Object:
-    container = {"name": "c", "resources": {"requests": {"cpu": cpu}}}
-    return {"metadata": {"name": "p"}, "spec": {"containers": [container], "nodeName": node, **spec}}
-
-
 @pytest.mark.parametrize(
-    ("asked", "nodes", "pods", "said"),
+    ("spec", "cause"),
     [
-        (pod("1"), [], [], "there is no node"),
-        (pod("1"), [node("a", "500m")], [], "no node fits: 1 too little cpu (requested 1, free 500m)"),
-        (pod("1"), [node("a", "2")], [pod("1500m", "a")], "no node fits: 1 too little cpu (requested 1, free 500m)"),
-        (pod("1"), [node("a", "2", unschedulable=True)], [], "no node fits: 1 cordoned"),
-        (pod("1"), [node("a", "2", ready="Unknown")], [], "no node fits: 1 not ready"),
-        (pod("1", nodeSelector={"disk": "ssd"}), [node("a", "2")], [], "no node fits: 1 without the label disk=ssd"),
-        (pod("1"), [node("a", "9")], [pod("1", "a"), pod("1", "a")], "no node fits: 1 full of pods"),
-        (pod("1"), [node("a", "2")], [], ""),
+        ({"schedulingGates": [{"name": "example.com/queue"}]}, "example.com/queue"),
+        ({"schedulerName": "volcano"}, "volcano"),
+        ({"volumes": [{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}]}, "data"),
+        ({"nodeSelector": {"disk": "ssd"}}, "disk=ssd"),
+        ({}, "cpu"),
     ],
 )
-def test_the_reasons_why_no_node_fits(asked: Object, nodes: list[Object], pods: list[Object], said: str) -> None:
-    assert explain_unschedulable(asked, nodes, pods) == said
+async def test_a_failed_wait_gives_the_reason_of_why(spec: Object, cause: str) -> None:
+    container = {"name": "main", "image": "app", "resources": {"requests": {"cpu": "1000"}}}
+    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "p"}, "spec": {"containers": [container], **spec}}
+    async with Cluster(nodes=1, seed=1) as cluster:
+        await cluster.apply(pod)
+        with pytest.raises(Unmet) as failure:
+            await cluster.wait("pod/p", "Ready", timeout=10)
+        reason = str(failure.value).splitlines()[1].removeprefix("  pod/p  Pending  ")
+        assert cause in reason
+        assert reason in await cluster.why("pod/p")
+
+
+async def test_a_failed_wait_explains_an_object_without_pods() -> None:
+    spec = {"storageClassName": "fast", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
+    async with Cluster(nodes=1, seed=1) as cluster:
+        await cluster.apply(
+            {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "c"}, "spec": spec}
+        )
+        assert re.search("why: .*fast", await get_wait_failure(cluster, "pvc/c", "phase=Bound"))

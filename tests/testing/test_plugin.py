@@ -84,8 +84,8 @@ def test_a_failure_is_explained_and_reproducible(tmp_path: Path) -> None:
     explanation = extract_unmet_message(out)
     assert re.fullmatch(
         r"waited for deployment/web Available: 2 of 3 pods ready\n"
-        r"  pod/web-\w+-\w+  Pending  no node fits: 1 not ready, "
-        r"2 too little cpu \(requested 500m, free 100m and 100m\)\n"
+        r"  pod/web-\w+-\w+  Pending  fits no node: on node-2, node-3, it asks for 500m cpu "
+        r".* has 100m left .*; on node-1, it does not tolerate .*\n"
         r"  because: deployment/web \(you, revision \d+\) -> replicaset/web-\w+ \(revision \d+\)"
         r" -> pod/web-\w+-\w+ \(revision \d+\)\n"
         r"  after: node/node-1 \(you, revision \d+\) -> pod/web-\w+-\w+ \(revision \d+\)\n"

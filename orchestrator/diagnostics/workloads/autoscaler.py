@@ -76,7 +76,8 @@ def _explain_limits(scaler: Object) -> RootCause | None:
         }.get(limit, True)
         if reason is not None and is_current:
             name, target = object_title(HORIZONTALPODAUTOSCALERS, scaler), _scale_target_title(scaler)
-            return RootCause(f"{name} holds {target} at {desired} replicas, {reason.clause}", reason.remedy)
+            metric = _format_metric_suffix(scaler) if limit != "TooFewReplicas" else ""
+            return RootCause(f"{name} holds {target} at {desired} replicas, {reason.clause}{metric}", reason.remedy)
     return None
 
 
@@ -89,11 +90,23 @@ def _explain_scaling(scaler: Object) -> RootCause | None:
         f"; {metric['resource']['name']} is at {utilization} %"
         for metric in status.get("currentMetrics") or ()
         if (utilization := (metric.get("resource") or {}).get("current", {}).get("averageUtilization")) is not None
-    )
+    ) + _format_metric_suffix(scaler)
     return RootCause(
         f"{object_title(HORIZONTALPODAUTOSCALERS, scaler)} scales {target} from {current} to {desired}{measured}",
         f"podium why{format_namespace_flag(scaler)} {target} shows how far it is.",
     )
+
+
+def describe_deciding_metric(scaler: Object) -> str:
+    """Which metric proposed the most replicas; "" if the autoscaler has no proposal."""
+    condition = find_condition(scaler, "ScalingActive") or {}
+    metric = condition.get("message", "").partition("calculate a replica count from ")[2]
+    return f"the deciding metric is {metric}" if metric else ""
+
+
+def _format_metric_suffix(scaler: Object) -> str:
+    description = describe_deciding_metric(scaler)
+    return f"; {description}" if description else ""
 
 
 def _scale_target_title(scaler: Object) -> str:

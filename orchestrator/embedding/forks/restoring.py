@@ -15,7 +15,8 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apiserver.storage import StoreClient
-from orchestrator.client.kinds import CONTROLLERREVISIONS, NODES, PODS
+from orchestrator.client.kinds import CONTROLLERREVISIONS, PODS
+from orchestrator.embedding.evidence import explain_state
 from orchestrator.embedding.forks import stored
 from orchestrator.embedding.forks.devices import restore_allocations
 from orchestrator.embedding.forks.inventory import (
@@ -32,7 +33,7 @@ from orchestrator.embedding.forks.recorded import (
     sort_by_dependency,
     strip_generated_fields,
 )
-from orchestrator.embedding.unmet import explain_unready_pod, is_ready
+from orchestrator.embedding.unmet import is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 REVISED_KINDS = ("StatefulSet", "DaemonSet")
@@ -217,9 +218,8 @@ async def _wait_for_original_readiness(cluster: ClusterVerbs, pods: Sequence[Obj
         copies = {format_title({**pod, "kind": "Pod"}): pod for pod in (await cluster.client.list(PODS)).objects()}
         unready = {title: pod for title, pod in copies.items() if title in ready and not is_ready(pod)}
         if cluster.age() >= end or all(map(has_ended, unready.values())):
-            nodes = (await cluster.client.list(NODES)).objects() if unready else []
             return [
-                Skipped(f"the readiness of {title}", explain_unready_pod(pod, nodes, ()))
+                Skipped(f"the readiness of {title}", await explain_state(get_runtime(cluster), PODS, pod))
                 for title, pod in unready.items()
                 if pod["status"].get("phase") != "Succeeded" and "deletionTimestamp" not in pod["metadata"]
             ]

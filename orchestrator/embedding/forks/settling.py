@@ -7,13 +7,13 @@ from collections.abc import Callable
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import DAEMONSETS, NODES, PODS, REPLICASETS, STATEFULSETS
-from orchestrator.controllers.nodes.taints import tolerates
+from orchestrator.controllers.nodes.taints import NO_EXECUTE, OUT_OF_SERVICE, compute_toleration_seconds
+from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS
 from orchestrator.embedding.forks.restoring import POLL_SECONDS, START_SECONDS, has_ended, sum_probe_delays
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.unmet import Evidence, Unmet, is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
-UNREACHABLE_TAINT = "node.kubernetes.io/unreachable"
 NODE_LOSS_SECONDS = 15.0
 """How long after a node's last change of readiness its eviction may begin."""
 
@@ -36,14 +36,20 @@ async def find_pending_change(cluster: ClusterVerbs) -> str:
     """What will change when time passes; "" if nothing will."""
     runtime, now = get_runtime(cluster), cluster.system.clock.time()
     nodes = {node["metadata"]["name"]: node for node in (await cluster.client.list(NODES)).objects()}
+    lost = {name for name in nodes if runtime.is_node_unreachable(name)}
+    # The node controller taints one lost node after the other.
+    loss_seconds = NODE_LOSS_SECONDS + NORMAL_INTERVAL_SECONDS * (len(lost) - 1)
     for pod in (await cluster.client.list(PODS)).objects():
-        meta, node = pod["metadata"], nodes.get(pod["spec"].get("nodeName"))
-        if node is None:
+        meta, node_name = pod["metadata"], pod["spec"].get("nodeName")
+        if not node_name:
             continue
-        if runtime.is_node_unreachable(node["metadata"]["name"]):
-            activity = "awaits its eviction" if _awaits_eviction(pod, node, now) else ""
+        node = nodes.get(node_name)
+        if node is None or ("deletionTimestamp" in meta and OUT_OF_SERVICE in _list_taint_keys(node)):
+            activity = "" if meta.get("deletionGracePeriodSeconds") == 0 else "awaits its garbage collection"
+        elif _awaits_eviction(pod, node) or (node_name in lost and _awaits_taint(pod, node, now - loss_seconds)):
+            activity = "awaits its eviction"
         else:
-            activity = _describe_transition(pod, now, runtime.compute_start_seconds)
+            activity = "" if node_name in lost else _describe_transition(pod, now, runtime.compute_start_seconds)
         if activity:
             return f"pod {meta['namespace']}/{meta['name']} {activity}"
     for kind in (REPLICASETS, STATEFULSETS, DAEMONSETS):
@@ -55,18 +61,29 @@ async def find_pending_change(cluster: ClusterVerbs) -> str:
     return ""
 
 
-def _awaits_eviction(pod: Object, node: Object, now: float) -> bool:
-    """Whether the loss of ``node`` will still change the pod. Kubernetes evicts nothing if too many nodes are lost."""
+def _list_taint_keys(node: Object) -> list[str]:
+    return [taint["key"] for taint in node["spec"].get("taints") or ()]
+
+
+def _awaits_taint(pod: Object, node: Object, cutoff: float) -> bool:
+    """Whether the loss of ``node`` is unnoticed, or was noticed after ``cutoff``.
+
+    The wait is limited, because Kubernetes taints no node if too many nodes are lost.
+    """
     ready = find_condition(node, "Ready") or {}
-    if has_ended(pod) or "lastTransitionTime" not in ready:
+    if "lastTransitionTime" not in ready or has_ended(pod):
         return False
-    if ready["status"] == "True" or now < parse_time(ready["lastTransitionTime"]) + NODE_LOSS_SECONDS:
-        return True
-    taints = {(taint["key"], taint["effect"]) for taint in node["spec"].get("taints") or ()}
-    return (UNREACHABLE_TAINT, "NoExecute") in taints and not any(
-        tolerates(toleration, UNREACHABLE_TAINT, "", "NoExecute") and "tolerationSeconds" not in toleration
-        for toleration in pod["spec"].get("tolerations") or ()
-    )
+    return bool(ready["status"] == "True" or parse_time(ready["lastTransitionTime"]) > cutoff)
+
+
+def _awaits_eviction(pod: Object, node: Object) -> bool:
+    """Whether the node has a ``NoExecute`` taint that the pod does not tolerate for ever."""
+    taints = [
+        (taint["key"], taint.get("value", ""), "")
+        for taint in node["spec"].get("taints") or ()
+        if taint["effect"] == NO_EXECUTE
+    ]
+    return not has_ended(pod) and compute_toleration_seconds(pod["spec"].get("tolerations") or (), taints) is not None
 
 
 def _describe_transition(pod: Object, now: float, compute_start_seconds: Callable[[str, dict[str, str]], float]) -> str:
