@@ -6,7 +6,8 @@ from collections.abc import Callable
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
-from orchestrator.client.kinds import DAEMONSETS, NODES, PODS, REPLICASETS, STATEFULSETS
+from orchestrator.client.kinds import DAEMONSETS, JOBS, NODES, PODS, REPLICASETS, STATEFULSETS
+from orchestrator.controllers.jobs.backoff import compute_backoff
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, OUT_OF_SERVICE, compute_toleration_seconds
 from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS
 from orchestrator.embedding.forks.restoring import POLL_SECONDS, START_SECONDS, has_ended, sum_probe_delays
@@ -21,6 +22,23 @@ NODE_LOSS_SECONDS = 15.0
 async def wait_until_settled(cluster: ClusterVerbs, seconds: float) -> None:
     """Raises ``Unmet`` if a change is still pending after ``seconds``."""
     end = cluster.age() + seconds
+    await _wait_for_pending_changes(cluster, end, seconds)
+    # Only one back-off is awaited, because a Job whose pods always fail would keep the copy from settling.
+    if backoff := max(map(_compute_job_backoff, (await cluster.client.list(JOBS)).objects()), default=0.0):
+        await cluster.advance(max(min(backoff, end - cluster.age()), 0.0))
+        await _wait_for_pending_changes(cluster, end, seconds)
+
+
+def _compute_job_backoff(job: Object) -> float:
+    """The longest time until the Job replaces its failed pods; 0 if the Job lacks no pod."""
+    spec, status = job["spec"], job["status"]
+    is_halted = any(condition["status"] == "True" for condition in status.get("conditions") or ())
+    wanted = min(spec["parallelism"], spec.get("completions", spec["parallelism"]) - status.get("succeeded", 0))
+    lacks_pods = status.get("failed") and status.get("active", 0) < wanted and not is_halted
+    return compute_backoff(status["failed"]) if lacks_pods else 0.0
+
+
+async def _wait_for_pending_changes(cluster: ClusterVerbs, end: float, seconds: float) -> None:
     while True:
         await cluster.settle(timeout=max(end - cluster.age(), POLL_SECONDS))
         if not (pending := await find_pending_change(cluster)):

@@ -39,7 +39,8 @@ async def delete_node(copy, node):
 
 
 async def taint_node(copy, node):
-    await copy.patch(f"node/{node}", {"spec": {"taints": [{"key": "repair", "effect": "NoExecute"}]}})
+    taints = [{"key": "repair", "effect": effect} for effect in ("NoExecute", "NoSchedule")]
+    await copy.patch(f"node/{node}", {"spec": {"taints": taints}})
 
 
 async def lose_half_of_the_nodes(copy, node):
@@ -62,7 +63,7 @@ async def delete_job_pod(copy, node):
     "change", [kill_node, delete_node, taint_node, lose_half_of_the_nodes, revive_node, delete_job_pod]
 )
 async def test_the_changes_are_the_same_ten_minutes_later(cluster, change):
-    cluster.behave(Rule(Behaviour(run_seconds=86_400), image="batch*"))
+    cluster.behave(Rule(Behaviour(run_seconds=float("inf")), image="batch*"))
     await cluster.apply(WORKLOADS)
     await cluster.apply(workload(more="replicas: 8"))
     pod = await cluster.wait("pod/db-7", "Ready")
