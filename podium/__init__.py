@@ -1,6 +1,7 @@
 """The public names of ``orchestrator`` under the name of the distribution: ``from podium import Cluster``.
 
-As in ``orchestrator``, each name is imported on first use.
+As in ``orchestrator``, each name is imported on first use. The modules ``faults``, ``scheduler`` and ``testing`` have
+the names for these subjects.
 """
 
 from __future__ import annotations

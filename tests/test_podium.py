@@ -23,3 +23,9 @@ def test_type_checkers_see_the_same_names():
 def test_internal_packages_are_not_offered():
     with pytest.raises(AttributeError, match="module 'podium' has no attribute 'store'"):
         _ = podium.store
+
+
+def test_the_manual_and_the_examples_import_from_podium():
+    root = Path(__file__).parents[1]
+    files = [root / "README.md", *root.glob("docs/g*/*.md"), *root.glob("examples/**/*.py")]
+    assert [path for path in files if re.search(r"^ *(from|import) orchestrator", path.read_text(), re.MULTILINE)] == []

@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import Any
 
-from orchestrator import Apply, Controller, RequeueAt, SetCondition
+from podium import Apply, Controller, RequeueAt, SetCondition
 
 LASTS = timedelta(days=67)
 LEFT = timedelta(days=7)

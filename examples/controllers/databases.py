@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime, timedelta
 from typing import Any
 
-from orchestrator import Apply, Controller, Emit, RequeueAfter, SetStatus
+from podium import Apply, Controller, Emit, RequeueAfter, SetStatus
 
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1

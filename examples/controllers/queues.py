@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Any
 
-from orchestrator import Apply, Controller
+from podium import Apply, Controller
 
 WAITING = "example.com/waiting"
 """The annotation in which the queue's server reports how many jobs wait."""

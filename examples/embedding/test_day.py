@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from orchestrator import Behaviour, Rule
+from podium import Behaviour, Rule
 
 HPA = {
     "apiVersion": "autoscaling/v2",

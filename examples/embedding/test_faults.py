@@ -3,7 +3,7 @@
 import pytest
 from kubernetes import client, config
 
-from orchestrator import Plan
+from podium import Plan
 
 
 async def test_a_disconnected_node_becomes_ready_again(cluster):

@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
-from orchestrator import Cluster
-from orchestrator.testing import recorded
+from podium import Cluster
+from podium.testing import recorded
 
 FOLDER = Path(__file__).parent
 

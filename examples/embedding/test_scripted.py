@@ -1,6 +1,6 @@
 """Containers that follow a script."""
 
-from orchestrator import Behaviour, Rule
+from podium import Behaviour, Rule
 
 POD = {
     "apiVersion": "v1",

@@ -12,8 +12,7 @@ from typing import Any
 import kopf
 import pytest
 
-from orchestrator.embedding.blocking import BlockingCluster
-from podium import StatusError
+from podium import BlockingCluster, StatusError
 
 pytestmark = pytest.mark.cluster(nodes=0)
 

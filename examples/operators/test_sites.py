@@ -17,8 +17,7 @@ import uvloop
 import yaml
 from kopf.testing import KopfRunner
 
-from orchestrator.embedding.blocking import BlockingCluster
-from podium import Cluster, StatusError
+from podium import BlockingCluster, Cluster, StatusError
 
 pytestmark = pytest.mark.cluster(nodes=1, shared=True)
 

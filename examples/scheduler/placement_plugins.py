@@ -9,9 +9,7 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Scope, Score
-from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.snapshot import Ints, Snapshot
+from podium.scheduler import MAX_SCORE, Block, Filter, Ints, Nodes, Scope, Score, Shape, Snapshot
 
 LICENSE = "example.com/license"
 
