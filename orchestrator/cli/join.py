@@ -278,12 +278,17 @@ def join_with_token(options: argparse.Namespace, contents: datadir.DataDirConten
 
 
 def check_may_become_node(contents: datadir.DataDirContents, url: str, cluster: ClusterInfo) -> None:
-    """Raise ``JoinError`` if the data directory holds a server that is still needed, or a running node that works."""
+    """Raise ``JoinError`` for a server that is still needed, a running node that works, or a conflicting network."""
     from orchestrator.cli.members import rejoining
+    from orchestrator.cluster.host.privileges import may_change_network
+    from orchestrator.cluster.network.conflicts import explain_join_conflict
     from orchestrator.daemon.joining.errors import JoinError
     from orchestrator.daemon.joining.membership_check import must_join_again
 
     data_dir, running = contents.path, datadir.read_record(contents.path)
+    is_new = contents.kind is datadir.DataDirKind.EMPTY
+    if is_new and may_change_network() and (conflict := explain_join_conflict(cluster.service_cidr)):
+        raise JoinError(conflict)
     if contents.kind in (datadir.DataDirKind.EMPTY, datadir.DataDirKind.NODE):
         if running is not None and not must_join_again(data_dir, url, cluster):
             raise JoinError(format_running_message(data_dir, running))

@@ -20,13 +20,7 @@ from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.members.roster import MemberRecord, Roster, replace_record_fields, update_roster
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, PODS_SUBNET, derive_ipv6_subnet
 from orchestrator.cluster.network.machine_ranges import MachineRanges, read_machine_ranges
-from orchestrator.machine_network.ranges import (
-    NODE_POOLS,
-    POD_POOLS,
-    Pool,
-    choose_range,
-    find_conflict,
-)
+from orchestrator.machine_network.ranges import NODE_POOLS, POD_POOLS, Pool, choose_range, find_conflict
 from orchestrator.store.protocol import StoreRequest
 
 Network = IPv4Network | IPv6Network

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import IO
 
 from actors.log import Log
-from orchestrator.cluster.network.nftables_rules import POLICY_RULES, SERVICE_RULES
+from orchestrator.cluster.network.nftables_rules import POLICY_RULES, SERVICE_RULES, UNASSIGNED_RULES
 from orchestrator.cluster.owner_labels import compute_owner_hash
 
 MARKER_DIRECTORY = Path("/run/podium")
@@ -84,7 +84,9 @@ async def _release_cluster_network(data_dir: Path) -> None:
     from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_replace_commands
 
     await release_network(data_dir)
-    tables = (f"inet {prefix}{compute_owner_hash(data_dir)}" for prefix in (POLICY_RULES, SERVICE_RULES))
+    tables = (
+        f"inet {prefix}{compute_owner_hash(data_dir)}" for prefix in (POLICY_RULES, SERVICE_RULES, UNASSIGNED_RULES)
+    )
     try:
         await load_commands("".join(build_replace_commands(table, Ruleset()) for table in tables))
     except RulesError as error:

@@ -10,7 +10,7 @@ from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.machine_network.netlink import NODES_PROTOCOL, SERVICES_PROTOCOL, read_marked_routes
 from orchestrator.machine_network.ranges import derive_owner_number, find_conflict
-from orchestrator.machine_network.usage import PODIUM_INTERFACE_PATTERN, UsedNetwork
+from orchestrator.machine_network.usage import PODIUM_INTERFACE_PATTERN, UsedNetwork, read_used_networks
 from orchestrator.network.proxy.addresses import is_outside_range, list_fixed_addresses
 
 MAX_NAMED_ADDRESSES = 5
@@ -48,6 +48,17 @@ def _describe_service_conflict(service_range: str, addresses: Sequence[str], con
         return Degradation(problem, REPLACE_CLUSTER)
     remedy = "find these Services with `podium get services -A`, delete them, and create them with another clusterIP"
     return Degradation(problem, remedy)
+
+
+def explain_join_conflict(service_range: str) -> str:
+    """Why this machine must not join a cluster with this Service range; "" if it may. Blocking."""
+    fixed = [address for address in list_fixed_addresses(service_range) if ":" not in address]
+    if conflict := find_conflict(list(map(IPv4Network, fixed)), read_used_networks()):
+        return (
+            f"the cluster's API and DNS at {' and '.join(fixed)} would hide hosts of this machine's network "
+            f"{conflict}; leave that network, or create the cluster with another serviceCIDR"
+        )
+    return ""
 
 
 def find_pod_conflict(

@@ -17,6 +17,7 @@ RULES_DIRECTORY = "nftables"
 """A subdirectory of the data directory. If it exists, the cluster may have nftables tables in the kernel."""
 
 POLICY_RULES = "podium-policies-"
+UNASSIGNED_RULES = "podium-unassigned-"
 SERVICE_RULES = "podium-services-"
 """The name prefixes of the cluster's nftables tables. The cluster's identity follows the prefix."""
 

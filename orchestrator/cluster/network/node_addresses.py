@@ -14,10 +14,7 @@ from typing import Any
 
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, derive_ipv6_subnet
 from orchestrator.kubelet.runtime.process.bridge import IFA_F_NODAD
-from orchestrator.machine_network.netlink import (
-    NODES_PROTOCOL,
-    read_marked_routes,
-)
+from orchestrator.machine_network.netlink import NODES_PROTOCOL, read_marked_routes
 from orchestrator.machine_network.ranges import (
     NODE_POOLS,
     PREFIX_LENGTH,

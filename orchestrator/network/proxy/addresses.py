@@ -23,9 +23,7 @@ from orchestrator.machine_network.netlink import (
     SERVICES_PROTOCOL,
     read_marked_routes,
 )
-from orchestrator.machine_network.ranges import (
-    derive_owner_number,
-)
+from orchestrator.machine_network.ranges import derive_owner_number
 
 LOOPBACK_RANGE = "127.96.0.0/12"
 ROUTED_RANGE = "10.96.0.0/12"

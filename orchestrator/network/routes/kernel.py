@@ -13,10 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.process.bridge import IFF_UP, add_ipv6
 from orchestrator.kubelet.runtime.process.firewall import allow_cluster_machines
-from orchestrator.machine_network.netlink import (
-    MACHINES_PROTOCOL,
-    read_marked_routes,
-)
+from orchestrator.machine_network.netlink import MACHINES_PROTOCOL, read_marked_routes
 from orchestrator.network.routes.plan import Machine, Routes, tunnel_link_local_address, tunnel_mac_address
 
 if TYPE_CHECKING:

@@ -3,6 +3,7 @@
 import asyncio
 import os
 import shutil
+import socket
 import subprocess
 from ipaddress import IPv4Network
 
@@ -15,6 +16,7 @@ from orchestrator.machine_network.ranges import derive_owner_number
 from orchestrator.machine_network.usage import Usage, is_local_address, read_used_networks
 from orchestrator.network.proxy.addresses import RoutedAddresses
 from tests.e2e.machines import require_namespaces
+from tests.leak_guard import refuse_stray_packets
 
 pytestmark = pytest.mark.slow
 
@@ -98,3 +100,11 @@ def test_a_firewall_is_reported_if_it_refuses_by_default_and_does_not_admit_pods
     zones = 'set trusted { type ifname; elements = { "pd0" }; }; chain zones { iifname @trusted accept; }'
     run_script(f"nft 'table inet own {{ {zones}; chain in {{ type filter hook input priority 0; {rules}; }}; }}'")
     assert bool(list(find_blocking_chains("pd0", IPv4Network("10.240.0.0/20")))) is blocks
+
+
+@pytest.mark.skipif(shutil.which("nft") is None, reason="needs nft")
+def test_the_leak_guard_refuses_missing_cluster_ips_and_leaves_nothing():
+    run_script("ip address add 192.168.1.2/24 dev eth0; ip route add default via 192.168.1.1")
+    with refuse_stray_packets(), pytest.raises(ConnectionRefusedError):
+        socket.create_connection(("10.100.0.5", 80), timeout=5)
+    assert subprocess.getoutput("nft list tables") == ""

@@ -9,10 +9,7 @@ import pytest
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
-from orchestrator.cluster.network.service_range import (
-    DEFAULT_RANGE,
-    assign_service_range,
-)
+from orchestrator.cluster.network.service_range import DEFAULT_RANGE, assign_service_range
 from orchestrator.machine_network.usage import UsedNetwork, is_local_address
 
 

@@ -133,9 +133,14 @@ class Site:
         return [address for client, address, name in paths if read_greeting(client, address) != name]
 
     def check_pods(self):
-        """A pod reaches DNS, a Service, the API server and what the host reaches, and the host reaches a Service."""
+        """A pod reaches DNS, a Service, the API and hosts outside the Service range. The host reaches a Service."""
         self.apply(build_pod("web", self.runtime), build_pod("client", self.runtime), build_service())
-        remote = (f"busybox nc -w 3 {address} {PORT} -e busybox grep -q router" for address in self.host.remote)
+        services = ipaddress.ip_network(self.get("servicecidr/kubernetes")["spec"]["cidrs"][0])
+        remote = (
+            f"busybox nc -w 3 {address} {PORT} "
+            + ("2>&1 | busybox grep refused" if ipaddress.ip_address(address) in services else "-e busybox grep router")
+            for address in self.host.remote
+        )
         script = " && ".join((*POD_CHECKS, build_api_check(), *remote))
         wait_for(lambda: self.podium("exec", "client", "--", "busybox", "sh", "-xc", script), "the checks in the pod")
         assert read_greeting(self.machine, self.get("service/web")["spec"]["clusterIP"], 80) == "web"

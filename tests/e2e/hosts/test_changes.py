@@ -4,7 +4,7 @@ import ipaddress
 
 import pytest
 
-from tests.e2e.daemon import COMMAND
+from tests.e2e.daemon import COMMAND, CommandFailed
 from tests.e2e.hosts.site import build_pod, build_service, create_site, read_greeting, wait_for
 from tests.e2e.hosts.table import VIA_VPN, Host
 from tests.e2e.releases import extract_release
@@ -127,6 +127,10 @@ def test_a_joined_node_gets_a_pod_range_outside_its_networks(tmp_path):
         server_dir.mkdir()
         ask_server("up", "--detach", "--runtime", "process", "--listen", f"{site.router.address}:6443")
         try:
+            site.machine.run("sh", "-c", f"ip route add 10.96.0.0/24 {VIA_VPN}")
+            with pytest.raises(CommandFailed, match=r"would hide hosts .* 10\.96\.0\.0/24 on vpn0"):
+                join()
+            site.machine.run("ip", "route", "delete", "10.96.0.0/24")
             address = str(ipaddress.ip_network(join())[5])
             assert site.list_unreachable() == []
             assert "delete this Node and join again" in join_vpn(site, address)
@@ -136,3 +140,13 @@ def test_a_joined_node_gets_a_pod_range_outside_its_networks(tmp_path):
             assert site.list_problems() == []
         finally:
             ask_server("down")
+
+
+def test_pods_reach_unassigned_service_addresses_only_in_a_known_network(tmp_path):
+    with create_site(Host(remote=("10.100.0.5",)), "process", tmp_path) as site:
+        site.start_cluster()
+        site.apply(build_pod("client", "process"))
+        connect = ("exec", "client", "--", "busybox", "nc", "-w", "3", "10.100.0.5", "2222")
+        wait_for(lambda: "refused" in site.podium(*connect, check=False))
+        site.machine.run("sh", "-c", f"ip route add 10.100.0.0/24 {VIA_VPN}")
+        wait_for(lambda: "router" in site.podium(*connect))

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import ipaddress
+import shutil
 from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -130,9 +131,19 @@ class HostNodeFactory(ABC):
 
         if self._monitor is not None:
             yield RestoreStep(NETWORK_CHECK, self._monitor.refresh)
+        yield from filter(None, [self._refusal_step])
         if self.config.kernel and self._pod_interface:
             self._firewall_degradation = None
             yield build_service_input_step(self._pod_interface, self._service_ranges)
+
+    @cached_property
+    def _refusal_step(self) -> RestoreStep | None:
+        from orchestrator.cluster.network.unassigned_addresses import build_refusal_step
+
+        config = self.config
+        if not (config.kernel and config.data_dir and self.has_pod_interfaces and shutil.which("nft")):
+            return None
+        return build_refusal_step(config.data_dir, self._pod_interface, config.service_cidr)
 
     def list_degradations(self) -> list[Degradation]:
         conflicts = self._monitor.degradations if self._monitor else []

@@ -24,16 +24,8 @@ from actors.log import Log
 from orchestrator.kubelet.runtime.process import firewall
 from orchestrator.kubelet.runtime.process.addresses import AddressAllocator
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
-from orchestrator.machine_network.netlink import (
-    MAIN_TABLE,
-    read_routes,
-)
-from orchestrator.machine_network.ranges import (
-    POD_POOLS,
-    choose_range,
-    derive_owner_number,
-    list_candidates,
-)
+from orchestrator.machine_network.netlink import MAIN_TABLE, read_routes
+from orchestrator.machine_network.ranges import POD_POOLS, choose_range, derive_owner_number, list_candidates
 from orchestrator.machine_network.usage import MIN_PREFIX_LENGTH, read_used_networks
 
 if TYPE_CHECKING:
