@@ -33,7 +33,7 @@ def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginMa
         seeds.add_alias(parser)  # A conftest.py loads this plugin, so the next hook will not be called.
 
 
-@pytest.hookimpl(wrapper=True)
+@pytest.hookimpl(hookwrapper=True)  # The newer style would stop every project with pluggy 1.0.
 def pytest_load_initial_conftests(
     early_config: pytest.Config, parser: pytest.Parser, args: list[str]
 ) -> Iterator[None]:
@@ -41,9 +41,8 @@ def pytest_load_initial_conftests(
     rewritten = getattr(early_config.pluginmanager.rewrite_hook, "_must_rewrite", None)
     if isinstance(rewritten, set):
         rewritten -= {"actors", "orchestrator", "podium"}
-    result = yield
+    yield
     seeds.add_alias_if_used(parser, args)
-    return result
 
 
 def pytest_configure(config: pytest.Config) -> None:

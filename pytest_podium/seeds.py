@@ -22,8 +22,9 @@ def add_alias(parser: pytest.Parser) -> None:
 
 def add_alias_if_used(parser: pytest.Parser, arguments: list[str]) -> None:
     """Add ``--seed`` only if pytest would refuse it, because a conftest.py that is loaded later may add it too."""
-    if _has_alias(arguments) and _has_alias(parser.parse_known_and_unknown_args(arguments)[1]):
-        add_alias(parser)
+    with suppress(pytest.UsageError):  # pytest reports it when it parses the arguments again.
+        if _has_alias(arguments) and _has_alias(parser.parse_known_and_unknown_args(arguments)[1]):
+            add_alias(parser)
 
 
 def share_with_actors_plugin(config: pytest.Config) -> None:

@@ -36,7 +36,8 @@ PLACEHOLDER = {
 }
 """The kubeconfig until the cluster has started. Clients refuse the scheme, and quote it in their errors."""
 _DEFAULT_ADDRESSES: set[Address | None] = {(host, 443) for host in IN_CLUSTER_HOSTS}
-"""The servers that a default lookup could find in this process so far, including those of earlier tests."""
+"""The servers that a default lookup could find in this process so far."""
+_TEST_ADDRESSES: set[Address | None] = set()
 
 
 class ClientDefaults:
@@ -67,7 +68,7 @@ class ClientDefaults:
         patch_module(self.cleanup, "lightkube.core.generic_client", self._patch_lightkube)
         if os.path.isdir(SERVICE_ACCOUNT):
             hide_service_account(self.cleanup)
-        _DEFAULT_ADDRESSES.add(read_address(str(kubeconfig)))
+        _TEST_ADDRESSES.add(read_address(str(kubeconfig)))
 
     def connect(self, cluster: Any) -> None:
         """After ``isolate``, write the kubeconfig of a cluster that has started, and make the cluster the default."""
@@ -76,10 +77,13 @@ class ClientDefaults:
             self.isolate(self.kubeconfig)
             self.modules_before_cluster = self.modules_before_cluster or set(sys.modules)
 
-    def is_other_default(self, server: str) -> bool:
-        """Whether an earlier default lookup could have found ``server``, and it is not the test's cluster."""
-        address = parse_address(server)
-        return address in _DEFAULT_ADDRESSES and address not in (None, read_address(str(self.kubeconfig)))
+    def is_outside_default(self, server: str) -> bool:
+        """Whether a default lookup outside the tests could have found ``server``."""
+        return parse_address(server) in _DEFAULT_ADDRESSES - _TEST_ADDRESSES - {None}
+
+    def is_earlier_test(self, server: str) -> bool:
+        """Whether ``server`` is the cluster of an earlier test, or the placeholder."""
+        return parse_address(server) in _TEST_ADDRESSES - {None, read_address(str(self.kubeconfig))}
 
     def _patch_generated_client(self, library: str, config: Any) -> None:
         for module in (config, config.kube_config):

@@ -9,7 +9,7 @@ from __future__ import annotations
 import importlib
 import importlib.util
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -51,7 +51,7 @@ class OperatorLoader:
         def reuse_modules(names: set[str]) -> None:
             if modules := follow_imports(names, existing - reused):
                 reused.update(modules)
-                self._check_clients(modules, {})  # The importing module may use a client at once.
+                self._check_clients(modules, {}, self._defaults.is_outside_default)  # before the importer uses them
 
         kopf.set_default_registry(SmartOperatorRegistry())  # This class has kopf's default logins.
         try:
@@ -61,10 +61,19 @@ class OperatorLoader:
         finally:
             self._registries.append(registry := kopf.get_default_registry())
         modules = self._list_modules()
-        self._check_clients(follow_imports(reused | (modules - existing), modules), options)
+        modules = follow_imports(reused | (modules - existing), modules)
+        self._check_clients(modules, options, self._defaults.is_outside_default)
         for earlier in self._registries[:-1]:
             _copy_handlers(earlier, registry, reused)
+        self._check_after_startup(registry, modules)
         return registry
+
+    def _check_after_startup(self, registry: kopf.OperatorRegistry, modules: set[str]) -> None:
+        """Refuse the clients of earlier tests, unless the operator's startup handlers replace them."""
+
+        @kopf.on.startup(registry=registry, errors=kopf.ErrorsMode.PERMANENT)
+        async def check_held_clients(**_: Any) -> None:
+            self._check_clients(modules, {}, self._defaults.is_earlier_test)
 
     def _resolve_source(self, source: str | Path) -> Path | str:
         """Make ``source`` importable, and return the path of a file or the name of a module."""
@@ -98,14 +107,14 @@ class OperatorLoader:
         packages = {name.partition(".")[0] for name in modules} - sys.stdlib_module_names
         return list_project_modules(self._named_packages | packages)
 
-    def _check_clients(self, modules: set[str], options: Mapping[str, Any]) -> None:
+    def _check_clients(self, modules: set[str], options: Mapping[str, Any], is_refused: Callable[[str], bool]) -> None:
         values = {f"the option {name}": value for name, value in options.items()}
         for module in sorted(modules & self._defaults.modules_before_cluster):
             variables = get_globals(module).items()
             values |= {f"{module}.{name}": value for name, value in variables if not name.startswith("__")}
         visited: dict[int, object] = {}
         for name, value in values.items():
-            for server in filter(self._defaults.is_other_default, find_servers(value, modules, visited)):
+            for server in filter(is_refused, find_servers(value, modules, visited)):
                 raise RuntimeError(
                     f"the operator was not started: {name} holds a client for {server}, which is not the cluster of "
                     "this test. Import the operator's modules inside the tests, or create the client in a handler."

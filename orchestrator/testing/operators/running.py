@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import threading
+import time
 from base64 import b64decode
 from collections.abc import Coroutine, Mapping
 from concurrent.futures import Future
@@ -17,12 +18,15 @@ import kopf
 from kopf._cogs.structs.credentials import Vault
 
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
+from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.private_files import write_private_file
 from orchestrator.testing.isolation.defaults import ClientDefaults
 
 WEBHOOK_CONFIGURATION_NAME = "podium.example.com"
 """The name of the webhook configurations that kopf maintains."""
 POLL_SECONDS = 0.01
+START_SECONDS = 90.0
+"""The real time in which an operator must start. kopf retries a failed startup handler every minute, without end."""
 QUIET_SECONDS = 86_400.0
 """kopf reopens a watch that is quiet for this long. Its default is 70 s, and it requests no bookmark events."""
 
@@ -46,16 +50,23 @@ async def start_operator(
     else:
         thread = OperatorThread(operator, stop)
         guest = await cluster.beside(thread.run(), end=thread.request_stop)
-    while not ready.is_set():
-        if not guest.running:
-            await guest.stop()
-            raise RuntimeError("the operator ended before it was ready")
-        await cluster.pause(POLL_SECONDS)
+    await _wait_until_ready(cluster, guest, ready)
     for kind in sorted(kinds):
         await cluster.wait(
             f"{kind}webhookconfigurations/{settings.admission.managed}",
             lambda configuration: bool(configuration and configuration.webhooks),
         )
+
+
+async def _wait_until_ready(cluster: ClusterVerbs, guest: Guest, ready: asyncio.Event) -> None:
+    deadline = time.monotonic() + START_SECONDS
+    while not ready.is_set():
+        if not guest.running:
+            await guest.stop()
+            raise RuntimeError("the operator ended before it was ready")
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"the operator's startup handlers did not succeed in {START_SECONDS:g} s; see its log")
+        await cluster.pause(POLL_SECONDS)
 
 
 def _configure_webhooks(
@@ -129,7 +140,7 @@ class IsolatedVault(Vault):
         self._settings = settings
 
     async def populate(self, results: Mapping[str, Any], /) -> None:
-        logins = {name: login for name, login in results.items() if not self._defaults.is_other_default(login.server)}
+        logins = {name: login for name, login in results.items() if not self._defaults.is_outside_default(login.server)}
         logins = logins or {"podium": kopf.login_with_kubeconfig(settings=self._settings)}
         if os.name == "nt":
             logins = {name: self._move_key_to_file(login) for name, login in logins.items()}

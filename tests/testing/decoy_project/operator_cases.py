@@ -70,6 +70,10 @@ def configure(settings, **_):
 def refuse(**_):
     raise kopf.AdmissionError("no secrets")
 """,
+    "state.py": "API = None",
+    "connecting.py": "import kopf, kubernetes, state\n@kopf.on.startup()\n"
+    "def connect(**_): state.API = kubernetes.client.CoreV1Api()",
+    "retrying.py": "import kopf\n@kopf.on.startup()\ndef start(**_): raise KeyError('NAMESPACE')",
     "failing.py": "import kopf\n@kopf.on.startup()\ndef start(**_): raise kopf.PermanentError('no')",
     **{f"stale_{name}.py": source for name, source in STALE_CLIENTS.items()},
     **{f"uses_{name}.py": f"from stale_{name} import API\nraise SystemError" for name in STALE_CLIENTS},
@@ -84,7 +88,7 @@ def project(request):
         (path := request.path.parent / name).parent.mkdir(parents=True, exist_ok=True)
         path.write_text(source)
     importlib.invalidate_caches()
-    for name in ("early", "unrelated", *(f"stale_{name}" for name in STALE_CLIENTS)):
+    for name in ("early", "state", "unrelated", *(f"stale_{name}" for name in STALE_CLIENTS)):
         importlib.import_module(name)
     decoy.CONNECTIONS.clear()
 
@@ -150,8 +154,23 @@ def test_an_operator_may_configure_its_own_servers(cluster, beside, monkeypatch,
         cluster.apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "one"}})
 
 
-def test_a_failed_start_is_raised(beside):
+@pytest.mark.parametrize("attempt", range(2))
+def test_a_startup_handler_may_replace_the_client_of_an_earlier_test(beside, attempt):
+    beside.kopf("connecting.py")
+    assert sys.modules["state"].API.list_namespace().items
+
+
+def test_a_remaining_client_of_an_earlier_test_is_refused(beside):
+    with pytest.raises(Exception, match="handlers failed") as failure:
+        beside.kopf("state")
+    assert "state.API holds a client" in str(failure.value.__cause__)
+
+
+def test_a_failed_start_is_raised(beside, monkeypatch):
     with pytest.raises(FileNotFoundError, match=r"no file or package absent\.py"):
         beside.kopf("absent.py")
     with pytest.raises(Exception, match="handlers failed"):
         beside.kopf("failing.py")
+    monkeypatch.setattr("orchestrator.testing.operators.running.START_SECONDS", 0)
+    with pytest.raises(TimeoutError, match="startup handlers did not succeed"):
+        beside.kopf("retrying.py")
