@@ -113,7 +113,11 @@ def _list_key_files(directory: Path, folders: list[Path]) -> list[Path]:
     if not paths:
         with suppress(BackupError, OSError, ValueError):  # A reset must also work on damaged files.
             paths += filter(None, [load_settings(datadir.inspect_data_dir(directory)).store_key_file])
-    return [path for path in dict.fromkeys(paths) if os.path.exists(path)]
+    return [
+        path
+        for path in dict.fromkeys(paths)
+        if os.path.exists(path) or os.path.exists(f"{path}{encryption_key.USERS_SUFFIX}")
+    ]
 
 
 def _release_key_file(key_file: Path, directories: list[Path]) -> str:

@@ -42,9 +42,8 @@ def explain_stopped_daemon(contents: DataDirContents) -> str:
     if any((daemon_dir / STOP_MARKER).exists() for daemon_dir in with_pods):
         down = format_podium_command("down", path)
         return f"Podium is not running in {path}, but its stop was interrupted; `{down}` ends the remaining pods"
-    return f"Podium is not running in {path}; `{start}` starts it" + " and adopts the pods that still run" * bool(
-        with_pods
-    )
+    pods_note = " and adopts the pods that still run" if with_pods else ""
+    return f"Podium is not running in {path}; `{start}` starts it{pods_note}"
 
 
 def find_reason_to_rejoin(contents: DataDirContents) -> str:

@@ -7,20 +7,21 @@ from ipaddress import ip_address, ip_network
 from typing import Never
 
 from actors import Actor, Ref
+from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.cause import encode_cause
-from orchestrator.apiserver.keys import object_key, resource_prefix
+from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.registry.allocator import list_cluster_ips
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.daemon.setting_changes import SettingChangeError
 from orchestrator.store.protocol import Change, StoreRequest
 
-DEFAULT_RANGE_KEY = object_key("networking.k8s.io", "servicecidrs", "", "kubernetes")
+RANGES_PREFIX = resource_prefix("networking.k8s.io", "servicecidrs")
+DEFAULT_RANGE_KEY = f"{RANGES_PREFIX}kubernetes"
 SERVICES_PREFIX = resource_prefix("", "services")
 API_SERVICE = "default/kubernetes"
-MAX_NAMED_SERVICES = 5
 RETRY_SECONDS = 0.2
 
 
@@ -53,9 +54,21 @@ class ServiceRangeGate(Actor):
             service.key.removeprefix(SERVICES_PREFIX): list_cluster_ips(to_encoded_object(service).decode())
             for service in (await self._storage.range(SERVICES_PREFIX)).values
         }
-        if check_range_change(stored["spec"]["cidrs"], wanted, addresses):
-            parts, cause = encode(stored | {"spec": {"cidrs": wanted}}).parts(), encode_cause(None, "bootstrap")
+        cause = encode_cause(None, "bootstrap")
+        is_only_range = len((await self._storage.range(RANGES_PREFIX)).values) == 1
+        if is_only_range and was_partly_moved(stored["spec"]["cidrs"][0], wanted[0], addresses):
+            # The API server creates its Service again in the new range. The stored range serves the older Services.
+            await self._storage.commit([Change(SERVICES_PREFIX + API_SERVICE, None, cause=cause)])
+        elif check_range_change(stored["spec"]["cidrs"], wanted, addresses):
+            parts = encode(stored | {"spec": {"cidrs": wanted}}).parts()
             await self._storage.commit([Change(DEFAULT_RANGE_KEY, parts, expect=value.mod_revision, cause=cause)])
+
+
+def was_partly_moved(stored: str, wanted: str, addresses: Mapping[str, list[str]]) -> bool:
+    """Whether an earlier release has run with the ``wanted`` range, but has left the API's Service in the old range."""
+    old, new = ip_network(stored), ip_network(wanted)
+    used = [ip_address(text) for texts in addresses.values() for text in texts]
+    return new[1] not in (old[1], *used) and any(address in new and address not in old for address in used)
 
 
 def check_range_change(stored: Sequence[str], wanted: Sequence[str], addresses: Mapping[str, list[str]]) -> bool:
@@ -76,7 +89,6 @@ def check_range_change(stored: Sequence[str], wanted: Sequence[str], addresses: 
         if any(address in old and address not in new for address in map(ip_address, texts) for old, new in pairs)
     ]
     if stranded:
-        others = f" and {len(stranded) - MAX_NAMED_SERVICES} more" * (len(stranded) > MAX_NAMED_SERVICES)
-        reason = f"the new range lacks the addresses of {', '.join(stranded[:MAX_NAMED_SERVICES])}{others}"
+        reason = f"the new range lacks the addresses of {format_names(stranded)}"
         raise SettingChangeError(*change, reason, "start with that value and delete these Services first")
     return True

@@ -16,6 +16,7 @@ from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.kubelet_settings import SETTING_PARSERS
 from orchestrator.cluster.members.state_file import MemberState, write_member_state
 from orchestrator.cluster.network import machine_ranges
+from orchestrator.cluster.network.service_range import assign_service_range
 from orchestrator.daemon import setting_changes
 from orchestrator.daemon.datadir import read_record
 from orchestrator.daemon.member import resolve_member_config
@@ -102,12 +103,17 @@ def start_cluster(home, changes, tree=CURRENT_TREE):
 
 
 @pytest.fixture(scope="module")
-def released_home(tmp_path_factory):
+def release(tmp_path_factory):
+    return extract_release("7b8cd725", tmp_path_factory.mktemp("release"))
+
+
+@pytest.fixture(scope="module")
+def released_home(tmp_path_factory, release):
     """A home directory with the stopped cluster of a release that did not check its settings."""
-    tree, home = extract_release("7b8cd725", tmp_path_factory.mktemp("release")), tmp_path_factory.mktemp("home")
+    home = tmp_path_factory.mktemp("home")
     (home / "objects.yaml").write_text(OBJECTS)
     try:
-        start_cluster(home, {}, tree).check_returncode()
+        start_cluster(home, {}, release).check_returncode()
         run_podium(home, "apply", "-f", "objects.yaml").check_returncode()
     finally:
         run_podium(home, "down")
@@ -140,6 +146,22 @@ def test_applied_changes_reach_the_stored_objects(home):
 
     for change, target, text in EFFECTS:
         block_until(partial(has_text, target, text), timeout_seconds=30, description=str(change))
+
+
+@pytest.mark.slow
+def test_changes_that_an_earlier_release_has_accepted_stay_valid(home, release):
+    changes = {"serviceCIDR": "172.30.0.0/16", "clusterDomain": "example.test"}
+    start_cluster(home, changes, release).check_returncode()
+    (home / "objects.yaml").write_text(OBJECTS.replace("web", "later").replace("clusterIP: 10.96.1.1,", ""))
+    run_podium(home, "apply", "-f", "objects.yaml").check_returncode()
+    run_podium(home, "down")
+    start_cluster(home, changes).check_returncode()
+    assert {"172.30.0.1", "10.96.1.1"} <= set(run_podium(home, "get", "services").stdout.split())
+
+
+def test_a_real_cluster_keeps_its_range_on_the_simulated_runtime(tmp_path):
+    (tmp_path / "service-range").write_text("10.80.0.0/18")
+    assert assign_service_range(ClusterConfig(tmp_path, runtime="simulated")).service_cidr == "10.80.0.0/18"
 
 
 ADDRESSES = {"default/kubernetes": ["10.96.0.1"], "shop/web": ["10.97.0.5", "fd00::5"], "shop/extra": ["192.0.2.1"]}

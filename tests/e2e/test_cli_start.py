@@ -59,6 +59,7 @@ def test_a_taken_port_is_named_with_the_option_that_chooses_another(fresh: Daemo
 def test_a_second_daemon_on_the_same_directory_is_refused(fresh: Daemon) -> None:
     fresh.up()
     (fresh.data_dir / "daemon.json").rename(fresh.data_dir / "hidden.json")
+    (fresh.data_dir / "process.json").unlink()
     second = Daemon(fresh.data_dir, "process", fresh.binary)
     try:
         assert str(fresh.data_dir) in get_start_error(second)

@@ -24,6 +24,7 @@ from orchestrator.cluster.members.location import parse_peer_address
 from orchestrator.cluster.members.roster import ROSTER_KEY, Roster
 from orchestrator.cluster.membership import load_member_tls
 from orchestrator.daemon.predecessors import find_predecessors
+from orchestrator.daemon.service_range_gate import DEFAULT_RANGE_KEY
 from orchestrator.pki.errors import PkiError
 from orchestrator.store.backup import read_snapshot_values
 
@@ -38,10 +39,12 @@ class OriginalCluster(NamedTuple):
     id: str
     members: dict[str, tuple[str, int]]
     """The host and the port at which each member accepts other members, by the URL of its API server."""
+    service_range: str = ""
 
 
 def read_original_cluster(snapshot: Path) -> OriginalCluster:
-    values = {value.key: value for value in read_snapshot_values(snapshot)[0] if value.key in (ID_KEY, ROSTER_KEY)}
+    keys = (ID_KEY, ROSTER_KEY, DEFAULT_RANGE_KEY)
+    values = {value.key: value for value in read_snapshot_values(snapshot)[0] if value.key in keys}
     roster = msgspec.json.decode(values[ROSTER_KEY].parts[0], type=Roster) if ROSTER_KEY in values else {}
     members = {}
     for record in roster.values():
@@ -50,7 +53,10 @@ def read_original_cluster(snapshot: Path) -> OriginalCluster:
             if record.url or not is_loopback_host(host):  # Earlier releases publish no URL.
                 members[record.url or f"https://{format_url_host(host)}:{DEFAULT_PORT}"] = host, port
     cluster_id = to_encoded_object(values[ID_KEY]).decode()["metadata"]["uid"] if ID_KEY in values else ""
-    return OriginalCluster(cluster_id, members)
+    ranges = values.get(DEFAULT_RANGE_KEY)
+    return OriginalCluster(
+        cluster_id, members, to_encoded_object(ranges).decode()["spec"]["cidrs"][0] if ranges else ""
+    )
 
 
 def check_original_members(data_dir: Path, original: OriginalCluster, *, stop: bool) -> list[str]:

@@ -39,6 +39,7 @@ from orchestrator.cluster.incarnation.record import (
     read_incarnation_record,
     write_incarnation_record,
 )
+from orchestrator.cluster.network.service_range import DEFAULT_RANGE, RANGE_FILE
 from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.datadir import (
@@ -56,7 +57,7 @@ from orchestrator.daemon.log_file import LOG_FILES
 from orchestrator.kubelet.pods.archive import ARCHIVE_DIRECTORY
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
-from orchestrator.private_files import create_private_directory
+from orchestrator.private_files import create_private_directory, write_private_file
 from orchestrator.store.backup import restore_snapshot
 from orchestrator.store.errors import LogError
 from orchestrator.store.log.encryption import load_keys
@@ -200,6 +201,8 @@ def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalClust
         raise BackupError(f"cannot restore the store: {error}") from error
     original = read_original_cluster(snapshot)
     snapshot.unlink()
+    if original.service_range not in ("", DEFAULT_RANGE) and not (staging / RANGE_FILE).exists():  # As for a group.
+        write_private_file(staging / RANGE_FILE, f"{original.service_range}\n".encode(), mode=0o644)
     return f"{summary.keys:,} keys, revision {summary.revision}", original
 
 

@@ -74,7 +74,8 @@ def assign_service_range(
     A configured range stays, and so does that of members: all of them serve the same Services. ``is_available`` has
     the last word on each range that seems free.
     """
-    if config.member or config.runtime == "simulated":
+    has_stored_range = config.data_dir is not None and (config.data_dir / RANGE_FILE).exists()
+    if config.member or (config.runtime == "simulated" and not has_stored_range):
         return config
     assert config.data_dir is not None
     if config.kernel and is_new_cluster(config.data_dir):

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from orchestrator.apimachinery.encoded import encode
 from orchestrator.cli import last_start
 from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.restore import compute_revision_bump
@@ -38,13 +39,13 @@ pytestmark = pytest.mark.slow
 SECRET = "core/secrets/default/password"
 
 
-def write_log(data_dir, keys, keyring=None):
+def write_log(data_dir, keys, keyring=None, parts=(b"plain text",)):
     """Write a log with one entry for each key, as a member leaves it that has crashed before it learned of a commit."""
 
     async def append_entries():
         log = EncryptedLog(SqliteLog(data_dir / LOG_FILE), keyring)
         await log.open()
-        commands = [to_command(Batch([Change(key, (b"plain text",))]), 0) for key in keys]
+        commands = [to_command(Batch([Change(key, parts)]), 0) for key in keys]
         entries = [LogEntry(index, 1, encode_command(command)) for index, command in enumerate(commands, 1)]
         await log.append(HardState(1, 1, 0), entries)
         await log.close()
@@ -112,6 +113,14 @@ def test_a_crashed_cluster_is_restored_with_state_keys_and_volumes(podium, origi
         "pki",
         "store",
     ]
+
+
+def test_a_backup_without_the_file_of_its_service_range_keeps_the_range(podium, tmp_path):
+    parts = encode({"metadata": {"name": "kubernetes"}, "spec": {"cidrs": ["10.80.0.0/18"]}}).parts()
+    write_log(tmp_path / "original", ["networking.k8s.io/servicecidrs/kubernetes"], parts=parts)
+    podium("backup", "create", tmp_path / "archive", "--data-dir", tmp_path / "original")
+    podium("backup", "restore", tmp_path / "archive", "--data-dir", tmp_path / "copy")
+    assert (tmp_path / "copy/service-range").read_text() == "10.80.0.0/18\n"
 
 
 def test_settings_and_their_files_work_after_a_restore_and_a_move(podium, tmp_path):
