@@ -35,3 +35,12 @@ def needs_new_list(document: dict[str, Any]) -> bool:
     """Whether a ``Status`` refuses a resourceVersion: as expired, or as too new because the state has gone back."""
     causes = (document.get("details") or {}).get("causes") or ()
     return document.get("code") == 410 or any(cause.get("reason") == "ResourceVersionTooLarge" for cause in causes)
+
+
+def is_admission_refusal(error: BaseException | None) -> bool:
+    """Whether an admission webhook or policy has refused a request, or a webhook was unreachable.
+
+    Only the message tells, because webhooks and policies choose their own codes.
+    """
+    phrases = ("failed calling webhook", "denied the request", "denied request")
+    return isinstance(error, StatusError) and any(phrase in error.message for phrase in phrases)

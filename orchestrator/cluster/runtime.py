@@ -37,6 +37,7 @@ from orchestrator.api.volumes import DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery import interned
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import BUILT_IN_LABEL, find_newest_default
+from orchestrator.apimachinery.status_error import is_admission_refusal
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
@@ -47,7 +48,6 @@ from orchestrator.client.messages import InformerRequest
 from orchestrator.client.nodes.joining import MACHINE_ADDRESS_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventWriter
-from orchestrator.client.startup_writes import is_admission_refusal
 from orchestrator.cluster import membership, renewal
 from orchestrator.cluster.addons import AddonFactory, AddonStarter
 from orchestrator.cluster.components import ComponentFactory

@@ -4,4 +4,6 @@ In reading order: ``proxy/`` (Service addresses and NetworkPolicies), ``dns/`` (
 ``gateway_api/`` (traffic from outside), ``routes/`` (between machines). ``restorer`` with ``kernel_changes`` puts
 back what other programs remove from the kernel. The components use the API server only through ``client``.
 ``orchestrator.cluster.network`` creates them.
+
+``classes`` creates the IngressClass and the GatewayClass of the routers.
 """

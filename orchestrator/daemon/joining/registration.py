@@ -10,10 +10,10 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.status_error import is_admission_refusal
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import NODES
-from orchestrator.client.startup_writes import is_admission_refusal
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.membership_file import Membership, write_membership
 

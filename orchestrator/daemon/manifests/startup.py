@@ -10,7 +10,6 @@ from pathlib import Path
 from actors import AskTimeout, Down
 from orchestrator.api.files.manifests import Manifest
 from orchestrator.client.client import Client
-from orchestrator.client.startup_writes import CLASSES
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
@@ -22,6 +21,7 @@ from orchestrator.daemon.manifests.dns_service import DNS_SERVICE, create_dns_se
 from orchestrator.daemon.manifests.files import list_default_folders, read_manifest_file, scan_files
 from orchestrator.daemon.manifests.local_registry import publish_local_registry
 from orchestrator.health import BackgroundWork
+from orchestrator.network.classes import CLASSES
 
 FIRST_APPLY_SECONDS = 20.0
 """How long the start waits for the manifests. Those that take longer are applied while the cluster runs."""

@@ -12,12 +12,12 @@ import msgspec
 from actors import Clock
 from actors.log import Log
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.status_error import is_admission_refusal
 from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.client.protocol import ResponseDetail
-from orchestrator.client.startup_writes import is_admission_refusal
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node.objects import (

@@ -7,7 +7,7 @@ from typing import NamedTuple
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.startup_writes import is_admission_refusal
+from orchestrator.apimachinery.status_error import is_admission_refusal
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.container_config.downward import PodPlacement, resolve_field_ref, resolve_resource_field_ref
 from orchestrator.kubelet.container_config.environment import decode_data

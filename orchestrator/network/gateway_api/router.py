@@ -21,10 +21,10 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, ENDPOINTSLICES, NAMESPACES, SECRETS, SERVICES, Kind
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.served_kinds import list_custom_kinds
-from orchestrator.client.startup_writes import ensure_class
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
+from orchestrator.network.classes import ensure_class
 from orchestrator.network.gateway_api.attachment import (
     RouteAttachment,
     attach_route,

@@ -32,10 +32,10 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, SECRETS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
-from orchestrator.client.startup_writes import ensure_class
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
+from orchestrator.network.classes import ensure_class
 from orchestrator.network.ingress.actions import build_cors_headers, find_redirect, rewrite_target
 from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
 from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context

@@ -1,8 +1,6 @@
-"""Lets components start while admission refuses their writes, as a webhook does whose own pod has not started yet."""
+"""Creates the classes of the built-in routers, which must serve even while admission refuses their writes."""
 
 from __future__ import annotations
-
-import re
 
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
@@ -13,16 +11,9 @@ from orchestrator.client.kinds import Kind
 from orchestrator.health import BackgroundWork
 
 RETRY_SECONDS = 10.0
-ADMISSION_REFUSAL = re.compile("failed calling webhook|denied (the )?request")
-"""Only the message tells such a refusal from other errors, because webhooks and policies choose their own codes."""
 CLASSES = BackgroundWork(
     "built-in-classes", "a built-in class is missing", "remove the cause, or create the class yourself"
 )
-
-
-def is_admission_refusal(error: BaseException | None) -> bool:
-    """Whether an admission webhook or policy has refused a request, or a webhook was unreachable."""
-    return isinstance(error, StatusError) and ADMISSION_REFUSAL.search(error.message) is not None
 
 
 async def ensure_class(client: Client, kind: Kind, obj: Object, clock: Clock) -> None:
