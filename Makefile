@@ -63,8 +63,8 @@ mutants: $(DEV) ## check that the explorers find each planted bug, or your own: 
 simulate-store: $(DEV) ## simulate 400,000 groups of stores or SEEDS=N; resumes from its record in bench/results
 	@$(BIN)/python -m tests.store.prove --seeds $(or $(SEEDS),400000)
 
-simulate-cluster: $(DEV) ## simulate 10,000 clusters or SEEDS=N; resumes from its record in bench/results
-	@$(BIN)/python -m tests.cluster.explore --seeds $(or $(SEEDS),10000) --jobs $(or $(JOBS),2) --summary bench/results/swarm.json
+simulate-cluster: $(DEV) ## simulate 10,000 clusters or SEEDS=N
+	@$(BIN)/python -m tests.cluster.explore --seeds $(or $(SEEDS),10000) --jobs $(or $(JOBS),2)
 
 fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel, selectors, spdy, templates, jsonpath
 	@$(BIN)/python -m pip install --quiet "atheris>=3,<4"
@@ -76,7 +76,7 @@ prove-%: $(DEV) ## run and record a long randomized test: actors, powercut, memb
 bench-kubernetes: $(DEV) ## run the same workloads against Kubernetes and Podium: PEERS=folder SCALE=N
 	@$(BIN)/python -m bench.kubernetes --peers "$(PEERS)" --scale $(or $(SCALE),1) $(ARGS)
 
-bench-%: $(DEV) ## run a benchmark: reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
+bench-%: $(DEV) ## run a benchmark: counts, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
 	@$(BIN)/python -m bench.$*
 
 ##@ Outside suites

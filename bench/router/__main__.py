@@ -23,7 +23,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.bench import describe_machine
+from orchestrator.bench.machine import describe_machine
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, INGRESSES, SERVICES

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.bench import describe_machine
+from orchestrator.bench.machine import describe_machine
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
 from orchestrator.network.proxy.service_ports import ProxyLocation, ServicePort, build_service_ports

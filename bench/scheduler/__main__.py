@@ -78,7 +78,7 @@ def _measure_cell(cell: Cell, options: argparse.Namespace) -> dict[str, Any]:
 
 def _write_reports(records: list[dict[str, Any]], options: argparse.Namespace) -> None:
     from bench.scheduler.report import format_table, plot
-    from orchestrator.cli.bench import describe_machine
+    from orchestrator.bench.machine import describe_machine
 
     print(format_table(records))
     options.results.mkdir(parents=True, exist_ok=True)

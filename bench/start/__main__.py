@@ -22,8 +22,8 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.bench.machine import describe_machine
 from orchestrator.bench.objects import build_pod
-from orchestrator.cli.bench import describe_machine
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport

@@ -78,11 +78,10 @@ def explore_seeds(
     replay: str,
     jobs: int = 1,
     report: Callable[[str], None] = print,
-    on_result: Callable[[SeedResult], bool] = lambda result: not result.violations,
 ) -> int:
     """Run ``count`` seeds from ``first`` on and return the exit code. ``replay`` is a command with ``{seed}`` in it.
 
-    Each result is added to ``tally`` in order and passed to ``on_result``, which returns whether to continue.
+    Each result is added to ``tally`` in order, and the first failure ends the run.
     """
     began = last_report = time.monotonic()
     before = tally.seeds
@@ -93,7 +92,6 @@ def explore_seeds(
             for violation in result.violations[1:]:
                 report(f"  also: {violation}")
             report(f"replay: {replay.format(seed=result.seed)}")
-        if not on_result(result):
             return 1
         if time.monotonic() - last_report > PROGRESS_SECONDS:
             last_report = time.monotonic()
