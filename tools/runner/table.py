@@ -56,6 +56,7 @@ STEPS = [
     Step("unit", "ci", PYTEST),
     Step("newest-dependencies", "ci", "python3.14 tools/test_dependency_versions.py newest"),
     Step("check", "ci", "make check"),
+    Step("counts", "ci", "python -m bench.counts"),
     Step("docs", "ci", "python -m tools.docs build"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
     *split_tests(
