@@ -22,6 +22,8 @@ USES = {
     "actors/_core/task_asks.py": "_callbacks _on_completed_fut",
     # The report of a blocked event loop has no stack.
     "actors/watchdog.py": "_current_frames",
+    # Waiting clients are disconnected whatever blocks the loop, and the explanation names no line.
+    "orchestrator/embedding/blocked_loop.py": "_current_frames",
     # aiohttp's queue: pipelined bodies count towards the limit of heads. tests/http/limits/test_web_server.py.
     "orchestrator/http/limits/web_server.py": "_messages",
     # The loop runs a fixed number of iterations before each jump of time: see below.

@@ -4,8 +4,7 @@ In reading order:
 
 - ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``released``
   (its deprecated members), ``blocking`` and ``proxies/`` (for code on another thread)
-- ``fields``, ``kind_names``, ``manifests``, ``client_models``, ``goal``, ``errors`` (arguments and results of verbs)
-- ``writing`` (``apply`` and ``patch``), ``watch`` (the result of ``watch``), ``watching`` (its source of changes)
+- ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors``, ``objects/`` (arguments and results)
 - ``unmet``, ``evidence``, ``diagnosis`` (explain a failed wait or the state of an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),
   ``system_pods``

@@ -10,6 +10,7 @@ import threading
 import traceback
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from pathlib import Path
 from types import FrameType
 
 from actors import System
@@ -21,7 +22,9 @@ REPORT_POLLS = 3
 DISCONNECT_POLLS = 16
 """After this many polls the clients are disconnected. Polls are counted because the process may be suspended."""
 WAITING_MODULES = ("socket", "ssl", "selectors", "subprocess", "threading")
-"""Where a thread waits for a client. A thread that computes, sleeps or stands in pdb continues without an answer."""
+"""Where a thread waits for a client. A thread that computes or sleeps continues without an answer."""
+BREAKPOINT_FUNCTIONS = {("pydevd", "do_wait_suspend"), ("pdb", "interaction")}
+"""Where debugpy, PyCharm and the variants of pdb hold a thread."""
 ADVICE = (
     "The cluster cannot answer while its event loop is blocked. Use an async client, "
     "`await asyncio.to_thread(function, ...)`, or `def` instead of `async def`."
@@ -36,6 +39,8 @@ class BlockedLoopGuard:
     def __init__(self, system: System, listener: socket.socket, list_connections: Callable[[], Iterable[int]]) -> None:
         self.explanation = ""
         """The latest call that has kept a client waiting, and the remedy."""
+        self._place, self._polls = "", 0
+        """The call that blocks the loop, and for how long it has kept a client waiting."""
         self._listener = listener
         self._list_connections = list_connections
         self._system, self._loop = system, system.loop
@@ -51,27 +56,28 @@ class BlockedLoopGuard:
         return bool(_select_readable([self._listener.fileno()]))
 
     def _watch_loop(self) -> None:
-        polls = 0
         self._has_responded.set()
         while not self._is_stopping.wait(POLL_SECONDS) and not self._loop.is_closed():
             with suppress(OSError, RuntimeError, ValueError):  # The loop may resume and close sockets at any time.
                 if self._has_responded.is_set():
-                    polls = 0
+                    self._polls = 0
                     self._has_responded.clear()
                     self._loop.call_soon_threadsafe(self._has_responded.set)
                 elif waiting := _select_readable([self._listener.fileno(), *self._list_connections()]):
-                    polls += 1
-                    self._handle_waiting_clients(waiting, polls)
+                    self._handle_waiting_clients(waiting)
 
-    def _handle_waiting_clients(self, descriptors: list[int], polls: int) -> None:
-        frame = sys._current_frames().get(self._system.thread)
-        if frame is None or frame.f_globals.get("__name__") not in WAITING_MODULES or polls < REPORT_POLLS:
+    def _handle_waiting_clients(self, descriptors: list[int]) -> None:
+        frame = getattr(sys, "_current_frames", dict)().get(self._system.thread)
+        if frame is not None and not _may_wait_for_client(frame):
             return
-        self.explanation = f"A client waited for the cluster during a blocking call{_locate_call(frame)}. {ADVICE}"
-        if polls == DISCONNECT_POLLS:
+        place = _locate_call(frame)
+        self._place, self._polls = place, self._polls + 1 if place == self._place else 1
+        if self._polls == REPORT_POLLS:
+            self.explanation = f"A client waited for the cluster during a blocking call{place}. {ADVICE}"
+        if self._polls == DISCONNECT_POLLS:
             log.error(self.explanation)
         for descriptor in descriptors:
-            if polls >= DISCONNECT_POLLS and not self._has_responded.is_set():
+            if self._polls >= DISCONNECT_POLLS and not self._has_responded.is_set():
                 self._disconnect_client(descriptor)
 
     def _disconnect_client(self, descriptor: int) -> None:
@@ -90,8 +96,15 @@ def _select_readable(descriptors: list[int]) -> list[int]:
         return [key.fd for key, _ in selector.select(0)]
 
 
-def _locate_call(frame: FrameType) -> str:
+def _may_wait_for_client(frame: FrameType) -> bool:
+    calls = {(Path(caller.f_code.co_filename).stem, caller.f_code.co_name) for caller, _ in traceback.walk_stack(frame)}
+    return frame.f_globals.get("__name__") in WAITING_MODULES and not calls & BREAKPOINT_FUNCTIONS
+
+
+def _locate_call(frame: FrameType | None) -> str:
     """The innermost line of the stack that is in no library, as " at FILE:LINE"."""
+    if frame is None:
+        return ""
     libraries = ("<", *map(sysconfig.get_path, ("stdlib", "purelib", "platlib")))
     places = (f"{caller.f_code.co_filename}:{line}" for caller, line in traceback.walk_stack(frame))
     return next((f" at {place}" for place in places if not place.startswith(libraries)), "")

@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.api.files import manifests
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.embedding.client_models import Model, convert_object
+from orchestrator.embedding.objects.client_models import Model, convert_object
 
 Manifest = str | Path | Mapping[str, Any] | Model | Iterable[Mapping[str, Any] | Model]
 

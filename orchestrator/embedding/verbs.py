@@ -24,8 +24,7 @@ from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.controllers.framework.reconciler import list_busy_controllers, list_reported_generations
-from orchestrator.embedding import kind_names, writing
-from orchestrator.embedding.client_models import Model
+from orchestrator.embedding import kind_names
 from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence, has_lost_ready_pods
 from orchestrator.embedding.fields import Fields, wrap_object
@@ -43,13 +42,15 @@ from orchestrator.embedding.injection.fault_delegation import delegate_to_faults
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.kind_names import UnknownKind
 from orchestrator.embedding.manifests import Manifest, ManifestError, load_manifests
+from orchestrator.embedding.objects import writing
+from orchestrator.embedding.objects.client_models import Model
+from orchestrator.embedding.objects.watch import Watch
 from orchestrator.embedding.released import ReleasedMembers
 from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.unmet import Evidence, Unmet
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
-from orchestrator.embedding.watch import Watch
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.store.protocol import Range

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.docs.pages import BLOCK, ROOT
+from tests.e2e.binaries import skip_unavailable
 
 pytestmark = pytest.mark.slow
 
@@ -81,7 +82,8 @@ def test_the_examples_pass_mypy(examples):
     check_errors(sys.executable, "-m", "mypy", *options, examples)
 
 
-@pytest.mark.skipif(not shutil.which("npx"), reason="needs Node.js")
 def test_the_examples_pass_pyright(examples):
+    if not shutil.which("npx"):
+        skip_unavailable("needs npx")
     (examples / "pyrightconfig.json").write_text(json.dumps({"extraPaths": [str(ROOT)]}))
     check_errors("npx", "--yes", PYRIGHT, "--pythonpath", sys.executable, "--project", examples)

@@ -2,6 +2,9 @@
 
 import asyncio
 import json
+import pdb
+import sys
+import threading
 import time
 
 import pytest
@@ -42,9 +45,17 @@ async def test_a_blocking_client_fails_with_the_reason_and_the_cluster_goes_on(i
     assert counts == [1]
 
 
-async def test_a_client_in_a_thread_outlasts_a_loop_that_is_only_slow():
+def stop_in_debugger(seconds):
+    debugger = pdb.Pdb(readrc=False, nosigint=True)
+    debugger.cmdloop = lambda: threading.Event().wait(seconds)
+    debugger.reset()
+    debugger.interaction(sys._getframe(), None)
+
+
+@pytest.mark.parametrize("pause", [time.sleep, stop_in_debugger])
+async def test_a_client_in_a_thread_outlasts_a_loop_that_only_pauses(pause):
     async with Cluster(serve=True) as cluster:
         with connect(cluster) as api:
             listing = asyncio.get_running_loop().run_in_executor(None, client.CoreV1Api(api).list_node)
-            time.sleep(3 * blocked_loop.DISCONNECT_POLLS * blocked_loop.POLL_SECONDS)  # noqa: ASYNC251
+            pause(3 * blocked_loop.DISCONNECT_POLLS * blocked_loop.POLL_SECONDS)
             assert len((await listing).items) == 1

@@ -7,10 +7,10 @@ from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from functools import partial, wraps
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, overload
 
+from orchestrator.embedding.objects.watch import Watch
 from orchestrator.embedding.proxies.portal import Portal
 from orchestrator.embedding.virtual_time.clock import running_loop
 from orchestrator.embedding.virtual_time.guest import Guest
-from orchestrator.embedding.watch import Watch
 from orchestrator.embedding.watching import WatchEvent
 
 P = ParamSpec("P")

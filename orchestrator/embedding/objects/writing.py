@@ -19,9 +19,9 @@ from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Options, PatchType
-from orchestrator.embedding.client_models import convert_models
 from orchestrator.embedding.fields import Fields, get_original, set_original
 from orchestrator.embedding.kind_names import find_builtin_kind
+from orchestrator.embedding.objects.client_models import convert_models
 
 FIELD_MANAGER = "podium-embedder"
 PATCH_OPTIONS = Options(field_manager=FIELD_MANAGER, field_validation="Strict")
