@@ -9,6 +9,7 @@ from __future__ import annotations
 import gc
 import inspect
 from collections.abc import Generator, Iterator
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ import pytest
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy
+from orchestrator.pki.certificates import UNIX_EPOCH, make_ca
 from orchestrator.testing import provisioning
 from orchestrator.testing.failure import forget_sessions
 from orchestrator.testing.isolation.defaults import ClientDefaults
@@ -63,6 +65,9 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     if any(uses_cluster(item) for item in session.items):
         gc.freeze()
         EMBEDDED.raise_thresholds()
+    # cryptography remembers the class ``datetime`` at its first signature. A fixture may replace it with freezegun's.
+    with suppress(TypeError):  # The time is frozen already.
+        make_ca(UNIX_EPOCH)
 
 
 def uses_cluster(item: Any) -> bool:

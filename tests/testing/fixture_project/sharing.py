@@ -2,9 +2,10 @@
 
 import asyncio
 
+import freezegun
 import pytest
 
-from podium import Behaviour, Controller, Rule
+from podium import Behaviour, Cluster, Controller, Rule
 
 pytestmark = pytest.mark.cluster(nodes=2, shared=True)
 LEFT_BEHIND = []
@@ -21,7 +22,13 @@ def pod(image, node):
 
 
 @pytest.fixture(scope="module", autouse=True)
-def prepared(shared_cluster):
+def first_signature_in_frozen_time():
+    with freezegun.freeze_time(real_asyncio=True):
+        Cluster.start(nodes=0, serve=True).stop()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def prepared(first_signature_in_frozen_time, shared_cluster):
     shared_cluster.behave(Rule(Behaviour(run_seconds=0.01), image="batch*"))
     shared_cluster.faults.fail_pull("missing*")
 
