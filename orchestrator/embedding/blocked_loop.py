@@ -67,7 +67,7 @@ class BlockedLoopGuard:
                     self._handle_waiting_clients(waiting)
 
     def _handle_waiting_clients(self, descriptors: list[int]) -> None:
-        frame = getattr(sys, "_current_frames", dict)().get(self._system.thread)
+        frame = getattr(sys, "_current_frames", dict[int, FrameType])().get(self._system.thread)
         if frame is not None and not _may_wait_for_client(frame):
             return
         place = _locate_call(frame)
