@@ -1,4 +1,4 @@
-"""Data directories, backups and joined nodes of the last release, on machines that are network namespaces."""
+"""Data directories, backups and joined nodes of earlier releases, on machines that are network namespaces."""
 
 import json
 import shutil
@@ -10,11 +10,12 @@ from orchestrator.cluster.incarnation.record import read_incarnation_record
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import COMMAND, CommandFailed
 from tests.e2e.machines import create_machines
-from tests.e2e.releases import CURRENT_TREE, LAST_RELEASE, extract_release
+from tests.e2e.releases import CURRENT_TREE, extract_release
 from tests.e2e.test_join import wait_for_output
 from tests.polling import block_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1200)]
+BEFORE_INCARNATIONS, WITH_MAPPED_LOGS = "b3de7e72", "7b8cd725"
 SECONDS = 180
 START = ("--detach", "--runtime", "process")
 
@@ -83,9 +84,9 @@ class Host:
         self.wait_for_log(f"write-{claim}", "end")
 
 
-@pytest.fixture(scope="module")
-def release(tmp_path_factory):
-    return extract_release(LAST_RELEASE, tmp_path_factory.mktemp("release"))
+@pytest.fixture(scope="module", params=[BEFORE_INCARNATIONS, WITH_MAPPED_LOGS])
+def release(request, tmp_path_factory):
+    return extract_release(request.param, tmp_path_factory.mktemp("release"))
 
 
 @pytest.fixture
@@ -108,6 +109,7 @@ def test_the_pods_volumes_keys_and_backups_of_a_server_outlast_the_upgrade(hosts
     archive, key_file = server.folder / "backup.tar.gz", server.folder / "store.keys"
     (server.folder / "podium.yaml").write_text(f"encryptionKeys: {key_file}")
     server.found_cluster("--config", "podium.yaml")
+    has_recorded_users = (server.folder / "store.keys.clusters").exists()
     server.ask("create", "secret", "generic", "early", "--from-literal", "key=value")
     server.create_claim("data")
     server.write_file("data", "node-1")
@@ -143,7 +145,21 @@ def test_the_pods_volumes_keys_and_backups_of_a_server_outlast_the_upgrade(hosts
         host.check_file("read", "data")
     server.manage("down")
     server.manage("reset", "--yes")
-    assert key_file.exists(), "the release has not recorded who uses its key file"
+    assert key_file.exists() != has_recorded_users, "a key file whose users are unknown is kept"
+
+
+@pytest.mark.parametrize("release", [WITH_MAPPED_LOGS], indirect=True)
+def test_files_that_the_release_has_put_below_var_log_are_still_found(hosts):
+    server = hosts[0]
+    spec = {"volumes": [{"name": "d", "hostPath": {"path": "/var/log/podium-upgrade", "type": "DirectoryOrCreate"}}]}
+    server.found_cluster()
+    server.create_pod("write", "", "echo kept >file; echo end", restartPolicy="Never", **spec)
+    server.wait_for_log("write", "end")
+    server.manage("down")
+    server.tree = CURRENT_TREE
+    server.manage("up", "--detach")
+    server.check_file("read", "", **spec)
+    assert json.loads((server.data_dir / "nodes/node-1/log-paths.json").read_text()) == {"names": ["podium-upgrade"]}
 
 
 def test_a_joined_node_works_before_and_after_its_upgrade_and_joins_again_after_a_restore(hosts):
@@ -208,6 +224,7 @@ def write_late_binding_claim(host):
     return file
 
 
+@pytest.mark.parametrize("release", [BEFORE_INCARNATIONS], indirect=True)
 def test_a_member_of_the_release_never_gets_the_log_entry_of_a_new_incarnation(hosts):
     server, member = hosts
     archive = server.folder / "backup.tar.gz"

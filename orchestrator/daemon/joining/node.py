@@ -77,9 +77,7 @@ class JoinedNode:
         try:
             await self._start_components()
         except BaseException:
-            if hasattr(self, "components"):
-                self.components.nodes.keep_containers = True
-            await self._stop_components()
+            await self._stop_components(has_start_failed=True)
             raise
         return self
 
@@ -175,9 +173,10 @@ class JoinedNode:
         checker = partial(MembershipWatcher, self._data_dir, self._transport, membership, restart)
         await self.system.spawn(build_component_spec(checker, "membership"))
 
-    async def _stop_components(self) -> None:
+    async def _stop_components(self, *, has_start_failed: bool = False) -> None:
         components = getattr(self, "components", None)
         if components is not None:
+            components.nodes.keep_containers |= has_start_failed
             await components.nodes.stop_pods([self.system.ref(f"nodes/{self._membership.name}")])
         await self.system.stop()
         self._ports.release()
