@@ -158,7 +158,8 @@ class _HeartbeatThread(threading.Thread):
             pass  # The loop is closed.
 
     def _capture_loop_stack(self) -> list[str]:
-        frame = getattr(sys, "_current_frames", dict)().get(self._loop_thread)
+        frames: dict[int, Any] = getattr(sys, "_current_frames", dict)()
+        frame = frames.get(self._loop_thread)
         return traceback.format_stack(frame)[-STACK_LINES:] if frame is not None else []
 
     def _find_actor_path(self, task: asyncio.Task[Any]) -> str:

@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[1]
 DOCUMENTED_NAMES = {"_asdict", "_asyncio_future_blocking", "_exit", "_fields", "_replace"}
 USES = {
     # Ordinary tasks take over: tests/embedding/test_patched_asyncio.py.
-    "actors/_core/task_support.py": "_enter_task _leave_task",
+    "actors/_core/tasks/support.py": "_enter_task _leave_task",
     # A cycle of asks through a handler's tasks ends with the timeout of an ask.
     "actors/_core/task_asks.py": "_callbacks _on_completed_fut",
     # The report of a blocked event loop has no stack.

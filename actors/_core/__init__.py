@@ -3,12 +3,11 @@
 Modules in reading order:
 
 - Message delivery: ``runtime`` (the services that actors share), ``cell`` (the runtime state of one actor), ``worker``
-  (the tasks that run handlers), ``parked`` (how idle workers wait), ``current`` (the running actor), ``accepted`` (the
+  (the tasks that run handlers), ``current`` (the running actor), ``accepted`` (the
   message types of an actor), ``variables`` (the context variables of an actor), ``call`` (the header of an ask),
   ``asks`` (pending replies), ``task_asks`` (asks in the tasks of a handler), ``heap`` (keeps freed memory),
-  ``task_support`` (starts and switches tasks).
-- Life cycle: ``instances`` (creates them), ``lifecycle`` (starts and stops them), ``hook_task`` (runs their ``start``
-  and ``stop``), ``restart_manager`` (restarts them),
+  ``tasks/`` (starts, parks and switches tasks).
+- Life cycle: ``instances`` (creates them), ``lifecycle`` (starts and stops them), ``restart_manager`` (restarts them),
   ``keyed`` (an actor for each key), ``links``, ``owned`` (an actor's tasks), ``abandon`` (work that nobody waits for).
 - The end of a system: ``signals`` (SIGTERM), ``drain`` (finishes work before a stop), ``shutdown``.
 - Errors: ``slips`` (names common mistakes).

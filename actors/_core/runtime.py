@@ -19,7 +19,7 @@ from actors._core import current
 from actors._core.asks import DOWN, OK, REFUSED, TOO_LARGE, PendingAsks
 from actors._core.call import PLAIN, read_call
 from actors._core.task_asks import TaskAsk, TaskAsks
-from actors._core.task_support import schedule_task
+from actors._core.tasks.support import schedule_task
 from actors.clock import Clock, LoopClock
 from actors.clock_jumps import ClockJumpMonitor
 from actors.codec import Codec, Frame, Header, MessageNotAccepted, Route, TurnReached

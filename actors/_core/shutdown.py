@@ -9,7 +9,7 @@ import anyio
 
 from actors._core import current, lifecycle
 from actors._core.drain import drain
-from actors._core.task_support import schedule_task
+from actors._core.tasks.support import schedule_task
 from actors.exit import SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
 from actors.remoting.keys.handover import Handover

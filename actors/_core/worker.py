@@ -17,9 +17,9 @@ from actors._core.asks import OK
 from actors._core.call import PLAIN, TickCall, read_call
 from actors._core.cell import RUNNING, Cell
 from actors._core.owned import ELSEWHERE, Later, start_deferred_reply, wait_for_room
-from actors._core.parked import ParkedWorker
 from actors._core.slips import describe_hook_error
-from actors._core.task_support import CAN_SWITCH_TASKS
+from actors._core.tasks.parked import ParkedWorker
+from actors._core.tasks.support import CAN_SWITCH_TASKS
 from actors._core.variables import FINISHED, resume_in_context
 from actors.codec import Frame
 from actors.errors import UNHANDLED, MailboxFull, Refused

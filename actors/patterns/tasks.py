@@ -13,7 +13,7 @@ from typing import Any, Self, TypeVar
 from actors._core import current
 from actors._core.cell import State
 from actors._core.owned import start_background
-from actors._core.task_support import schedule_task
+from actors._core.tasks.support import schedule_task
 from actors.log import log
 
 T = TypeVar("T")

@@ -154,7 +154,7 @@ def ask_with_value(value: Any, measured: Measured) -> None:
             assert message.value == value
 
     async def run_system() -> None:
-        message = Offer(value)  # type: ignore[call-arg]
+        message = Offer(value)
         async with System() as system:
             receiver = await system.spawn(Receiver)
             for context in (nullcontext, measured):

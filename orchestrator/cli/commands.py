@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 from typing import NamedTuple
 
 
@@ -103,3 +104,14 @@ VERBS: tuple[Command, ...] = (
     Command("api-resources", "verb.api_resources", "list the resources that the server serves", OBJECTS_GROUP),
     Command("explain", "verb.explain", "describe the fields of a kind", OBJECTS_GROUP),
 )
+
+
+def list_actions(parser: argparse.ArgumentParser) -> list[argparse.Action]:
+    """The parser's actions. They are found by their type, because the name of their list is private."""
+    lists = (value for value in vars(parser).values() if isinstance(value, list))
+    return [item for items in lists for item in items if isinstance(item, argparse.Action)]
+
+
+def list_subparsers(action: argparse.Action) -> list[argparse.ArgumentParser]:
+    choices = action.choices.values() if isinstance(action.choices, dict) else ()
+    return [choice for choice in choices if isinstance(choice, argparse.ArgumentParser)]

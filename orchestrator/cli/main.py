@@ -11,9 +11,17 @@ import sys
 from collections.abc import Callable, Sequence
 
 from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
-from orchestrator.cli.commands import COMMANDS, FIRST_COMMANDS, FOREIGN_COMMANDS, UNIX_COMMANDS, VERBS, Command
+from orchestrator.cli.commands import (
+    COMMANDS,
+    FIRST_COMMANDS,
+    FOREIGN_COMMANDS,
+    UNIX_COMMANDS,
+    VERBS,
+    Command,
+    list_actions,
+    list_subparsers,
+)
 from orchestrator.cli.errors import CommandError, print_error
-from orchestrator.cli.parser_actions import list_actions, list_subparsers
 from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
 from orchestrator.daemon.joining.errors import JoinError
 

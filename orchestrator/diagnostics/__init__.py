@@ -14,8 +14,7 @@ In reading order:
 - pods: ``pod``, ``scheduling``, ``containers``, ``sources``, ``storage``, ``devices``
 - ``workloads/``, and ``admission`` (why an object cannot be created)
 - other kinds: ``node``, ``service``, ``policy``, ``references``, ``other`` (also the answer for an unknown cause)
-- ``owners`` (advice that fits a pod's workload), ``simulated`` (advice that fits the simulated runtime)
-- ``surprises`` and ``facts`` (objects that work)
+- ``owners`` (advice that fits a pod's workload), ``surprises`` and ``facts`` (objects that work)
 - deletions: ``deletion`` (finalizers), ``cascade`` (dependents and contents), ``deleted`` (who deleted an object)
 - ``chain`` and ``fields`` find the writes that led to the state, and ``report`` formats them
 """

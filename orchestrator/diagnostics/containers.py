@@ -9,12 +9,12 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.client.kinds import PODS, SECRETS
-from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log, read_time
-from orchestrator.diagnostics.simulated import (
+from orchestrator.diagnostics.node import (
     BEHAVIOUR_REMEDY,
     PULL_REMEDY,
     choose_remedy,
 )
+from orchestrator.diagnostics.search import RootCause, Search, is_missing, read_log, read_time
 from orchestrator.diagnostics.sources import explain_missing_source, iter_environment_sources, iter_volume_sources
 from orchestrator.diagnostics.text import (
     event_timestamp,

@@ -5,8 +5,7 @@ from __future__ import annotations
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, NODES
-from orchestrator.diagnostics.search import RootCause, Search, list_objects
-from orchestrator.diagnostics.simulated import NODE_REMEDY, is_simulated
+from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects
 from orchestrator.diagnostics.text import (
     event_timestamp,
     find_condition,
@@ -18,6 +17,11 @@ from orchestrator.diagnostics.text import (
 
 STATIC_POD_REASONS = ("InvalidStaticPod", "FailedMirrorPod")
 MACHINE_REMEDY = "Check the machine, its network and its kubelet."
+# A simulated node has no machine, network, registry or programs to repair.
+BEHAVIOUR_REMEDY = "The runtime is simulated, so the container's Behaviour decides this; no real program runs."
+PULL_REMEDY = "The runtime is simulated, so a Behaviour or a fault decides this; no registry is asked."
+NODE_REMEDY = "The node is simulated: end the fault that has cut it off, or revive it."
+NETWORK_REMEDY = "The simulated runtime has no network. To test the policy, use the runtime docker, cri or process."
 PRESSURE_RESOURCES = {"MemoryPressure": "memory", "DiskPressure": "disk space", "PIDPressure": "process ids"}
 
 
@@ -70,3 +74,14 @@ def explain_node(node: Object) -> RootCause | None:
             f"Add a toleration to these pods, or: kubectl taint nodes {node['metadata']['name']} {taints[0]['key']}-",
         )
     return None
+
+
+def is_simulated(node: Object | None) -> bool:
+    details = ((node or {}).get("status") or {}).get("nodeInfo") or {}
+    return str(details.get("containerRuntimeVersion")).startswith("simulated:")
+
+
+def choose_remedy(pod: Object, real_remedy: str, simulated_remedy: str) -> Search[str]:
+    """The remedy that fits the runtime of the pod's node."""
+    name = pod["spec"].get("nodeName")
+    return simulated_remedy if name and is_simulated((yield from get_object(NODES, name))) else real_remedy

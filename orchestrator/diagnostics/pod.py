@@ -6,11 +6,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.diagnostics.containers import explain_not_ready, explain_not_running, explain_restarts
 from orchestrator.diagnostics.deletion import explain_pending_deletion
-from orchestrator.diagnostics.node import MACHINE_REMEDY, explain_node
+from orchestrator.diagnostics.node import MACHINE_REMEDY, NODE_REMEDY, choose_remedy, explain_node
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.scheduling import explain_unscheduled
 from orchestrator.diagnostics.search import RootCause, Search, get_object, is_missing
-from orchestrator.diagnostics.simulated import NODE_REMEDY, choose_remedy
 from orchestrator.diagnostics.text import (
     find_condition,
     find_latest_event,

@@ -8,8 +8,8 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.kinds import NETWORKPOLICIES, NODES, PODS
+from orchestrator.diagnostics.node import NETWORK_REMEDY, is_simulated
 from orchestrator.diagnostics.search import RootCause, Search, list_objects
-from orchestrator.diagnostics.simulated import NETWORK_REMEDY, is_simulated
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,

@@ -14,9 +14,8 @@ import argcomplete
 from argcomplete.completers import ChoicesCompleter, DirectoriesCompleter, FilesCompleter
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
-from orchestrator.cli.commands import Command
+from orchestrator.cli.commands import Command, list_actions, list_subparsers
 from orchestrator.cli.completion import names
-from orchestrator.cli.parser_actions import list_actions, list_subparsers
 from orchestrator.cli.show.output import OUTPUT_COMPLETIONS
 from orchestrator.version import NEWEST_MINOR, OLDEST_MINOR
 

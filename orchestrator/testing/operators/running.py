@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import os
 import threading
-import time
 from base64 import b64decode
 from collections.abc import Coroutine, Mapping
 from concurrent.futures import Future
@@ -59,12 +58,12 @@ async def start_operator(
 
 
 async def _wait_until_ready(cluster: ClusterVerbs, guest: Guest, ready: asyncio.Event) -> None:
-    deadline = time.monotonic() + START_SECONDS
+    deadline = asyncio.get_running_loop().time() + START_SECONDS
     while not ready.is_set():
         if not guest.running:
             await guest.stop()
             raise RuntimeError("the operator ended before it was ready")
-        if time.monotonic() > deadline:
+        if asyncio.get_running_loop().time() > deadline:
             raise TimeoutError(f"the operator's startup handlers did not succeed in {START_SECONDS:g} s; see its log")
         await cluster.pause(POLL_SECONDS)
 

@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 import anyio
 
-from actors._core.task_support import CAN_SWITCH_TASKS, enter_task, leave_task
+from actors._core.tasks.support import CAN_SWITCH_TASKS, enter_task, leave_task
 from actors._core.variables import FINISHED, resume_in_context
 from actors.exit import CANCELLED, Exit
 

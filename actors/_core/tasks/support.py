@@ -4,23 +4,22 @@ from __future__ import annotations
 
 import asyncio
 import sys
-from collections.abc import Callable, Coroutine
+from collections.abc import Coroutine
 from contextvars import Context
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-TaskSwitch = Callable[[asyncio.AbstractEventLoop, "asyncio.Task[Any]"], None]
 
 NEWEST_TESTED_PYTHON = (3, 14)
 
-enter_task: TaskSwitch = getattr(asyncio, "_enter_task", NotImplemented)
-leave_task: TaskSwitch = getattr(asyncio, "_leave_task", NotImplemented)
+enter_task: Any = getattr(asyncio, "_enter_task", None)
+leave_task: Any = getattr(asyncio, "_leave_task", None)
 
 CAN_SWITCH_TASKS = (
     sys.implementation.name == "cpython"
     and sys.version_info[:2] <= NEWEST_TESTED_PYTHON
     and asyncio.Task.__module__ == asyncio.Future.__module__ == "_asyncio"  # nest_asyncio replaces both classes.
-    and NotImplemented not in (enter_task, leave_task)
+    and None not in (enter_task, leave_task)
 )
 """Whether one task may run a step of another task. That relies on the internals of CPython's tasks. Without it, an ask
 and a start take some more turns of the event loop."""

@@ -7,7 +7,7 @@ from collections.abc import Callable, Generator
 from contextvars import Context
 from typing import Any, NoReturn
 
-from actors._core.task_support import enter_task, leave_task
+from actors._core.tasks.support import enter_task, leave_task
 
 
 class ParkedWorker:
