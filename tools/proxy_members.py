@@ -8,26 +8,26 @@ from __future__ import annotations
 import inspect
 from pathlib import Path
 
-from orchestrator.embedding.cluster import Fork
 from orchestrator.embedding.injection.injector import Faults
+from orchestrator.embedding.verbs import ClusterVerbs
 from tools.public_api.members import list_public_members
 
 MODULE = Path(__file__).parents[1] / "orchestrator/embedding/proxies/members.py"
-NOT_FORWARDED = {"client", "faults", "fork", "start"}
+NOT_FORWARDED = {"client", "faults"}
 """The members that return proxies."""
 HEADER = '''\
 """The members of ``Cluster`` and ``Faults`` in their proxies. Do not edit: ``make reference`` generates this file."""
 
 from __future__ import annotations
 
-from orchestrator.embedding.cluster import Fork
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.proxies.forwarding import Proxy, forward_attribute, forward_method
+from orchestrator.embedding.verbs import ClusterVerbs
 '''
 
 
 def render_module() -> str:
-    return "\n\n".join([HEADER, _render_class("ClusterMembers", Fork), _render_class("FaultMembers", Faults)])
+    return "\n\n".join([HEADER, _render_class("ClusterMembers", ClusterVerbs), _render_class("FaultMembers", Faults)])
 
 
 def _render_class(title: str, source: type) -> str:

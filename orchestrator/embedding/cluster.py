@@ -149,7 +149,7 @@ class Cluster(ClusterVerbs):
     @classmethod
     def start(cls, nodes: int = 1, **options: Any) -> BlockingCluster:
         """Start the cluster in a thread of its own, for code without an event loop. ``options`` are ``Cluster``'s."""
-        from orchestrator.embedding.blocking import BlockingCluster  # That class is derived from this class.
+        from orchestrator.embedding.blocking import BlockingCluster  # Async programs do not need it.
 
         return BlockingCluster(
             lambda: cls(nodes, **options), serve=bool(options.get("serve")) and options.get("clock") != "virtual"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from typing import Any
+from typing import Any, Never
 
 from actors import Clock, Ref
 from actors.log import Log
@@ -61,7 +61,7 @@ class EmbeddedRuntime(FaultyCluster):
         """The clock given by the embedder; None: the loop's own."""
         self._system_pods = system_pods
         self.rules = tuple(rules)
-        self.own_controllers: list[Ref[Any]] = []
+        self.own_controllers: list[Ref[Never]] = []
         """The controllers that the program runs, the oldest first."""
         self._guard: BlockedLoopGuard | None = None
         self.watch_tasks = RequestTasks(Exception)

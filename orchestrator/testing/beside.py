@@ -8,7 +8,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy, run_on_cluster
+from orchestrator.embedding.blocking import ClusterProxy, run_on_cluster
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.isolation.environment import add_startup_folder
 

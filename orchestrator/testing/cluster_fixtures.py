@@ -10,39 +10,26 @@ import gc
 import inspect
 from collections.abc import Generator, Iterator
 from contextlib import suppress
-from dataclasses import dataclass
-from pathlib import Path
 from typing import Any
 
 import pytest
 
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
+from orchestrator.embedding.blocking import ClusterProxy
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy
 from orchestrator.pki.certificates import UNIX_EPOCH, make_ca
 from orchestrator.testing import provisioning
 from orchestrator.testing.failure import forget_sessions
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.loops.fixture_hooks import FixtureHooks
 from orchestrator.testing.loops.selection import LOOP_KEY, SelectedLoop
+from orchestrator.testing.provisioning import ClusterSetup
 from orchestrator.testing.shared import restore_afterwards
 
 DEFAULT_NODES = 3
 FIXTURES = ("cluster", "kube_client", "kubeconfig")
 HTTPS_FIXTURES = ("kubeconfig", "shared_cluster", "shared_kubeconfig")
 """Fixtures that need a cluster with an HTTPS port."""
-
-
-@dataclass
-class ClusterSetup:
-    """How the cluster of a test is created, and that cluster while it runs."""
-
-    options: dict[str, Any]
-    seed: int | None
-    shared: bool
-    replay: str
-    folder: Path
-    cluster: ClusterProxy | None = None
 
 
 SETUP_KEY = pytest.StashKey[ClusterSetup]()

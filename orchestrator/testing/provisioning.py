@@ -8,15 +8,16 @@ import inspect
 import warnings
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
 from itertools import chain
-from typing import TYPE_CHECKING, Any
+from pathlib import Path
+from typing import Any
 
 import pytest
 
 from actors.testing import DeterministicLoop
-from orchestrator.embedding.blocking import BlockingCluster
+from orchestrator.embedding.blocking import BlockingCluster, ClusterProxy, get_portal
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy, get_portal
 from orchestrator.embedding.verbs import get_runtime
 from orchestrator.embedding.virtual_time.clock import running_loop
 from orchestrator.testing.failure import build_report_sections
@@ -25,8 +26,17 @@ from orchestrator.testing.loops.idle_portal import IdlePortal
 from orchestrator.testing.loops.selection import SelectedLoop, select_loop
 from orchestrator.testing.shared import NamespacedCluster, restore_afterwards
 
-if TYPE_CHECKING:
-    from orchestrator.testing.cluster_fixtures import ClusterSetup
+
+@dataclass
+class ClusterSetup:
+    """How the cluster of a test is created, and that cluster while it runs."""
+
+    options: dict[str, Any]
+    seed: int | None
+    shared: bool
+    replay: str
+    folder: Path
+    cluster: ClusterProxy | None = None
 
 
 @contextmanager

@@ -7,9 +7,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from orchestrator.embedding.blocking import BlockingCluster
+from orchestrator.embedding.blocking import BlockingCluster, ClusterProxy, get_portal
 from orchestrator.embedding.faults import describe
-from orchestrator.embedding.proxies.cluster_proxy import ClusterProxy, get_portal
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 
 
