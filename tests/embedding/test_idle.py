@@ -117,11 +117,11 @@ def test_a_controller_of_leases_sees_every_renewal():
 
 
 def test_a_policy_that_refuses_heartbeats_makes_the_nodes_unready():
-    rule = {"apiGroups": ["coordination.k8s.io"], "apiVersions": ["*"], "operations": ["*"], "resources": ["leases"]}
+    rule = {"apiGroups": ["*"], "apiVersions": ["*"], "operations": ["*"], "resources": ["leases", "nodes/status"]}
     specs = {
         "ValidatingAdmissionPolicy": {
             "matchConstraints": {"resourceRules": [rule]},
-            "validations": [{"expression": "false"}],
+            "validations": [{"expression": "!request.userInfo.username.startsWith('system:node:')"}],
         },
         "ValidatingAdmissionPolicyBinding": {"policyName": "refuse", "validationActions": ["Deny"]},
     }
@@ -130,7 +130,7 @@ def test_a_policy_that_refuses_heartbeats_makes_the_nodes_unready():
         async with open_idle_cluster() as cluster:
             common = {"apiVersion": "admissionregistration.k8s.io/v1", "metadata": {"name": "refuse"}}
             await cluster.apply([{**common, "kind": kind, "spec": spec} for kind, spec in specs.items()])
-            await cluster.advance(minutes=3)  # The status, which is written every five minutes, is a heartbeat too.
+            await cluster.advance(minutes=3)
             assert not is_paused(cluster)
             assert await read_readiness(cluster, "node-1") == "Unknown"
 

@@ -95,7 +95,7 @@ class HookTask(Task[None]):
 
     async def _run_hooks(self) -> None:
         try:
-            await asyncio.sleep(0)  # ``_initialize_task`` runs the coroutine up to here.
+            await asyncio.tasks.sleep(0)  # ``_initialize_task`` runs the coroutine up to here.
         except asyncio.CancelledError as error:
             if self._start is not None or self.stop_deadline is None:  # Deliver the cancellation to the next wait.
                 self.cancel(*error.args[:1])
@@ -133,7 +133,7 @@ class HookTask(Task[None]):
                 return
             self._requested = cell.system.loop.create_future()
             with anyio.CancelScope(shield=True):  # A cancelled anyio scope repeats its cancellation at every await.
-                await asyncio.sleep(0)  # If all tasks were cancelled, the system begins its orderly stop first.
+                await asyncio.tasks.sleep(0)  # If all tasks were cancelled, the system begins its orderly stop first.
                 if cell.actor is self._actor and cell.system.running:
                     text = "the task of its start and stop was cancelled, for example by a task group"
                     cell.end(Exit(CANCELLED, text))

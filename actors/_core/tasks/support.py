@@ -7,6 +7,7 @@ import sys
 from collections.abc import Coroutine
 from contextvars import Context
 from typing import Any, TypeVar
+from weakref import WeakKeyDictionary
 
 T = TypeVar("T")
 
@@ -24,6 +25,8 @@ CAN_SWITCH_TASKS = (
 """Whether one task may run a step of another task. That relies on the internals of CPython's tasks. Without it, an ask
 and a start take some more turns of the event loop."""
 
+_TRIED_FACTORIES = WeakKeyDictionary[asyncio.AbstractEventLoop, tuple[object, bool]]()
+
 
 def schedule_task(
     loop: asyncio.AbstractEventLoop, coroutine: Coroutine[Any, Any, T], name: str, context: Context | None = None
@@ -32,21 +35,19 @@ def schedule_task(
 
     An eager task would run a handler in the middle of the call that sends the message.
     """
-    if loop.get_task_factory() is None:
-        return loop.create_task(coroutine, name=name, context=context)
-    is_created = False
+    if loop.get_task_factory() is not None and _has_eager_factory(loop):
+        return asyncio.Task(coroutine, loop=loop, name=name, context=context)
+    return loop.create_task(coroutine, name=name, context=context)
 
-    async def run_later() -> T:
-        if not is_created:
-            await asyncio.sleep(0)
-        return await coroutine
 
-    def close_coroutines(_: object) -> None:  # A cancelled task may never have begun them.
-        wrapper.close()
-        coroutine.close()
+def _has_eager_factory(loop: asyncio.AbstractEventLoop) -> bool:
+    """Tries the loop's factory once, because a tool such as Sentry may have wrapped an eager factory."""
 
-    wrapper = run_later()
-    task = loop.create_task(wrapper, name=name, context=context)
-    is_created = True
-    task.add_done_callback(close_coroutines)
-    return task
+    async def return_at_once() -> None:
+        pass
+
+    factory, is_eager = _TRIED_FACTORIES.get(loop, (None, False))
+    if factory is not loop.get_task_factory():
+        is_eager = loop.create_task(return_at_once(), name="check for eager tasks").done()
+        _TRIED_FACTORIES[loop] = loop.get_task_factory(), is_eager
+    return is_eager
