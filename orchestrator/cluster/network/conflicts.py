@@ -12,9 +12,14 @@ from orchestrator.machine_network.netlink import NODES_PROTOCOL, SERVICES_PROTOC
 from orchestrator.machine_network.ranges import derive_owner_number, find_conflict
 from orchestrator.machine_network.usage import PODIUM_INTERFACE_PATTERN, UsedNetwork, read_used_networks
 from orchestrator.network.proxy.addresses import is_outside_range, list_fixed_addresses
+from orchestrator.network.routes.kernel import KernelRoutes
 
 MAX_NAMED_ADDRESSES = 5
 RESTART = "stop the cluster with `podium down` and start it again"
+MOVE_MACHINE = (
+    "leave that network, or give that machine another range: restart a server with another podCIDR; for a joined node, "
+    "restart this machine's daemon, delete that Node and join it again"
+)
 REPLACE_CLUSTER = (
     "leave that network, or stop this cluster with `podium down` and create another with `podium up NAME`, "
     "which avoids the network"
@@ -28,6 +33,7 @@ def find_address_conflicts(config: ClusterConfig, used: Sequence[UsedNetwork]) -
     if conflict := find_conflict(nodes, used):
         problem = f"the node addresses conflict with this machine's network {conflict}"
         yield Degradation(problem, f"{RESTART}, which chooses other addresses")
+    yield from _find_machine_conflicts(str(config.data_dir), used)
     cluster_ips = [
         IPv4Network(text)
         for text in read_marked_routes(SERVICES_PROTOCOL, metric)
@@ -36,6 +42,14 @@ def find_address_conflicts(config: ClusterConfig, used: Sequence[UsedNetwork]) -
     if conflict := find_conflict(cluster_ips, used):
         hidden = [str(address[0]) for address in sorted(cluster_ips) if address.overlaps(conflict.network)]
         yield _describe_service_conflict(config.service_cidr, hidden, conflict)
+
+
+def _find_machine_conflicts(owner: str, used: Sequence[UsedNetwork]) -> Iterator[Degradation]:
+    for text in KernelRoutes(owner).read_installed_routes():
+        if ":" not in text and (conflict := find_conflict([IPv4Network(text)], used)):
+            problem = f"the range {text} of another machine conflicts with this machine's network {conflict}"
+            yield Degradation(problem, MOVE_MACHINE)
+            return
 
 
 def _describe_service_conflict(service_range: str, addresses: Sequence[str], conflict: UsedNetwork) -> Degradation:

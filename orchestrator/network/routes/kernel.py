@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.process.bridge import IFF_UP, add_ipv6
 from orchestrator.kubelet.runtime.process.firewall import allow_cluster_machines
-from orchestrator.machine_network.netlink import MACHINES_PROTOCOL, read_marked_routes
+from orchestrator.machine_network.netlink import MACHINES_PROTOCOL, Route, read_marked_routes
 from orchestrator.network.routes.plan import Machine, Routes, tunnel_link_local_address, tunnel_mac_address
 
 if TYPE_CHECKING:
@@ -69,6 +69,9 @@ class KernelRoutes:
             if self._installed:
                 self._install(self._installed)
 
+    def read_installed_routes(self) -> dict[str, Route]:
+        return read_marked_routes(MACHINES_PROTOCOL, self._metric)
+
     def _install(self, wanted: Routes) -> None:
         from pyroute2 import IPRoute
         from pyroute2.netlink.exceptions import NetlinkError
@@ -92,7 +95,7 @@ class KernelRoutes:
                 raise OSError(firewall_error)
 
     def _replace_routes(self, netlink: IPRoute, wanted: Routes) -> None:
-        installed = read_marked_routes(MACHINES_PROTOCOL, self._metric)
+        installed = self.read_installed_routes()
         tunnelled = {machine: _is_behind_router(netlink, machine) for machine in set(wanted.values())}
         for network in installed.keys() - wanted.keys():
             netlink.route("del", dst=network, proto=MACHINES_PROTOCOL, priority=self._metric)

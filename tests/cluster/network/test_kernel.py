@@ -9,12 +9,16 @@ from ipaddress import IPv4Network
 
 import pytest
 
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.network.conflicts import find_address_conflicts
 from orchestrator.cluster.network.foreign_firewall import find_blocking_chains
 from orchestrator.cluster.network.machine_ranges import build_reached_networks_annotation
 from orchestrator.cluster.network.node_addresses import NodeAddresses
 from orchestrator.machine_network.ranges import derive_owner_number
 from orchestrator.machine_network.usage import Usage, is_local_address, read_used_networks
 from orchestrator.network.proxy.addresses import RoutedAddresses
+from orchestrator.network.routes.kernel import KernelRoutes
+from orchestrator.network.routes.plan import Machine
 from tests.e2e.machines import require_namespaces
 from tests.leak_guard import refuse_stray_packets
 
@@ -108,3 +112,15 @@ def test_the_leak_guard_refuses_missing_cluster_ips_and_leaves_nothing():
     with refuse_stray_packets(), pytest.raises(ConnectionRefusedError):
         socket.create_connection(("10.100.0.5", 80), timeout=5)
     assert subprocess.getoutput("nft list tables") == ""
+
+
+def test_the_range_of_another_machine_in_a_local_network_is_a_conflict(tmp_path):
+    def list_problems():
+        return [str(conflict) for conflict in find_address_conflicts(ClusterConfig(tmp_path), read_used_networks())]
+
+    run_script("ip address add 192.168.1.2/24 dev eth0")
+    KernelRoutes(str(tmp_path)).replace({"10.240.16.0/20": Machine("192.168.1.3", "10.240.16.0/20")})
+    assert list_problems() == []
+    run_script("ip route add 10.240.0.0/15 dev eth0 table 52")
+    [problem] = list_problems()
+    assert "10.240.16.0/20 of another machine conflicts with this machine's network 10.240.0.0/15" in problem
