@@ -58,7 +58,7 @@ class LoopClock:
 
     async def sleep(self, seconds: float) -> None:
         """Suspend the caller for ``seconds`` of the loop's time."""
-        await asyncio.sleep(seconds)
+        await asyncio.tasks.sleep(seconds)
 
     def call_later(self, seconds: float, function: Callable[[], object]) -> asyncio.TimerHandle:
         """Call ``function`` once after ``seconds`` of the loop's time."""

@@ -184,7 +184,7 @@ class Ref(Address, HasDeprecatedMembers, Generic[P]):
             elif sender is not None and sender.worker is not None:
                 in_task = system._track_task_ask(sender, correlation, cell)
             if idle and system.workers.run(cell):  # type: ignore[arg-type]
-                await asyncio.sleep(0)
+                await asyncio.tasks.sleep(0)
             status, body = await future
         finally:
             system.asks.close(call)
@@ -201,7 +201,7 @@ class Ref(Address, HasDeprecatedMembers, Generic[P]):
                 raise self._build_reply_mismatch_error(cls, body, error) from None
             return reply
         if idle:
-            await asyncio.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
+            await asyncio.tasks.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
         raise self._build_ask_error(status, body, type(message).__qualname__, deadlines.seconds)
 
     def _send_tell(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:

@@ -155,7 +155,7 @@ class System(Runtime, HasDeprecatedMembers):
         if not isinstance(error, asyncio.CancelledError):
             with contextlib.suppress(asyncio.CancelledError):
                 # The ``async with`` block ended before its cancellation arrived, so absorb the cancellation here.
-                await asyncio.sleep(0.0)
+                await asyncio.tasks.sleep(0.0)
         other_cancellations = block_task is not None and block_task is asyncio.current_task() and block_task.uncancel()
         await self._stop_and_wait()
         if error is None or (isinstance(error, asyncio.CancelledError) and not other_cancellations):

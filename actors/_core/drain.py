@@ -28,7 +28,7 @@ async def drain(root: Cell, seconds: float, has_other_work: Callable[[], bool] =
     deadline = clock.monotonic() + seconds
     busy_cell: Cell | None = None
     previous_counts: list[int | None] = []
-    await asyncio.sleep(0)  # Lets messages that other threads have sent reach their mailboxes.
+    await asyncio.tasks.sleep(0)  # Lets messages that other threads have sent reach their mailboxes.
     while True:
         if busy_cell is None or not has_work(busy_cell):
             busy_cell = next(filter(has_work, walk_subtree(root)), None)

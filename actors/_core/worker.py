@@ -206,7 +206,7 @@ class Workers:
                 if handled >= BUDGET or cell.last_active >= turn_deadline:
                     if self._wake_pending:
                         break  # The newly woken worker takes over; two workers would block the loop twice as long.
-                    await asyncio.sleep(0)
+                    await asyncio.tasks.sleep(0)
                     handled, turn_deadline = 0, monotonic() + TURN_SECONDS
             if len(self._parked) >= MAX_IDLE_WORKERS:
                 return

@@ -41,6 +41,8 @@ def set_defaults(actor: Any, types: dict[str, Any]) -> None:
         if name in vars(actor):
             continue
         default = getattr(type(actor), name, None)
+        if type(default).__name__ in ("Field", "FieldInfo") and hasattr(default, "default_factory"):
+            raise TypeError(f"{name}: write a default such as [], in place of field(); each actor gets a copy")
         setattr(actor, name, _build_empty_value(actor, name, type_) if default is None else deepcopy(default))
 
 

@@ -65,7 +65,7 @@ class Offloader:
     async def run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         """Call the function in a worker thread. It may use the state of its actor only through ``call_on_loop``."""
         if self._is_simulated:
-            await asyncio.sleep(0)
+            await asyncio.tasks.sleep(0)
             return function(*args)
         return await self._loop.run_in_executor(self._threads, self._run_as_worker, function, args)
 
@@ -115,7 +115,7 @@ async def iter_slices(items: Sequence[T], measure: Callable[[T], int]) -> AsyncI
     for position, item in enumerate(items):
         if position - start >= SLICE_ITEMS or size >= SLICE_BYTES:
             yield items[start:position]
-            await asyncio.sleep(0)
+            await asyncio.tasks.sleep(0)
             start, size = position, 0
         size += measure(item)
     if items:

@@ -97,7 +97,7 @@ class UsageCollector(Actor):
 async def _iter_chunks(names: list[str]) -> AsyncIterator[list[str]]:
     for start in range(0, len(names), NODES_PER_TURN):
         if start:
-            await asyncio.sleep(0)
+            await asyncio.tasks.sleep(0)
         yield names[start : start + NODES_PER_TURN]
 
 

@@ -24,7 +24,9 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
         return lambda obj: obj is not None
     if goal == "deleted":
         return lambda obj: obj is None
-    name, _, wanted = goal.partition("=")
+    name, _, wanted = goal.removeprefix("condition=").partition("=")  # kubectl's spelling has the prefix.
+    if name == "jsonpath":
+        raise ValueError("a goal cannot be a JSONPath; pass a function, as in lambda pod: pod.status.podIP")
     if name == "phase":
         return lambda obj: obj is not None and (obj.get("status") or {}).get("phase") == wanted
     return lambda obj: obj is not None and _has_current_condition(obj, name, wanted or "True")
@@ -35,6 +37,7 @@ class FunctionGoal:
 
     def __init__(self, function: Callable[[Any], object]) -> None:
         self._function = function
+        self.returns_none = False
         self.error: Exception | None = None
         """What the latest call raised for a missing field."""
 
@@ -48,6 +51,7 @@ class FunctionGoal:
             self.error = error
             return False
         require_finished(result, "the goal of wait")
+        self.returns_none = result is None
         return bool(result)
 
 
@@ -104,4 +108,6 @@ def find_condition(obj: Object, name: str) -> Object | None:
 
 
 def describe_goal(goal: Goal) -> str:
-    return goal if isinstance(goal, str) else getattr(goal, "__name__", repr(goal)).replace("<lambda>", "the condition")
+    if isinstance(goal, str):
+        return goal.removeprefix("condition=")
+    return getattr(goal, "__name__", repr(goal)).replace("<lambda>", "the condition")

@@ -297,6 +297,8 @@ class ClusterVerbs(ReleasedMembers):
             evidence = await gather_evidence(self._runtime, kind, obj)
         if not obstacle and isinstance(is_met, FunctionGoal) and is_met.error is not None:
             obstacle = f"it raises {type(is_met.error).__name__}: {is_met.error}"
+        elif not obstacle and isinstance(is_met, FunctionGoal) and is_met.returns_none:
+            obstacle = "it returns None, and a goal must return a true value"
         evidence = msgspec.structs.replace(evidence, obstacle=obstacle)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.embedding.blocking import BlockingCluster, ClusterProxy, get_portal
 from orchestrator.embedding.faults import describe
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
@@ -24,7 +25,10 @@ class NamespacedCluster(ClusterProxy):
         blocking.wait("serviceaccount/default", "exists", namespace=namespace)
 
     def delete_own_namespace(self) -> None:
-        """Delete the namespace without waiting until it is gone."""
+        """Delete the namespace without waiting until it is gone. Its Services go at once, to free their NodePorts."""
+        for service in self.call(self.cluster.list("services", namespace=self._own_namespace)):
+            with suppress(StatusError):  # The namespace's deletion removes a Service that this request does not.
+                self.call(self.cluster.delete("service", service.metadata.name, namespace=self._own_namespace))
         if self.call(self.cluster.find("namespace", self._own_namespace)) is not None:
             self.call(self.cluster.delete("namespace", self._own_namespace))
 

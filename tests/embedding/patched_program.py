@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import sys
 from pathlib import Path
+from unittest import mock
 
 CLEANUP = contextlib.ExitStack()
 
@@ -56,6 +57,10 @@ def travel_in_time():
     CLEANUP.enter_context(time_machine.travel("2020-02-03"))
 
 
+def mock_sleep():
+    CLEANUP.enter_context(mock.patch("asyncio.sleep", mock.AsyncMock()))
+
+
 def make_tasks_eager():
     asyncio.get_running_loop().set_task_factory(asyncio.eager_task_factory)
 
@@ -74,6 +79,7 @@ TOOLS = {
     "freezegun-real-asyncio": lambda: freeze_time(real_asyncio=True),
     "freezegun-tick": lambda: freeze_time("2050-01-01", tick=True),
     "time-machine": travel_in_time,
+    "mocked-sleep": mock_sleep,
     "eager-tasks": make_tasks_eager,
     "no-task-switches": remove_task_switches,
 }

@@ -1,6 +1,7 @@
 """One contract for the async, the blocking and the two shared forms of a cluster."""
 
 import inspect
+import multiprocessing
 from contextlib import AsyncExitStack
 
 import pytest
@@ -123,3 +124,30 @@ def test_a_blocking_call_that_could_never_return_is_refused():
     with pytest.raises(RuntimeError, match="the cluster has stopped"):
         cluster.list("pods")
     assert cluster.list_requests() == []
+
+
+@pytest.mark.filterwarnings("ignore:.*use of fork:DeprecationWarning")
+def test_a_forked_process_is_refused_and_keeps_no_lock(tmp_path):
+    def call_cluster():
+        with pytest.raises(RuntimeError, match="parent process"):
+            cluster.list("pods")
+        may_exit.wait()
+
+    context = multiprocessing.get_context("fork")
+    child, may_exit = context.Process(target=call_cluster, daemon=True), context.Event()
+    with Cluster.start(nodes=0, data_dir=tmp_path) as cluster:
+        child.start()
+    Cluster.start(nodes=0, data_dir=tmp_path).stop()
+    may_exit.set()
+    child.join(30)
+    assert child.exitcode == 0
+
+
+def test_a_shared_test_frees_its_node_ports_at_once():
+    spec = {"type": "NodePort", "ports": [{"port": 80, "nodePort": 30080}]}
+    with Cluster.start(nodes=0, clock="virtual") as shared:
+        shared.faults.delay(5, "*:namespace-controller")
+        for namespace in ("first", "second"):
+            tenant = NamespacedCluster(shared, namespace, awaited=False)
+            assert tenant.apply({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "web"}, "spec": spec})
+            tenant.delete_own_namespace()

@@ -1,5 +1,6 @@
 """The objects that the verbs return and accept, and the functions that users write for ``wait``."""
 
+import asyncio
 import copy
 import json
 import pickle
@@ -210,3 +211,19 @@ async def test_a_forgotten_watch_ends(cluster):
     del changes
     await cluster.pause(1)
     assert path not in cluster.system.cells
+
+
+async def test_a_watch_outlasts_a_read_that_times_out(cluster):
+    async with cluster.watch("pods") as changes:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(anext(changes), 1)
+        await cluster.apply(POD)
+        assert (await anext(changes)).type == "ADDED"
+
+
+async def test_goals_in_the_style_of_kubectl_or_of_assertions_work_or_are_explained(cluster):
+    assert await cluster.wait("node/node-1", "condition=Ready")
+    with pytest.raises(ValueError, match="pass a function"):
+        await cluster.wait("node/node-1", "jsonpath={.kind}=Node")
+    with pytest.raises(Unmet, match="it returns None"):
+        await cluster.wait("node/node-1", lambda node: None, timeout=1)

@@ -16,9 +16,9 @@ WITHOUT_ASYNCIO = ("-p", "no:asyncio", "-k", "not NeedsPytestAsyncio")
 RUNNERS = {
     "podium": (9, WITHOUT_ASYNCIO),
     "anyio": (9, (*WITHOUT_ASYNCIO, "-o", "anyio_mode=auto")),
-    "pytest-asyncio": (13, ("-o", "asyncio_mode=auto")),
+    "pytest-asyncio": (14, ("-o", "asyncio_mode=auto")),
     "fixtures on another loop": (
-        12,
+        13,
         ("-o", "asyncio_mode=auto", "-o", "asyncio_default_test_loop_scope=session", "-k", "not Replacement"),
     ),
 }

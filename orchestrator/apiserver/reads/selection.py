@@ -103,7 +103,7 @@ class RequestSelectors:
         objects: list[EncodedObject] = []
         for start in range(0, len(selected), CONVERTED_VALUES):
             if start:
-                await asyncio.sleep(0)
+                await asyncio.tasks.sleep(0)
             objects += map(to_encoded_object, selected[start : start + CONVERTED_VALUES])
         return objects
 

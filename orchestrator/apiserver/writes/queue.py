@@ -135,7 +135,7 @@ class WriteQueue:
 
     async def _start_batches(self, lane: Lane) -> None:
         """Start the writes that arrive in this turn of the event loop, in at most ``MAX_BATCHES_IN_FLIGHT`` batches."""
-        await asyncio.sleep(0)
+        await asyncio.tasks.sleep(0)
         lane.dispatch_scheduled = False
         while lane.batches_in_flight < MAX_BATCHES_IN_FLIGHT and (batch := self._dequeue_batch(lane)):
             lane.batches_in_flight += 1
@@ -311,7 +311,7 @@ class WriteQueue:
             if shared_keys and write.queue_key in shared_keys and prepared and prepared[-1] is write:
                 last_prepared[write.queue_key] = write
             if monotonic() - slice_start >= PREPARE_SECONDS:
-                await asyncio.sleep(0)
+                await asyncio.tasks.sleep(0)
                 slice_start = monotonic()
 
     def _prepare_on_loop(self, write: Write, outcome: BatchOutcome) -> None:

@@ -228,7 +228,7 @@ class Reconciler(Actor):
                 elif (item := self.queue.pop()) is not None:
                     was_suspended = await self._time_slice.run_measured(self._reconcile_or_defer(item))
                     if not was_suspended and len(self.queue):
-                        await asyncio.sleep(0)
+                        await asyncio.tasks.sleep(0)
         finally:
             self._running_workers -= 1
 

@@ -62,7 +62,7 @@ class SimulatedLinks:
         spawn: Callable[[Coroutine[Any, Any, Any], str], object],
         kill: Callable[[str], bool],
         counts: Counter[str],
-        touch: Callable[[Target], Awaitable[object]] = lambda target: asyncio.sleep(0),
+        touch: Callable[[Target], Awaitable[object]] = lambda target: asyncio.tasks.sleep(0),
         report_unmatched: Callable[[RequestFault], object] = lambda fault: None,
     ) -> None:
         self.clock = clock

@@ -53,7 +53,7 @@ class _Collector:
 
 
 class Watch(AsyncGenerator[WatchEvent, None]):
-    """An iterator over changes. It ends with ``aclose``, with an ``async with`` block, or if a read is cancelled."""
+    """An iterator over changes. It ends with ``aclose`` or an ``async with`` block, and outlasts a timeout."""
 
     def __init__(self, runtime: EmbeddedRuntime, resolve_query: QueryResolver, revision: int) -> None:
         self._runtime = runtime
@@ -67,12 +67,8 @@ class Watch(AsyncGenerator[WatchEvent, None]):
         event = None
         if not self._is_closed:
             self._collector = self._collector or self._start_collector()
-            try:
-                with self._runtime.request_time_context():
-                    event = await self._collector.take_event()
-            except asyncio.CancelledError:
-                await self.aclose()
-                raise
+            with self._runtime.request_time_context():
+                event = await self._collector.take_event()
         if self._is_closed:
             raise StopAsyncIteration
         if event is None:

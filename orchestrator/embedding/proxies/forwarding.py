@@ -36,7 +36,7 @@ class Proxy:
         return partial(self._call_method, member) if is_method else member
 
     def _will_caller_await(self) -> bool:
-        return self._is_awaitable and running_loop() is not None
+        return self._is_awaitable and (running_loop() is not None or self._portal.is_always_awaited)
 
     def _call_method(self, method: Callable[..., Any], /, *args: Any, **options: Any) -> Any:
         call = partial(method, *args, **options)

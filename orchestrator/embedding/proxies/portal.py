@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import threading
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
@@ -22,6 +23,9 @@ class Portal:
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self.loop = loop
+        self.is_always_awaited = False
+        """Whether awaitable proxies return coroutines even to callers without an event loop."""
+        self._process_id = os.getpid()
         self._thread = threading.current_thread()
 
     def is_caller_inside(self) -> bool:
@@ -30,6 +34,9 @@ class Portal:
 
     def call(self, coroutine: Coroutine[Any, Any, T]) -> T:
         """Block until the loop has run ``coroutine``. Raises ``RuntimeError`` if the loop cannot do so."""
+        if os.getpid() != self._process_id:
+            coroutine.close()
+            raise RuntimeError("the cluster runs in the parent process; give a forked process its kubeconfig instead")
         if self.loop.is_closed() or self.is_caller_inside():
             coroutine.close()
             raise RuntimeError("the cluster has stopped" if self.loop.is_closed() else DEADLOCK_MESSAGE)
@@ -46,7 +53,11 @@ class Portal:
         """Like ``call``, for a caller on any event loop."""
         if self.is_caller_inside():
             return await coroutine
-        if self.loop.is_closed() or isinstance(asyncio.get_running_loop(), DeterministicLoop):
+        if (
+            self.loop.is_closed()
+            or os.getpid() != self._process_id
+            or isinstance(asyncio.get_running_loop(), DeterministicLoop)
+        ):
             return self.call(coroutine)  # A deterministic loop cannot await a thread.
         return await self._await_result(coroutine)
 

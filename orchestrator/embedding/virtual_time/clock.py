@@ -150,7 +150,7 @@ class VirtualClock:
         iterations = 0
         while iterations < (BLIND_ITERATIONS if ready is None else MAX_BUSY_ITERATIONS):
             if fast_runner is None:
-                await asyncio.sleep(0)
+                await asyncio.tasks.sleep(0)
                 iterations += 1
             else:
                 iterations += max(1, await run_ready_callbacks(loop, fast_runner))
@@ -163,7 +163,7 @@ class VirtualClock:
             due = None if self._external_waits or self.resting else self._next_deadline()
             if due is None:
                 warn_if_frozen(asyncio.get_running_loop())
-                await asyncio.sleep(IDLE_POLL_SECONDS)
+                await asyncio.tasks.sleep(IDLE_POLL_SECONDS)
                 continue
             try:
                 self._fire_due_timers(due)

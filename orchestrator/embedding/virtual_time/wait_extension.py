@@ -29,7 +29,7 @@ class WaitExtension:
         if now > self._start_time + self._timeout or now > self._last_request_time + REACTION_SECONDS:
             return False
         self._server.rest(2 * POLL_SECONDS)
-        await asyncio.sleep(POLL_SECONDS)
+        await asyncio.tasks.sleep(POLL_SECONDS)
         return True
 
     def has_new_requests(self) -> bool:

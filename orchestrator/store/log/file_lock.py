@@ -36,6 +36,7 @@ class FileLock:
 
     def release(self) -> None:
         if self._file is not None:
+            _unlock_file(self._file)
             os.close(self._file)
             self._file = None
 
@@ -56,3 +57,11 @@ def _lock_file(file: int) -> None:
             os.lseek(file, 0, os.SEEK_SET)
     else:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def _unlock_file(file: int) -> None:
+    """Closing the file would leave it locked while a forked process has the descriptor."""
+    with suppress(ImportError, OSError):  # Windows has neither the module nor forks.
+        import fcntl
+
+        fcntl.flock(file, fcntl.LOCK_UN)

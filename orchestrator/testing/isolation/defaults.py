@@ -66,6 +66,7 @@ class ClientDefaults:
             patch_module(self.cleanup, f"{library}.config", partial(self._patch_generated_client, library))
         patch_module(self.cleanup, "kr8s._api", self._patch_kr8s)
         patch_module(self.cleanup, "lightkube.core.generic_client", self._patch_lightkube)
+        patch_module(self.cleanup, "multiprocessing.spawn", self._patch_multiprocessing)
         if os.path.isdir(SERVICE_ACCOUNT):
             hide_service_account(self.cleanup)
         _TEST_ADDRESSES.add(read_address(str(kubeconfig)))
@@ -104,6 +105,22 @@ class ClientDefaults:
 
     def _patch_lightkube(self, module: Any) -> None:
         replace_attribute(self.cleanup, module, "DEFAULT_KUBECONFIG", str(self.kubeconfig))  # for trust_env=False
+
+    def _patch_multiprocessing(self, module: Any) -> None:
+        """A child of a fork server has the environment in which the server started, perhaps before the test."""
+        get_data, isolation = module.get_preparation_data, {"podium": _ChildIsolation()}
+        replace_attribute(self.cleanup, module, "get_preparation_data", lambda name: get_data(name) | isolation)
+
+
+class _ChildIsolation:
+    """Passes the current ``KUBECONFIG`` to the process that unpickles this object."""
+
+    def __getstate__(self) -> str | None:
+        return os.environ.get("KUBECONFIG")
+
+    def __setstate__(self, kubeconfig: str) -> None:
+        if os.environ.get("KUBECONFIG") != kubeconfig and os.path.isfile(kubeconfig):
+            ClientDefaults(ExitStack()).isolate(Path(kubeconfig))
 
 
 def _set_variable(name: str, value: str | None) -> None:

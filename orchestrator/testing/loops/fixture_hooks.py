@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from orchestrator.embedding.proxies.portal import Portal
-from orchestrator.testing.loops.awaiting import is_async_function
+from orchestrator.testing.loops.awaiting import is_async_function, passes_coroutines_on
 from orchestrator.testing.loops.selection import LOOP_KEY, SelectedLoop
 
 
@@ -26,6 +26,8 @@ class FixtureHooks:
         """Lend the test's loop during the set-up and the teardown of a synchronous fixture."""
         if (selected := request.node.stash.get(LOOP_KEY, None)) is None:
             return (yield)
+        if passes_coroutines_on(fixturedef.func, fixturedef.argname, selected.test):
+            return (yield from _provide_coroutines(request, selected.portal))
         set_lent, is_synchronous = selected.portal.set_lent, not is_async_function(fixturedef.func)
         request.addfinalizer(partial(set_lent, False))  # Finalizers run in reverse order.
         was_lent = set_lent(is_synchronous)
@@ -43,6 +45,18 @@ class FixtureHooks:
         with pytest.MonkeyPatch.context() as patch:
             patch.setattr(fixturedef, "func", _make_synchronous(fixturedef.func, selected.portal))
             return (yield)
+
+
+def _provide_coroutines(request: pytest.FixtureRequest, portal: Portal) -> Generator[None, Any, Any]:
+    """Let the cluster's methods return coroutines during the set-up and the teardown of a fixture."""
+    set_awaited = partial(setattr, portal, "is_always_awaited")
+    request.addfinalizer(partial(set_awaited, False))
+    set_awaited(True)
+    try:
+        return (yield)
+    finally:
+        set_awaited(False)
+        request.addfinalizer(partial(set_awaited, True))
 
 
 def _make_synchronous(function: Callable[..., Any], portal: Portal) -> Callable[..., Iterator[Any]]:

@@ -85,7 +85,7 @@ class IdlePortal(Portal):
         if self._lock.acquire(blocking=False):
             try:
                 if self._is_lent and not self.loop.is_running() and is_needed():
-                    self._run_loop(asyncio.sleep(SLICE_SECONDS))
+                    self._run_loop(asyncio.tasks.sleep(SLICE_SECONDS))
             finally:
                 self._lock.release()
 

@@ -1,11 +1,12 @@
 """A declaration that looks durable is stored as it is, or causes one warning."""
 
+import dataclasses
 from collections import Counter, defaultdict
 from typing import ClassVar
 
 import pytest
 
-from actors import Actor, Ask, Durable, System
+from actors import Actor, Ask, Durable, StartFailed, System
 from actors import Durable as Kept
 from actors.durable.read_back import TYPE_SAMPLE
 from actors.testing import MemoryStore
@@ -93,3 +94,8 @@ async def test_a_default_that_existing_state_replaces_with_a_plain_dict_is_named
     await store_values(store, dict[str, int], {}, [{"a": 1}])
     await store_values(store, dict[str, int], defaultdict(int))
     assert "defaultdict would be read back as dict" in caplog.text
+
+
+async def test_a_default_in_the_style_of_dataclasses_is_named():
+    with pytest.raises(StartFailed, match="value: write a default"):
+        await store_values(MemoryStore(), list[str], dataclasses.field(default_factory=list))

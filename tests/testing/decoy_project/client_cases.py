@@ -1,5 +1,6 @@
 """These cases run in order: the first imports the libraries, and the second fills their caches."""
 
+import multiprocessing.forkserver
 import os
 import sys
 
@@ -18,6 +19,7 @@ def test_libraries_that_the_test_imports_find_its_cluster(kubeconfig):
 
 
 def test_a_test_without_fixtures_finds_the_decoy():
+    multiprocessing.forkserver.ensure_running()
     CLIENTS.append(sys.modules["kr8s"].api())
     assert find_ports() == {decoy.PORT}
     assert decoy.CONNECTIONS
@@ -35,6 +37,11 @@ def test_cached_configurations_are_replaced(monkeypatch, kubeconfig):
     assert kubernetes_asyncio.client.Configuration.get_default_copy().host.endswith(f":{port}")
     assert lightkube.Client(trust_env=False).config.cluster.server.endswith(f":{port}")
     assert find_ports() == {port}
+
+
+def test_a_child_of_an_earlier_fork_server_finds_the_cluster(kubeconfig):
+    with multiprocessing.get_context("forkserver").Pool(1) as pool:
+        assert pool.apply(os.getenv, ["KUBECONFIG"]) == str(kubeconfig)
 
 
 async def test_an_async_test_finds_its_cluster(kubeconfig):

@@ -125,6 +125,17 @@ class TestReplacement:
 
 
 class TestNeedsPytestAsyncio:
+    @pytest.fixture
+    def pending(self, cluster):
+        return cluster.apply(secret("pending"))
+
+    @pytest.fixture
+    def completed(self, cluster):
+        return cluster.system.loop.run_until_complete(cluster.apply(secret("completed")))
+
+    async def test_a_synchronous_fixture_may_pass_coroutines_on(self, pending, completed, blocking):
+        assert list_names([*completed, *await pending]) == ["completed", "pending"]
+
     async def test_the_fixture_is_requested_during_the_test(self, request):
         assert list_names(await request.getfixturevalue("cluster").list("nodes")) == ["node-1"]
 

@@ -79,7 +79,7 @@ class NodeRelationsWatcher:
         reply = await self._storage.range(prefix)
         for position, value in enumerate(reply.values):
             if position % BATCH == BATCH - 1:
-                await asyncio.sleep(0)
+                await asyncio.tasks.sleep(0)
             self.relations.put(value)
         self.relations.drop_unlisted(prefix, [value.key for value in reply.values], reply.revision)
         await self._storage.watch(Watch(self._subscriber, prefix, revision=reply.revision, tag=TAG + prefix))
