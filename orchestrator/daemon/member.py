@@ -122,7 +122,9 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: Suc
     config, peers = cluster.config, cluster.peers
     watcher = partial(_create_succession_watcher, cluster, check, control)
     cluster.guard_specs = [build_component_spec(watcher, "succession")]
-    cluster.gate_specs = [build_component_spec(lambda: ServiceRangeGate(cluster.store, config.service_cidr), "range")]
+    pods = None if config.member else config.pod_ipv4  # A member's group replaces a range that is taken.
+    gate = build_component_spec(lambda: ServiceRangeGate(cluster.store, config.service_cidr, pods), "range")
+    cluster.gate_specs = [gate]
     if peers is None:
         await cluster.__aenter__()
         return True

@@ -1,20 +1,25 @@
-"""Applies a changed ``serviceCIDR`` before the API server starts, or refuses it if Services would stop working."""
+"""Applies a changed ``serviceCIDR`` before the API server starts, or refuses it if Services would stop working.
+
+It also refuses a ``podCIDR`` that overlaps the range of a joined node, which only the store knows.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from ipaddress import ip_address, ip_network
+from collections.abc import Iterable, Mapping, Sequence
+from ipaddress import IPv4Network, ip_address, ip_network
 from typing import Never
 
 from actors import Actor, Ref
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.addresses import parse_networks
-from orchestrator.apimachinery.encoded import encode
+from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.cause import encode_cause
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.registry.allocator import list_cluster_ips
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.cluster.errors import StartError
 from orchestrator.daemon.setting_changes import SettingChangeError
 from orchestrator.store.protocol import Change, StoreRequest
 
@@ -28,13 +33,17 @@ RETRY_SECONDS = 0.2
 class ServiceRangeGate(Actor):
     """This actor's ``start`` updates the default ServiceCIDR to ``service_cidr``, or raises ``SettingChangeError``."""
 
-    def __init__(self, store: Ref[StoreRequest], service_cidr: str) -> None:
+    def __init__(self, store: Ref[StoreRequest], service_cidr: str, pods: IPv4Network | None) -> None:
+        self._pods = pods
         self._storage = StoreClient(store)
         self._service_cidr = service_cidr
 
     async def start(self) -> None:
         while True:
             try:
+                if self._pods is not None:
+                    nodes = (await self._storage.range(resource_prefix("", "nodes"))).values
+                    check_pod_range(self._pods, (to_encoded_object(node).decode() for node in nodes))
                 return await self._update_default_range()
             except StatusError as error:  # A member may have lost the majority again.
                 self.context.log.info("the range of Services is not known yet", reason=str(error))
@@ -62,6 +71,15 @@ class ServiceRangeGate(Actor):
         elif check_range_change(stored["spec"]["cidrs"], wanted, addresses):
             parts = encode(stored | {"spec": {"cidrs": wanted}}).parts()
             await self._storage.commit([Change(DEFAULT_RANGE_KEY, parts, expect=value.mod_revision, cause=cause)])
+
+
+def check_pod_range(pods: IPv4Network, nodes: Iterable[Object]) -> None:
+    """Raise ``StartError`` if a joined node has addresses in ``pods``."""
+    for node in nodes:
+        metadata, assigned = node["metadata"], (node.get("spec") or {}).get("podCIDR")
+        is_joined = KUBELET_AUTHORITY_ANNOTATION in (metadata.get("annotations") or {})
+        if is_joined and assigned and pods.overlaps(ip_network(assigned, strict=False)):
+            raise StartError(f"podCIDR {pods} overlaps {assigned} of the node {metadata['name']}; set another range")
 
 
 def was_partly_moved(stored: str, wanted: str, addresses: Mapping[str, list[str]]) -> bool:

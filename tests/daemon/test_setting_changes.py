@@ -11,6 +11,7 @@ from ipaddress import IPv4Network
 import pytest
 
 from orchestrator.apiserver.flags import FLAGS
+from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.kubelet_settings import SETTING_PARSERS
@@ -20,7 +21,7 @@ from orchestrator.cluster.network.service_range import assign_service_range
 from orchestrator.daemon import setting_changes
 from orchestrator.daemon.datadir import read_record
 from orchestrator.daemon.member import resolve_member_config
-from orchestrator.daemon.service_range_gate import check_range_change
+from orchestrator.daemon.service_range_gate import check_pod_range, check_range_change
 from tests.e2e.releases import CURRENT_TREE, extract_release
 from tests.polling import block_until
 
@@ -228,3 +229,11 @@ def test_a_member_keeps_its_number_and_the_range_of_its_group(tmp_path, change, 
     write_member_state(tmp_path, state)
     with pytest.raises(StartError, match=message):
         resolve_member_config(ClusterConfig(tmp_path, ("127.0.0.1", 1), **change))
+
+
+def test_the_pod_range_must_not_overlap_that_of_a_joined_node():
+    metadata = {"name": "second", "annotations": {KUBELET_AUTHORITY_ANNOTATION: ""}}
+    nodes = [{"metadata": metadata, "spec": {"podCIDR": "10.240.0.0/20"}}]
+    check_pod_range(IPv4Network("10.241.0.0/16"), nodes)
+    with pytest.raises(StartError, match="of the node second"):
+        check_pod_range(IPv4Network("10.240.0.0/16"), nodes)

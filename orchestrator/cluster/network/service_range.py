@@ -80,6 +80,10 @@ def assign_service_range(
     assert config.data_dir is not None
     if config.kernel and is_new_cluster(config.data_dir):
         _check_configured_ranges(config, read_used())
+    elif config.kernel and config.pod_cidr:
+        # An existing cluster may overlap a network, but no range works that has this machine's address or gateway.
+        addresses = [entry for entry in read_used() if entry.network.prefixlen == 32 and entry.interface != "docker0"]
+        _check_configured_ranges(replace(config, service_cidr=DEFAULT_RANGE), addresses)
     if config.service_cidr != DEFAULT_RANGE:
         if not config.kernel:
             _try_container_for_configured_range(config, config.data_dir)

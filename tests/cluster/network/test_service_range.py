@@ -93,3 +93,9 @@ def test_only_a_new_cluster_refuses_a_configured_range_that_hides_the_local_netw
 def test_existing_members_of_one_machine_keep_the_default_range(tmp_path):
     (tmp_path / "member-2" / "store").mkdir(parents=True)
     assert assign_service_range(make_config(tmp_path), using("10.100.0.0/24")).service_cidr == DEFAULT_RANGE
+
+
+def test_an_existing_cluster_refuses_a_pod_range_that_contains_the_gateway(tmp_path):
+    (tmp_path / "store").mkdir()
+    with pytest.raises(StartError, match=r"podCIDR 10.50.0.0/16 overlaps this machine's network 10.50.0.1/32"):
+        assign_service_range(replace(make_config(tmp_path), pod_cidr="10.50.0.0/16"), using("10.50.0.1"))

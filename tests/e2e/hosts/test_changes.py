@@ -150,3 +150,37 @@ def test_pods_reach_unassigned_service_addresses_only_in_a_known_network(tmp_pat
         wait_for(lambda: "refused" in site.podium(*connect, check=False))
         site.machine.run("sh", "-c", f"ip route add 10.100.0.0/24 {VIA_VPN}")
         wait_for(lambda: "router" in site.podium(*connect))
+
+
+def test_the_remedies_for_the_range_of_another_machine_work(tmp_path):
+    with create_site(SERVER, "process", tmp_path) as site:
+
+        def ask_node(*arguments):
+            return site.router.run(*COMMAND, *arguments, environment={"HOME": str(tmp_path / "node")})
+
+        def join():
+            command = site.podium("token", "create").partition("podium ")[2].splitlines()[0].split()
+            return ask_node(*command, "--detach", "--runtime", "process", "--node-name", "other")
+
+        def restart_server(pod_range):
+            site.podium("down")
+            (tmp_path / "podium.yaml").write_text(f"podCIDR: {pod_range}")
+            site.start_cluster("--config", str(tmp_path / "podium.yaml"))
+
+        (tmp_path / "node").mkdir()
+        restart_server("10.200.0.0/20")
+        try:
+            join()
+            site.router.run("ip", "route", "add", "10.200.0.0/16", "dev", "vpn0")
+            wait_for(lambda: "of another machine" in " ".join(ask_node("status").split()))
+            site.machine.run("sh", "-c", f"ip route add 10.240.0.0/16 {VIA_VPN}")
+            wait_for(lambda: "of another machine" in "".join(site.list_problems()))
+            with pytest.raises(CommandFailed, match="of the node other"):
+                restart_server("10.240.0.0/16")
+            restart_server("10.201.0.0/20")
+            wait_for(lambda: "conflicts" not in ask_node("status"))
+            site.podium("delete", "node/other")
+            wait_for(lambda: join() and site.get("node/other")["spec"]["podCIDR"].startswith("10.241."))
+            wait_for(lambda: not site.list_problems())
+        finally:
+            ask_node("down")
