@@ -211,8 +211,9 @@ class EmbeddedServer(HttpServer):
 
     async def _serve_client(self, call_next: Handler, exchange: Exchange, *, pause_time: bool) -> web.StreamResponse:
         request = exchange.request
-        self.requests += 1
         guest = self._is_guest(request.transport)
+        if not guest and not self.guests.has_working_thread():  # Programs on the cluster's clock extend no wait.
+            self.requests += 1
         IS_GUEST_REQUEST.set(guest)
         if pause_time:
             self.rest(REQUEST_SECONDS)

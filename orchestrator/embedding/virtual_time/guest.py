@@ -23,6 +23,7 @@ class Guest:
         self._end = end
         self.loop = GuestLoop(clock)
         self._ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._preparation = self.loop.create_task(self.loop.find_anyio_limiter())
         self._task: asyncio.Task[Any] = self.loop.create_task(program)
         self._task.add_done_callback(self._on_task_done)
         self.loop.call_soon_threadsafe(lambda: None)
@@ -86,6 +87,10 @@ class GuestGroup:
 
     def add(self, guest: Guest) -> None:
         self._guests.append(guest)
+
+    def has_working_thread(self) -> bool:
+        """Whether virtual time stands still for a thread of one of these programs."""
+        return any(guest.loop.time_freezes for guest in self._guests)
 
     def have(self, port: int) -> bool:
         """Whether one of these programs opened the connection that comes from ``port``."""

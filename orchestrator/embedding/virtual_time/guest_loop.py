@@ -15,6 +15,8 @@ from collections.abc import Callable
 from contextlib import ExitStack, nullcontext
 from typing import Any, TypeVar
 
+import anyio.to_thread
+
 from actors import Clock, Handle
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.wall_clock_patch import WallClockPatch
@@ -88,6 +90,10 @@ class GuestLoop(asyncio.SelectorEventLoop):
         self._wall_clock_patch = WallClockPatch(clock) if isinstance(clock, VirtualClock) else None
         self._sockets: weakref.WeakValueDictionary[int, socket.socket] = weakref.WeakValueDictionary()
         """The connections that this loop has opened, by local port."""
+        self.time_freezes: set[ExitStack] = set()
+        """An entry for each thread for which virtual time stands still."""
+        self._anyio_limiter: anyio.CapacityLimiter | None = None
+        self._anyio_freezes: dict[object, ExitStack] = {}
         self._iterations = 0
         self._timer: Handle | None = None
 
@@ -121,6 +127,7 @@ class GuestLoop(asyncio.SelectorEventLoop):
     def _stop_when_idle(self, idle_seconds: float | None) -> None:
         """End the turn unless work is due, and schedule the next turn. A ready socket triggers its own turn."""
         self._iterations += 1
+        self._follow_anyio_threads()
         is_busy = idle_seconds is not None and idle_seconds < RESOLUTION_SECONDS
         if is_busy and self._iterations < MAX_ITERATIONS:
             return
@@ -139,6 +146,8 @@ class GuestLoop(asyncio.SelectorEventLoop):
         """Close the loop, whose tasks have ended."""
         if self._timer is not None:
             self._timer.cancel()
+        for time_freeze in list(self.time_freezes):
+            time_freeze.close()
         self.close()
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
@@ -148,18 +157,31 @@ class GuestLoop(asyncio.SelectorEventLoop):
 
     def run_in_executor(self, executor: Any, func: Callable[..., T], *args: Any) -> asyncio.Future[T]:  # type: ignore[override]
         future = super().run_in_executor(executor, func, *args)
+        time_freeze = self._freeze_time()
+        future.add_done_callback(lambda _: time_freeze.close())
+        return future
+
+    async def find_anyio_limiter(self) -> None:
+        """anyio, which kr8s and httpx use, has its own threads. Its limiter for this loop knows which are at work."""
+        self._anyio_limiter = anyio.to_thread.current_default_thread_limiter()
+
+    def _follow_anyio_threads(self) -> None:
+        borrowers = set(self._anyio_limiter.statistics().borrowers) if self._anyio_limiter else set()
+        for borrower in borrowers - self._anyio_freezes.keys():
+            self._anyio_freezes[borrower] = self._freeze_time()
+        for borrower in self._anyio_freezes.keys() - borrowers:
+            self._anyio_freezes.pop(borrower).close()
+
+    def _freeze_time(self) -> ExitStack:
+        """Stop virtual time for a thread until the result is closed, but at most for ``THREAD_SECONDS``."""
+        time_freeze = ExitStack()
         if isinstance(self._cluster_clock, VirtualClock) and self._wall_clock_patch is not None:
-            time_freeze = ExitStack()
             time_freeze.enter_context(self._cluster_clock.outside())
             time_freeze.enter_context(self._wall_clock_patch)
-            limit = self._host_loop.call_later(THREAD_SECONDS, time_freeze.close)
-
-            def unfreeze_time(_: object) -> None:
-                limit.cancel()
-                time_freeze.close()
-
-            future.add_done_callback(unfreeze_time)
-        return future
+            time_freeze.callback(self._host_loop.call_later(THREAD_SECONDS, time_freeze.close).cancel)
+            self.time_freezes.add(time_freeze)
+            time_freeze.callback(self.time_freezes.remove, time_freeze)
+        return time_freeze
 
     def add_signal_handler(self, sig: int, callback: Callable[..., object], *args: Any) -> None:  # type: ignore[override]
         """Do nothing."""

@@ -8,6 +8,7 @@ import json
 import time
 
 import aiohttp
+import anyio.to_thread
 import pytest
 
 from orchestrator import Cluster
@@ -15,6 +16,7 @@ from orchestrator.embedding import VirtualClock
 from orchestrator.embedding.errors import NotServed
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.guest_loop import GuestLoop
+from podium import Unmet
 
 pytestmark = pytest.mark.real_loop
 BEGIN = "2027-03-01T00:00:00Z"
@@ -72,13 +74,14 @@ async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPa
     assert turns < 20
 
 
-async def test_time_stands_still_while_a_thread_of_the_program_works() -> None:
+@pytest.mark.parametrize("run_in_thread", [asyncio.to_thread, anyio.to_thread.run_sync])
+async def test_time_stands_still_while_a_thread_of_the_program_works(run_in_thread) -> None:
     async with make_served_cluster() as cluster:
         started = cluster.system.clock.monotonic()
         took: list[float] = []
 
         async def program() -> None:
-            await asyncio.to_thread(time.sleep, 0.02)
+            await run_in_thread(time.sleep, 0.02)
             took.append(cluster.system.clock.monotonic() - started)
 
         await cluster.beside(program())
@@ -112,3 +115,23 @@ async def test_an_idle_hour_has_few_instants() -> None:
         before = clock.jumps
         await cluster.advance(hours=1)
         assert clock.jumps - before < 300
+
+
+@pytest.mark.slow
+async def test_the_blocking_client_of_a_program_does_not_extend_a_wait(monkeypatch):
+    from kubernetes import client, config
+
+    monkeypatch.setattr("orchestrator.embedding.virtual_time.guest_loop.THREAD_SECONDS", 60)
+    monkeypatch.setattr("orchestrator.embedding.virtual_time.wait_extension.REACTION_SECONDS", 2)
+
+    async def poll_forever(api):
+        while True:
+            await asyncio.to_thread(client.CoreV1Api(api).read_namespace, "default")
+            await asyncio.sleep(40)
+
+    async with make_served_cluster() as cluster:
+        with config.new_client_from_config_dict(json.loads(cluster.kubeconfig())) as api:
+            guest = await cluster.beside(poll_forever(api))
+            with pytest.raises(Unmet):
+                await cluster.wait("namespace/default", lambda _: cluster.age() > 100, timeout=60)
+            await guest.stop()
