@@ -194,7 +194,7 @@ def uses_network_container(config: ClusterConfig) -> bool:
 def read_stored_ranges(data_dir: Path) -> list[str]:
     """The ranges that were chosen for the cluster in ``data_dir``; none if they were configured."""
     path = data_dir / RANGE_FILE
-    return path.read_text().strip().split(",") if path.exists() else []
+    return path.read_text().strip().split(",") if path.is_file() else []
 
 
 def _choose_loopback_range(owner: str, is_available: Callable[[str], bool]) -> str:
