@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Awaitable, Callable
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, suppress
 from functools import partial
 from typing import Any, Self
@@ -53,7 +53,7 @@ class _Collector:
 
 
 class Watch(AsyncGenerator[WatchEvent, None]):
-    """An iterator over changes. It ends with ``aclose`` or an ``async with`` block, and outlasts a timeout."""
+    """An iterator over changes. It ends with ``aclose``, an ``async with`` block or a cancelled ``async for``."""
 
     def __init__(self, runtime: EmbeddedRuntime, resolve_query: QueryResolver, revision: int) -> None:
         self._runtime = runtime
@@ -62,6 +62,9 @@ class Watch(AsyncGenerator[WatchEvent, None]):
         self._collector: _Collector | None = None
         if runtime.usable.is_set() and running_loop() is not None:
             self._collector = self._start_collector()
+
+    def __aiter__(self) -> AsyncIterator[WatchEvent]:
+        return _ClosingIterator(self)
 
     async def asend(self, value: None) -> WatchEvent:
         event = None
@@ -99,3 +102,20 @@ class Watch(AsyncGenerator[WatchEvent, None]):
         else:
             with suppress(RuntimeError):  # A deterministic loop refuses. The task then ends with its cluster.
                 task.get_loop().call_soon_threadsafe(task.cancel)
+
+
+class _ClosingIterator(AsyncIterator[WatchEvent]):
+    """Closes the watch if its loop is cancelled. After a single ``anext`` that times out, the watch stays open."""
+
+    def __init__(self, watch: Watch) -> None:
+        self._watch = watch
+
+    async def __anext__(self) -> WatchEvent:
+        try:
+            return await anext(self._watch)
+        except asyncio.CancelledError:
+            await self._watch.aclose()
+            raise
+
+    async def aclose(self) -> None:
+        await self._watch.aclose()

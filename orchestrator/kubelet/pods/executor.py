@@ -295,7 +295,8 @@ class ActionExecutor:
                 return
             container_id = await self._runtime.create_container(pod_state.uid, config)
             self._reporter.normal(pod_state, "Created", "Container created", action.name)
-            self._cancel_post_start_hooks(pod_state, [action.name])
+            if self._post_start_hooks:
+                self._cancel_post_start_hooks(pod_state, [action.name])
             local_state = self._reset_for_attempt(pod_state, container, action.attempt)
             start_error = await self._runtime.start_container(container_id)
         if start_error is not None:
