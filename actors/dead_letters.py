@@ -12,6 +12,7 @@ from actors.codec import Codec, Frame, Header, frame_size
 from actors.encoding.report import Report
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
+from actors.message import Turn, type_name
 
 LOG_BURST = 10
 """The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""
@@ -63,7 +64,7 @@ class DeadLetters:
         self.counts[reason] += 1
         header = self._codec.decode_header(path, frame)
         letter = DeadLetter(header, reason, frame_size(frame))
-        if self.logging:
+        if self.logging and header.type != type_name(Turn):  # The library handles the loss of its own message.
             self._log_dead_letter(letter)
         for function in list(self._subscribers):
             function(letter)

@@ -22,14 +22,16 @@ class Writer(Actor):
         pass
 
     async def receive(self, message: Write):
-        logger.debug("detail")
+        level = logger.getEffectiveLevel()  # Another thread may change it at any time.
+        if level == logging.DEBUG:
+            logger.debug("detail")
         logger.info("%d%% of %s", 5, "é" * 50_000, extra={"order": {(1, 2): range(3)}})
         self.context.log.info("sold", count=2)
         if message.ending == "raise":
             raise KeyError("fig")
         if message.ending == "die":
             os._exit(1)
-        return logger.getEffectiveLevel()
+        return level
 
     async def stop(self, exit):
         logger.warning("stopped")
