@@ -50,9 +50,10 @@ def list_warned_fields(caplog):
 
 async def test_each_lookalike_is_named_once_and_its_actor_still_needs_no_store(caplog):
     """SEMANTICS 22.1"""
+    unprepared = type("Mistaken", (Mistaken,), {})  # A class is examined once in a process.
     for _ in range(2):
         async with System() as system:
-            await system.spawn(Mistaken)
+            await system.spawn(unprepared)
     assert list_warned_fields(caplog) == ["assigned", "constructed", "mixed", "optional", "quoted", "shared", "started"]
 
 
