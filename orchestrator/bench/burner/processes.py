@@ -9,7 +9,9 @@ import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
+from typing import Any
 
+from actors.patterns.tasks import RequestTasks
 from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.failure import BenchmarkError
 
@@ -79,6 +81,18 @@ async def stop_process_group(process: asyncio.subprocess.Process | ChildProcess)
         await process.wait()
 
 
+async def _start_process_group(command: Sequence[str], **options: Any) -> asyncio.subprocess.Process:
+    """A cancelled start stops the whole group. The event loop would kill only the leader, and may not wait for it."""
+    async with RequestTasks(Exception) as tasks:
+        start = tasks.start(asyncio.create_subprocess_exec(*command, start_new_session=True, **options), "start")
+        try:
+            return await asyncio.shield(start)
+        except asyncio.CancelledError:
+            with suppress(OSError):
+                await stop_process_group(await start)
+            raise
+
+
 @asynccontextmanager
 async def run_operator(
     name: str, command: Sequence[str], kubeconfig: str, log: Path, group: asyncio.TaskGroup
@@ -94,13 +108,12 @@ async def run_operator(
         raise BenchmarkError(f"{name} needs Linux or macOS; on Windows, run the benchmark in WSL 2")
     try:
         with log.open("wb") as output:
-            process = await asyncio.create_subprocess_exec(
-                *command,
+            process = await _start_process_group(
+                command,
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
                 env={**os.environ, "KUBECONFIG": kubeconfig},
-                start_new_session=True,
             )
     except OSError as error:
         raise BenchmarkError(f"cannot start {command[0]}: {error.strerror}") from error

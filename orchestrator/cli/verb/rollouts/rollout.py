@@ -122,8 +122,8 @@ def undo_rollout(
     if past.are_templates_equal(obj["spec"]["template"], target.template):
         print(f"{resource.format_name(name)} is at revision {target.number} already: nothing to roll back")
         return 0
-    body = [
-        {"op": "test", "path": "/metadata/resourceVersion", "value": obj["metadata"]["resourceVersion"]},
+    body = [  # The resourceVersion is no precondition, because the controller keeps writing during a rollout.
+        {"op": "test", "path": "/spec/template", "value": obj["spec"]["template"]},
         {"op": "replace", "path": "/spec/template", "value": target.template},
     ]
     session.patch(resource, name, body, kind=JSON_PATCH, namespace=namespace)
