@@ -110,9 +110,9 @@ class PodGarbageCollector(Controller, kind=PODS):
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         if new is None:
             return ()
-        node_name = get_pod_info(new).node
-        has_no_kubelet = node_name not in self.cache(NODES) if node_name else new.deleting
-        may_be_surplus = len(self.cache(PODS)) > MAX_FINISHED_PODS and get_pod_info(new).finished
+        pod = get_pod_info(new)
+        has_no_kubelet = pod.node not in self.cache(NODES) if pod.node else new.deleting
+        may_be_surplus = pod.finished and len(self.cache(PODS)) > MAX_FINISHED_PODS
         return (new.key,) if has_no_kubelet or may_be_surplus else ()
 
     def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
