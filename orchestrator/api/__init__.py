@@ -10,6 +10,7 @@ In reading order:
 
 - ``schema``, ``lifecycle``: resources and types, and the versions that have them, read from ``generated/``
 - ``strategy``, ``rules``: what the rules of a kind consist of, and where they are found
+- ``ratcheting``: how to add a rule that stored objects may violate
 - ``features/``: emulated versions, feature gates and optional APIs, and how they change those rules
 - ``groups/``: the rules of each API group; ``pod/``: those of pod specs, which many kinds contain
 - ``releases/``: the rules that the newest release of Kubernetes has changed

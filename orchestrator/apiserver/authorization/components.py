@@ -91,9 +91,14 @@ EXTRA_PERMISSIONS: dict[str, tuple[RuleRow, ...]] = {
 """The rules by the name of the controller's ServiceAccount."""
 
 
+def is_builtin_controller(identity: Identity) -> bool:
+    """Whether the caller is one of Podium's controllers, and not a client with a token of the same ServiceAccount."""
+    return not identity.remote and identity.user.startswith(ACCOUNT_PREFIX)
+
+
 def is_allowed_for_controller(rbac: RbacAuthorizer, identity: Identity, attributes: RequestAttributes) -> bool:
     """Whether a controller has a permission in addition to its role. The object's name does not matter."""
-    if identity.remote or not identity.user.startswith(ACCOUNT_PREFIX):
+    if not is_builtin_controller(identity):
         return False
     # Podium's controllers send patches where Kubernetes' controllers send updates.
     if attributes.verb == "patch" and rbac.allows_any_name(identity, replace(attributes, verb="update")):

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.ratcheting import list_tolerated_errors, subtract_errors, suspend_ratcheted_rules
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
+from orchestrator.apiserver.authorization.components import is_builtin_controller
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.registry.ephemeral import validate_ephemeral
 from orchestrator.apiserver.registry.resize import validate_resize
@@ -19,8 +22,10 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
     """Validate the object by the rules of its kind, and add their warnings to the response. Raises Invalid with all
     errors, of which ``earlier_errors`` are the first."""
     assert write.new is not None
-    field_errors = _collect_field_errors(write, write.new, write.old)
     rules = rules_of(write.plan.validated_resource)
+    field_errors = _collect_field_errors(write, write.new, write.old)
+    if field_errors and not isinstance(write.resource, CustomResource):
+        field_errors = _drop_tolerated_errors(write, write.new, field_errors)
     if rules.revise_errors is not None:
         field_errors = rules.revise_errors(field_errors, write.new, write.old)
     if rules.check_disabled_features is not None and not field_errors:
@@ -34,6 +39,19 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
         write.call.warnings.extend(rules.warnings(write.new, write.old))
     elif rules.warn_status is not None and write.call.subresource == "status":
         write.call.warnings.extend(rules.warn_status(write.new))
+
+
+def _drop_tolerated_errors(write: Write, new: Object, field_errors: list[FieldError]) -> list[FieldError]:
+    """Tolerate the violations of ratcheted rules that the stored object has, or that a controller copies from one."""
+    if not is_builtin_controller(write.call.identity):
+        if write.old is None:
+            return field_errors
+        tolerated_errors = list_tolerated_errors(rules_of(write.plan.validated_resource), write.old)
+        if added_errors := subtract_errors(field_errors, tolerated_errors):
+            return added_errors
+    write.cache_key = None  # The result holds neither for other callers nor for other objects.
+    with suspend_ratcheted_rules():
+        return _collect_field_errors(write, new, write.old)
 
 
 def _collect_field_errors(write: Write, new: Object, old: Object | None) -> list[FieldError]:
