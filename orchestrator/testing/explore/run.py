@@ -7,45 +7,34 @@ after the patience. Time counts as silence only while nothing runs or waits for 
 from __future__ import annotations
 
 import asyncio
-import datetime
-import json
 import os
 import signal
 import subprocess
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import msgspec
 
-from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import LEASES
 from orchestrator.client.protocol import Request, Verb
-from orchestrator.cluster.early_listener import ADMIN_GROUPS, open_early_listener
 from orchestrator.controllers.framework.reconciler import list_busy_controllers
-from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.faults import FailWrite
 from orchestrator.embedding.forks.settling import find_pending_change
 from orchestrator.embedding.injection.active_faults import ClientCall
 from orchestrator.embedding.injection.client_faults import ClientWrite
-from orchestrator.embedding.kind_names import UnknownKind, kind_of_object
 from orchestrator.embedding.verbs import get_runtime
-from orchestrator.kubelet.runtime.behaviour import read_rule
-from orchestrator.pki import certificates
-from orchestrator.private_files import write_private_file
 from orchestrator.store.protocol import Watch
 from orchestrator.testing.explore import processes
 from orchestrator.testing.explore.clock import SkippingClock
 from orchestrator.testing.explore.masking import is_ignored
-from orchestrator.testing.explore.observation import Journal, StoreWatcher, build_server_type
+from orchestrator.testing.explore.observation import Journal, StoreWatcher
 from orchestrator.testing.explore.records import Difference, Perturbation, Plan, RunResult
 from orchestrator.testing.explore.reference import RANK_OPERATOR, Reference, compare_counts, compare_objects
-from orchestrator.testing.explore.scenario import Scenario, Step
+from orchestrator.testing.explore.scenario import ExploreError, Scenario, Step
+from orchestrator.testing.explore.testbed import Testbed, locate_object
 from orchestrator.testing.explore.upgrade import list_replaced_pods
 
-NODES = 3
-OPERATOR_USER = "podium-operator"
 TICK_SECONDS = 0.05
 SKIP_AFTER_SECONDS = 0.15
 """After this much silence, the clock skips to the next change of a pod. The operator thus reacts to each in turn."""
@@ -92,7 +81,7 @@ class Run:
         self._result = RunResult()
         self._journal = Journal(self._result, scenario.ignore)
         self._clock = SkippingClock()
-        self._user, self._groups = _identify_operator(scenario.service_account)
+        self._testbed = Testbed(scenario, folder)
         self._operator: subprocess.Popen[bytes] | None = None
         self._command: subprocess.Popen[bytes] | None = None
         """The shell command of the current step, while it runs."""
@@ -109,12 +98,12 @@ class Run:
         try:
             await self._start_cluster()
             await self._play_steps()
-        except RunEnded as ended:
+        except (RunEnded, ExploreError) as ended:
             self._result.problem = str(ended)
         if self._journal.refusals:
             self._result.problem = ""
             self._result.differences = [
-                Difference(RANK_OPERATOR, "rbac", permission, f"no RBAC rule lets {self._user} {permission}")
+                Difference(RANK_OPERATOR, "rbac", permission, f"no RBAC rule lets {self._testbed.user} {permission}")
                 for permission in self._journal.refusals
             ]
         self._result.differences.sort()
@@ -122,19 +111,9 @@ class Run:
         return self._result
 
     async def _start_cluster(self) -> None:
-        listener = open_early_listener(self._folder)
-        authority = certificates.CertKeyPair.load(self._folder / "pki", "ca")
-        assert authority is not None
-        client = certificates.make_client_cert(authority, datetime.datetime.now(datetime.UTC), self._user, self._groups)
-        server = json.loads(listener.kubeconfig)["clusters"][0]["cluster"]["server"]
-        kubeconfig = json.dumps(certificates.build_kubeconfig(server, authority, client))
-        write_private_file(self._folder / "operator.kubeconfig", kubeconfig.encode())
-        write_private_file(self._folder / "admin.kubeconfig", listener.kubeconfig.encode())
-        rules = [read_rule(rule) for rule in self._scenario.behaviours]
-        self._cluster = Cluster(NODES, serve=listener, clock=self._clock, behaviours=rules, normal_events=False)
+        await self._testbed.start(self._journal, self._clock)
+        self._cluster = self._testbed.cluster
         runtime = get_runtime(self._cluster)
-        runtime.http_server_type = build_server_type(self._journal, self._user)
-        await self._cluster.__aenter__()
         runtime.links.clients.observe_write = self._observe_write
         watcher = await runtime.system.spawn(StoreWatcher, self._journal, name="explore")
         await runtime.store.ask(Watch(watcher, previous=True, credit=UNLIMITED_FRAMES))
@@ -148,10 +127,10 @@ class Run:
             await self._begin_action(step)
             await self._wait_until(lambda: self._command is None)
         await self._wait_for_silence(SKIP_AFTER_SECONDS)
-        await self._check_service_account()
+        await self._testbed.finish_setup()
         self._journal.begin_step()
         is_upgrade = plan.perturbation is Perturbation.UPGRADE
-        self._start_operator(["sh", "-c", scenario.upgrade_from] if is_upgrade else scenario.command)
+        await self._start_operator(["sh", "-c", scenario.upgrade_from] if is_upgrade else scenario.command)
         await self._wait_for_silence(BRIEF_SECONDS if self._reference else REACTION_SECONDS)
         self._result.first_watches = set(self._journal.watches)
         for number, step in enumerate(scenario.steps, 1):
@@ -173,10 +152,12 @@ class Run:
         plan, faults = self._plan, self._cluster.faults
         if (write := plan.write) is not None:
             await faults.do(
-                FailWrite(EFFECTS[plan.perturbation], self._user, write.verb, write.path, write.fields, plan.nth)
+                FailWrite(
+                    EFFECTS[plan.perturbation], self._testbed.user, write.verb, write.path, write.fields, plan.nth
+                )
             )
         elif plan.perturbation is Perturbation.SLOW_WATCH:
-            await faults.hold_watch(plan.resource, self._user)
+            await faults.hold_watch(plan.resource, self._testbed.user)
         await self._begin_action(step)
         if plan.perturbation is Perturbation.OLD_LIST:
             await self._finish_step(BRIEF_SECONDS)
@@ -201,9 +182,9 @@ class Run:
         if not revision:
             raise RunEnded
         await self._stop_operator()
-        await self._cluster.faults.old_list(plan.resource, revision, self._user)
-        await self._cluster.faults.hold_watch(plan.resource, self._user)
-        self._start_operator(self._scenario.command)
+        await self._cluster.faults.old_list(plan.resource, revision, self._testbed.user)
+        await self._cluster.faults.hold_watch(plan.resource, self._testbed.user)
+        await self._start_operator(self._scenario.command)
 
     async def _miss_step(self, step: Step, *, is_last: bool) -> None:
         await self._stop_operator()
@@ -216,7 +197,7 @@ class Run:
         self._result.is_skipped = False
         if is_last:
             self._result.is_triggered = True
-            self._start_operator(self._scenario.command)
+            await self._start_operator(self._scenario.command)
             await self._finish_step(REACTION_SECONDS)
 
     async def _upgrade_operator(self) -> None:
@@ -224,7 +205,7 @@ class Run:
         before = {obj["metadata"]["uid"]: obj for obj in journal.objects.values()}
         await self._stop_operator()
         self._result.is_triggered = True
-        self._start_operator(self._scenario.command)
+        await self._start_operator(self._scenario.command)
         await self._finish_step(REACTION_SECONDS)
         after = {obj["metadata"]["uid"]: obj for obj in journal.objects.values()}
         self._result.differences = self._drop_ignored(list(list_replaced_pods(before, after, journal.masker)))
@@ -238,15 +219,7 @@ class Run:
 
     async def _begin_action(self, step: Step) -> None:
         self._reset_silence()
-        try:
-            if step.action == "run":
-                self._command = self._start_process(["sh", "-c", step.source], "admin")
-            elif step.action == "apply":
-                await self._cluster.apply(step.objects)
-            for obj in step.objects if step.action == "delete" else ():
-                await self._cluster.delete(**_locate_object(obj))
-        except (StatusError, UnknownKind) as error:
-            raise RunEnded(f"cannot {step.action} {step.source}: {error}") from error
+        self._command = await self._testbed.begin_step(step)
 
     async def _finish_step(self, silence: float) -> None:
         """Wait for the end of the step. Raises ``RunEnded`` if it differs from the good runs."""
@@ -278,14 +251,9 @@ class Run:
 
     async def _check_deletion(self, step: Step) -> None:
         for obj in step.objects:
-            if (remaining := await self._cluster.find(**_locate_object(obj))) is not None:
+            if (remaining := await self._cluster.find(**locate_object(obj))) is not None:
                 finalizers = ", ".join(remaining["metadata"].get("finalizers", ()))
                 raise RunEnded(f"{self._journal.masker.format_title(obj)} stays after its deletion, for {finalizers}")
-
-    async def _check_service_account(self) -> None:
-        namespace, _, name = self._scenario.service_account.rpartition("/")
-        if name and await self._cluster.find("serviceaccount", name, namespace=namespace) is None:
-            raise RunEnded(f"the setup has no ServiceAccount {name} in the namespace {namespace or 'default'}")
 
     # Waiting
 
@@ -357,16 +325,9 @@ class Run:
 
     # Processes
 
-    def _start_process(self, command: list[str], role: str) -> subprocess.Popen[bytes]:
-        kubeconfig, log = self._folder / f"{role}.kubeconfig", self._folder / f"{role}.log"
-        try:
-            return processes.start_process(command, self._scenario.folder, kubeconfig, log)
-        except OSError as error:
-            raise RunEnded(f"cannot run {command[0]}: {error.strerror}") from error
-
-    def _start_operator(self, command: list[str]) -> None:
+    async def _start_operator(self, command: list[str]) -> None:
         self._journal.watches, self._journal.has_requests = set(), False
-        self._operator, self._is_starting = self._start_process(command, "operator"), True
+        self._operator, self._is_starting = await self._testbed.start_operator(command), True
         self._reset_silence()
 
     def _check_start(self) -> None:
@@ -381,8 +342,8 @@ class Run:
 
     async def _stop_operator(self) -> None:
         """Kill the operator, and remove its locks, so that its successor need not wait for them to expire."""
-        if self._operator is not None and self._operator.returncode is None:
-            processes.kill_process(self._operator)
+        if self._operator is not None:
+            await self._testbed.stop_operator(self._operator)
         self._operator = None
         await self._cluster.faults.heal()
         while self._journal.open_requests:  # noqa: ASYNC110
@@ -390,7 +351,7 @@ class Run:
         await self._cluster.client.batch([Request(Verb.DELETE, lock) for lock in self._journal.locks])
 
     def _observe_write(self, call: ClientCall, write: ClientWrite, effect: str) -> None:
-        if call.user == self._user:
+        if call.user == self._testbed.user:
             self._journal.record_write(write, effect)
             self._result.is_triggered |= bool(effect)
         if effect:
@@ -404,7 +365,7 @@ class Run:
         if self._has_crashed:
             self._has_crashed = False
             await self._stop_operator()
-            self._start_operator(self._scenario.command)
+            await self._start_operator(self._scenario.command)
         if self._operator is not None and (code := self._operator.poll()) is not None:
             self._report_exit(code)
         if self._command is not None and (code := self._command.poll()) is not None:
@@ -424,18 +385,3 @@ class Run:
 
     def _format_output(self, role: str) -> str:
         return processes.format_last_lines(processes.read_output(self._folder / f"{role}.log"))
-
-
-def _identify_operator(service_account: str) -> tuple[str, tuple[str, ...]]:
-    if not service_account:
-        return OPERATOR_USER, ADMIN_GROUPS
-    namespace, _, name = service_account.rpartition("/")
-    group = f"system:serviceaccounts:{namespace or 'default'}"
-    return f"system:serviceaccount:{namespace or 'default'}:{name}", ("system:serviceaccounts", group)
-
-
-def _locate_object(obj: dict[str, Any]) -> dict[str, Any]:
-    """The arguments by which a verb of the cluster finds the object of a manifest."""
-    kind, group = obj["kind"].lower(), obj["apiVersion"].rpartition("/")[0]
-    what = kind if kind_of_object(obj) else f"{kind}.{group}"
-    return {"what": what, "name": obj["metadata"]["name"], "namespace": obj["metadata"].get("namespace", "")}
