@@ -117,8 +117,9 @@ class Outage(Ask[bool], wire_name="orchestrator.embedding.faults.Outage"):
 class FailWrite(Ask[bool], wire_name="orchestrator.embedding.faults.FailWrite"):
     """Fail one write of an HTTPS client: the ``nth`` that matches and changes something, including all ``fields``.
 
-    ``effect`` is "withhold" (apply it, and do not respond until ``Heal``), "lose" (apply it, and respond with 504) or
-    "reject" (409 if it has a resource version, else 500). The path of a create ends with the object's name.
+    ``effect`` is "withhold" (apply it, and do not respond until ``Heal``), "lose" (apply it, and respond with 504),
+    "delay" (apply it, and respond a second after its watch event) or "reject" (409 if it has a resource version, else
+    500). The path of a create ends with the object's name.
     """
 
     effect: str

@@ -274,7 +274,15 @@ class EmbeddedServer(HttpServer):
         DECODED_REQUEST.set(call.request)
         clock = None if IS_GUEST_REQUEST.get() else LoopClock()
         links, client_call = self._links, describe_call(request, call.identity, clock)
-        send = partial(super().call_api_server, request, seconds=seconds)
+        call_server, has_faults = super().call_api_server, not links.is_healthy
+
+        async def send(message: ApiRequest) -> Response:
+            try:
+                return await call_server(request, message, seconds)
+            finally:
+                if has_faults:  # A fault that holds back the response must not hold back the watch events.
+                    self._state.pending_writes.release(request)
+
         return await links.call_with_faults(client_call, lambda: links.clients.perform(client_call, call, send))
 
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:

@@ -19,6 +19,7 @@ from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.limits.slow_readers import SEND_TURN_SECONDS
 from orchestrator.apiserver.http.limits.turns import TimedTurn
 from orchestrator.apiserver.http.paths import ResourcePath, parse_resource_path
+from orchestrator.apiserver.http.pending_writes import PendingWrites
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.client.protocol import Identity
 
@@ -38,6 +39,7 @@ class ServerState:
     config: ServerConfig
     definitions: CatalogReplica
     offloader: Offloader
+    pending_writes: PendingWrites
 
 
 @dataclass(slots=True)

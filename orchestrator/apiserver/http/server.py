@@ -72,6 +72,7 @@ from orchestrator.apiserver.http.nonresource import (
     wants_indented_json,
 )
 from orchestrator.apiserver.http.paths import ResourcePath
+from orchestrator.apiserver.http.pending_writes import ORDERED_VERBS, PendingWrites
 from orchestrator.apiserver.http.query import default_manager, parse_boolean, parse_query_options
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
@@ -177,7 +178,7 @@ class HttpServer(Actor):
         self._definitions = CatalogReplica(self.context, self._api, self._local_reads, schema)
         self._streams = self._definitions.streams
         self._offloader = Offloader(self.context.clock)
-        self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader)
+        self._state = ServerState(self, self._api, self._config, self._definitions, self._offloader, PendingWrites())
         self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
@@ -269,10 +270,13 @@ class HttpServer(Actor):
             if isinstance(response, web.Response) and _has_large_body(response) and request.method != "HEAD":
                 user = "" if exchange.identity is None else exchange.identity.user
                 exchange.begin_sending()
+                self._state.pending_writes.release(request)
                 return await self._slow_readers.send_large_response(request, user, response)
             return response
         finally:
             exchange.end_turn()
+            if request.method != "GET":
+                self._state.pending_writes.release(request)
 
     def _generate_audit_id(self) -> str:
         text = f"{self.context.random.getrandbits(128):032x}"
@@ -356,6 +360,8 @@ class HttpServer(Actor):
         reader = self._local_reads.reader
         if reader is not None and (local_response := reader.serve_nowait(call)) is not None:
             return local_response
+        if call.request.verb in ORDERED_VERBS:
+            self._state.pending_writes.add(request, call.request)
         response: Response = await self._api.ask(call, seconds)
         return response
 

@@ -79,6 +79,7 @@ async def stream_watch(
                 options.timeout_seconds or WATCH_SECONDS * (1 + context.random.random()),
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
                 end_initial_events,
+                exchange.server.pending_writes,
             )
 
             async def write_events(stream: Stream) -> None:

@@ -7,6 +7,7 @@ therefore delays only its own watch.
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import Any
@@ -24,6 +25,7 @@ from orchestrator.apiserver.http.encoding.responses import ResponseFormat
 from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
 from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, MonitoredStream
 from orchestrator.apiserver.http.limits.watch_credit import WatchCreditControl
+from orchestrator.apiserver.http.pending_writes import PendingWrites
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response
 from orchestrator.store.protocol import (
@@ -52,17 +54,25 @@ class FinishWatch(msgspec.Struct, frozen=True):
 class FrameQueue(asyncio.Queue[Any]):
     """The frames of a watch that wait for the client."""
 
-    queued_bytes = 0
+    def __init__(self) -> None:
+        super().__init__()
+        self.queued_bytes = 0
+        self.arrived_at = 0.0
+        """When the changes that were taken last had arrived, in the time of the event loop."""
+        self._arrivals: deque[float] = deque()
+        self._read_time = asyncio.get_running_loop().time
 
     def put_nowait(self, item: Any) -> None:
         super().put_nowait(item)
         if isinstance(item, Changes):
             self.queued_bytes += len(item.encoded)
+            self._arrivals.append(self._read_time())
 
     def get_nowait(self) -> Any:  # ``get`` calls this method too.
         frame = super().get_nowait()
         if isinstance(frame, Changes):
             self.queued_bytes -= len(frame.encoded)
+            self.arrived_at = self._arrivals.popleft()
         return frame
 
 
@@ -185,6 +195,7 @@ class WatchWriter:
     timeout_seconds: float
     clock: Any
     on_initial_events_sent: Callable[[], None]
+    pending_writes: PendingWrites
     _current_bytes: int | None = None
     """The size of the frame or of the initial objects that are being written; None if not computed yet."""
 
@@ -248,6 +259,7 @@ class WatchWriter:
     async def _write_frame(self, stream: MonitoredStream, credit: WatchCreditControl, frame: Changes) -> None:
         self._current_bytes = 2 * len(frame.encoded)  # The decoded events are a copy.
         await credit.begin_frame(len(frame.encoded), self.frames.qsize())
+        await self.pending_writes.wait_for_responses(self.encoder.resource.plural, frame, self.frames.arrived_at)
         async for data in self.encoder.encode_events(frame.events):
             await stream.write(data)
         credit.end_turn()

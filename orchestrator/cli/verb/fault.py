@@ -24,7 +24,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "fault",
         help="drop SHARE · delay SECONDS · refuse CODE · time-out SECONDS · outage SECONDS · cut-watches [RESOURCE] · "
-        "fail-write withhold|lose|reject · hold-watch RESOURCE · old-list RESOURCE REVISION · "
+        "fail-write withhold|lose|delay|reject · hold-watch RESOURCE · old-list RESOURCE REVISION · "
         "kill NODE|ACTOR · power-off NODE · revive NODE · partition NODE... · slow-disk SECONDS · "
         "fail-pull IMAGE · clock-skew NODE SECONDS · heal",
     )

@@ -12,6 +12,7 @@ from urllib.parse import unquote
 import msgspec
 from msgspec.structs import replace
 
+from actors import Clock
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.errors import TransportError
@@ -23,6 +24,8 @@ from orchestrator.embedding.injection.active_faults import READ_VERBS, ActiveFau
 FIELD_DEPTH = 3
 """Changed fields are named down to this depth, as in ``metadata.labels.app``."""
 BOOKKEEPING_FIELDS = ("metadata.resourceVersion", "metadata.generation", "metadata.managedFields")
+RESPONSE_DELAY_SECONDS = 1.0
+"""How long the effect "delay" holds back a response: enough for a client to handle the write's watch event."""
 Send = Callable[[ApiRequest], Awaitable[Response]]
 
 
@@ -39,8 +42,9 @@ class ClientFaults:
     """Applies these faults to requests. ``touch`` gives an object a new resource version."""
 
     def __init__(
-        self, faults: ActiveFaults, counts: Counter[str], touch: Callable[[Target], Awaitable[object]]
+        self, faults: ActiveFaults, counts: Counter[str], touch: Callable[[Target], Awaitable[object]], clock: Clock
     ) -> None:
+        self._clock = clock
         self._faults = faults
         self._counts = counts
         self._touch = touch
@@ -107,7 +111,10 @@ class ClientFaults:
             write = _describe_write(request.verb, target, before.decode() if before else None, response)
         if write is not None and self.observe_write is not None:
             self.observe_write(call, write, effect)
-        if effect:
+        if effect == "delay":
+            self._counts["response delayed"] += 1
+            await (call.clock or self._clock).sleep(RESPONSE_DELAY_SECONDS)
+        elif effect:
             await self._fail_write(effect, target, is_conditional=bool(metadata.get("resourceVersion") and before))
         return response
 

@@ -12,7 +12,7 @@ METHODS = ("post", "put", "head", "options")
 """Requests for other paths than those of resources have their HTTP method as verb."""
 RANGES = {"share": (0, 1), "seconds": (0, math.inf), "times": (0, math.inf), "retry_after": (0, math.inf)}
 RANGES |= {"nth": (1, math.inf), "revision": (1, math.inf)}
-WRITE_EFFECTS = ("withhold", "lose", "reject")
+WRITE_EFFECTS = ("withhold", "lose", "reject", "delay")
 
 
 def validate_fault(fault: Fault) -> None:

@@ -130,8 +130,9 @@ class Faults:
     ) -> None:
         """Fail the ``nth`` matching write of an HTTPS client that changes something, including all ``fields``.
 
-        ``effect`` is "withhold" (apply it, and do not respond until ``heal``), "lose" (apply it, and respond with 504)
-        or "reject" (409 if it has a resource version, else 500). ``fields`` is as ``spec.replicas,metadata.labels``.
+        ``effect`` is "withhold" (apply it, and do not respond until ``heal``), "lose" (apply it, and respond with 504),
+        "delay" (apply it, and respond a second after its watch event) or "reject" (409 if it has a resource version,
+        else 500). ``fields`` is as ``spec.replicas,metadata.labels``.
         """
         await self.do(faults.FailWrite(effect, who, verb, path, tuple(filter(None, fields.split(","))), nth))
 

@@ -73,7 +73,7 @@ class SimulatedLinks:
         self.counts = counts
         self.faults = ActiveFaults(report_unmatched)
         """The injected faults that affect requests."""
-        self.clients = ClientFaults(self.faults, counts, touch)
+        self.clients = ClientFaults(self.faults, counts, touch, clock)
         self.lags: dict[str, float] = {}
         self.ambushes: dict[str, str] = {}
         """By user: the path of the actor to kill after its next write."""

@@ -1,0 +1,90 @@
+"""Lets the response to a write go out before the watch events of that write.
+
+Kubernetes promises neither order. Without this module the event would always win, because it passes fewer actors, and a
+client with a rare race would lose that race every time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from functools import cached_property
+
+import msgspec
+
+from orchestrator.apiserver.keys import object_key
+from orchestrator.client.protocol import Request, Verb
+from orchestrator.store.protocol import Changes
+
+HOLD_SECONDS = 0.25
+"""The longest wait of an event. The pending write may be a later write of the object, which a slow webhook holds up."""
+ORDERED_VERBS = frozenset((Verb.CREATE, Verb.UPDATE, Verb.PATCH, Verb.DELETE))
+GENERATED_PREFIX_LENGTH = 58
+"""A generated name keeps this many characters of ``generateName``."""
+
+
+class _Names(msgspec.Struct, rename="camel"):
+    name: str | None = None
+    generate_name: str | None = None
+
+
+class _NewObject(msgspec.Struct):
+    metadata: _Names
+
+
+class PendingWrite:
+    """A write whose response has not been queued. ``started_at`` is a time of the event loop."""
+
+    def __init__(self, request: Request) -> None:
+        loop = asyncio.get_running_loop()
+        self.request = request
+        self.started_at = loop.time()
+        self.responded: asyncio.Future[None] = loop.create_future()
+
+    def may_change(self, keys: set[str]) -> bool:
+        own_key, is_prefix = self._key
+        return any(key.startswith(own_key) for key in keys) if is_prefix else own_key in keys
+
+    @cached_property
+    def _key(self) -> tuple[str, bool]:
+        """The object's key, and whether the server appends a generated suffix."""
+        target = self.request.target
+        names = _Names(target.name) if target.name else _decode_names(self.request.body)
+        name = names.name or (names.generate_name or "")[:GENERATED_PREFIX_LENGTH]
+        return object_key(target.group, target.resource, target.namespace, name), not names.name
+
+
+def _decode_names(body: bytes) -> _Names:
+    try:
+        return msgspec.msgpack.decode(body, type=_NewObject).metadata
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # The API server refuses such a body.
+        return _Names()
+
+
+class PendingWrites:
+    """The writes that one HTTP server has passed to the API server and has not answered."""
+
+    def __init__(self) -> None:
+        self._writes: dict[int, PendingWrite] = {}
+
+    def add(self, http_request: object, request: Request) -> None:
+        """Hold back the events of the object that ``request`` writes, until ``release``."""
+        self._writes[id(http_request)] = PendingWrite(request)
+
+    def release(self, http_request: object) -> None:
+        """The watches continue in the loop's next iteration. The caller queues its response before that, and no watch
+        waits for the writer's socket."""
+        if (write := self._writes.pop(id(http_request), None)) is not None:
+            write.responded.set_result(None)
+
+    async def wait_for_responses(self, resource: str, frame: Changes, arrived_at: float) -> None:
+        """Wait for the writes that may have caused the events of ``frame``."""
+        earlier = [
+            write
+            for write in self._writes.values()
+            if write.request.target.resource == resource and write.started_at <= arrived_at
+        ]
+        if not earlier:
+            return
+        keys = {event.value.key for event in frame.events}
+        if responses := [write.responded for write in earlier if write.may_change(keys)]:
+            await asyncio.wait(responses, timeout=max(arrived_at + HOLD_SECONDS - asyncio.get_running_loop().time(), 0))
