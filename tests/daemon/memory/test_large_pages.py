@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import ctypes
 import mmap
+import os
 import sys
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from orchestrator.daemon.memory import large_pages
 from orchestrator.daemon.memory.large_pages import (
     GROWTH_BYTES,
     LARGE_PAGE_BYTES,
-    MADV_COLLAPSE,
     MIN_BYTES,
     LargePages,
     resident_bytes,
@@ -24,9 +25,17 @@ PAGES = 24
 FILLED = bytes(range(256)) * (mmap.PAGESIZE // 256)
 
 
+def find_address(memory: mmap.mmap) -> int:
+    return ctypes.addressof(ctypes.c_char.from_buffer(memory))
+
+
 @pytest.fixture
-def memory() -> Iterator[mmap.mmap]:
+def memory(monkeypatch: pytest.MonkeyPatch) -> Iterator[mmap.mmap]:
+    """The only mapping that is merged, because the rest of the heap changes during a test."""
     with mmap.mmap(-1, PAGES * LARGE_PAGE_BYTES, mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS) as memory:
+        memory.madvise(mmap.MADV_DONTFORK)  # The kernel then keeps this mapping apart from its neighbours.
+        ranges = [span for span in large_pages._read_heap_ranges() if span[0] == find_address(memory)]
+        monkeypatch.setattr(large_pages, "_read_heap_ranges", lambda: ranges)
         yield memory
 
 
@@ -39,24 +48,21 @@ def merge_all(pages: LargePages) -> int:
 
 
 def read_large_page_bytes(address: int) -> int:
-    """The memory on large pages of the mapping at ``address``. The rest of the process changes during a test."""
+    """The memory on large pages of the mapping at ``address``."""
     mapping = ("\n" + Path("/proc/self/smaps").read_text()).partition(f"\n{address:x}-")[2]
     return int(mapping.partition("AnonHugePages:")[2].split()[0]) * 1024
 
 
 def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
-    memory.madvise(mmap.MADV_DONTFORK)  # The kernel then keeps this mapping apart from its neighbours.
-    address = ctypes.addressof(ctypes.c_char.from_buffer(memory))
-    pages = LargePages()
-    merge_all(pages)
+    pages, results = LargePages(), []
+    madvise = pages._libc.madvise
+    pages._libc.madvise = lambda *arguments: results.append(madvise(*arguments) and ctypes.get_errno())
     memory[:] = b"\1" * len(memory)
-    before = read_large_page_bytes(address)
     merged = merge_all(pages)
-    aligned = -(-address // LARGE_PAGE_BYTES) * LARGE_PAGE_BYTES
-    if pages._libc.madvise(aligned, LARGE_PAGE_BYTES, MADV_COLLAPSE) != 0:
-        pytest.skip("this kernel merges no pages")
     assert merged >= PAGES - 1
-    assert read_large_page_bytes(address) - before >= (PAGES - 1) * LARGE_PAGE_BYTES
+    if any(results):  # MADV_COLLAPSE is best effort: a page may be busy, or no large page may be free.
+        pytest.skip(f"the kernel did not merge all pages: {os.strerror(max(results))}")
+    assert read_large_page_bytes(find_address(memory)) >= merged * LARGE_PAGE_BYTES
 
 
 def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
