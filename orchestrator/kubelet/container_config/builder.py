@@ -22,7 +22,7 @@ from orchestrator.kubelet.container_config.environment import (
     referenced_files,
     referenced_objects,
 )
-from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, write_hosts
+from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, POD_HOSTS_FILE, write_hosts
 from orchestrator.kubelet.container_config.oom_score import oom_score
 from orchestrator.kubelet.container_config.resolver import ResolverConfig, parse_resolv_conf, pod_resolver_config
 from orchestrator.kubelet.container_config.sandbox import build_sandbox_config, read_shared_settings
@@ -268,7 +268,7 @@ class ConfigBuilder:
         config = build_sandbox_config(
             pod, spec, ResolverConfig(), attempt=0, cluster_domain=self._config.cluster_domain, handler=""
         )
-        file = self._volumes.pod_folder(pod.uid) / "etc-hosts"
+        file = self._volumes.pod_folder(pod.uid) / POD_HOSTS_FILE
         await asyncio.to_thread(write_hosts, file, config, ip, ipv6)
         return (Mount(str(file), str(HOSTS_PATH), relabel=Relabel.PRIVATE),)
 

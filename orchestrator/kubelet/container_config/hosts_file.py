@@ -8,6 +8,8 @@ from orchestrator.kubelet.container_config.hosts import format_hosts_file
 from orchestrator.kubelet.runtime.runtime import SandboxConfig
 
 HOSTS_PATH = Path("/etc/hosts")
+POD_HOSTS_FILE = "etc-hosts"
+"""The file in a pod's directory that the kubelet mounts at ``HOSTS_PATH``."""
 
 
 def write_hosts(file: Path, config: SandboxConfig, ip: str, ipv6: str = "") -> None:

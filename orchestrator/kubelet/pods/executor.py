@@ -50,6 +50,7 @@ from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS
 from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import (
     FindLogins,
+    MountReporter,
     RunState,
     Runtime,
     Sandbox,
@@ -295,6 +296,9 @@ class ActionExecutor:
                 return
             container_id = await self._runtime.create_container(pod_state.uid, config)
             self._reporter.normal(pod_state, "Created", "Container created", action.name)
+            if self._runtime.does_io and isinstance(self._runtime, MountReporter):
+                for text in self._runtime.list_container_warnings(container_id):
+                    self._reporter.warning(pod_state, "MountPathUnavailable", text, action.name)
             if self._post_start_hooks:
                 self._cancel_post_start_hooks(pod_state, [action.name])
             local_state = self._reset_for_attempt(pod_state, container, action.attempt)

@@ -367,6 +367,14 @@ class ResizableRuntime(Protocol):
 
 
 @runtime_checkable
+class MountReporter(Protocol):
+    """A runtime that cannot put every volume at its ``mountPath``."""
+
+    def list_container_warnings(self, container_id: str) -> list[str]:
+        """Where the files of a container that was just created differ from its spec."""
+
+
+@runtime_checkable
 class ImageUnpacker(Protocol):
     """A runtime that can write the files of an image to a directory of the node, for image volumes."""
 

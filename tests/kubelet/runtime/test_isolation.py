@@ -6,23 +6,14 @@ import os
 import socket
 import subprocess
 import sys
-import tempfile
-from collections.abc import AsyncIterator, Iterator
-from functools import cache
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import pytest
 
 from orchestrator.kubelet.mountinfo import find_aliases
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.process.images import ImagePrograms, Program
-from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport, detect_kernel_support
-from orchestrator.kubelet.runtime.process.isolation.landlock import RESOLVE_UNIX_ABI, SCOPES_ABI
-from orchestrator.kubelet.runtime.process.isolation.policy import IsolationPolicy
-from orchestrator.kubelet.runtime.process.network import LoopbackNetwork
-from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
+from orchestrator.kubelet.runtime.process.isolation.landlock import SCOPES_ABI
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
     LogOptions,
@@ -34,85 +25,29 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.volumes.atomic import PayloadFile, write_atomically
 from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
+from tests.kubelet.runtime.machine import (
+    FOREVER,
+    LANDLOCK,
+    NAMESPACES,
+    NOTHING,
+    OLDER_LANDLOCK,
+    Machine,
+    needs_root,
+    select_means,
+    with_any_means,
+    with_namespaces,
+)
 from tests.kubelet.runtime_conformance import (
     OTHER_UID,
     REAL_PROGRAM_GUARANTEES,
     UID,
     Guarantee,
-    RuntimeKit,
     read_log,
     run_container,
     wait_for_state,
 )
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
-
-FOREVER = ("sh", "-c", "exec sleep 600")
-NAMESPACES, LANDLOCK, OLDER_LANDLOCK, NOTHING = "namespaces", "landlock", "older landlock", "nothing"
-with_namespaces = pytest.mark.parametrize("means", [NAMESPACES])
-with_any_means = pytest.mark.parametrize("means", [NAMESPACES, LANDLOCK])
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can run containers as other users")
-detect_once = cache(detect_kernel_support)
-
-
-def select_means(means: str) -> KernelSupport:
-    """What the kernel offers, reduced to one means of confinement."""
-    kernel = detect_once()
-    if means == NOTHING:
-        return KernelSupport()
-    if not (kernel.namespaces if means == NAMESPACES else kernel.landlock_abi):
-        pytest.skip(f"this machine offers no {means}")
-    abi = min(kernel.landlock_abi, RESOLVE_UNIX_ABI - 1) if means == OLDER_LANDLOCK else kernel.landlock_abi
-    return kernel if means == NAMESPACES else KernelSupport(landlock_abi=abi)
-
-
-class Machine:
-    """A home directory with a data directory in it, and a runtime. File modes alone protect nothing here."""
-
-    def __init__(self, home: Path, kernel: KernelSupport) -> None:
-        self.home, self.data_dir, self.kernel = home, home / "data", kernel
-        self.data_dir.mkdir()
-        (self.data_dir / "ca.key").write_text("private key")
-        (home / "diary").write_text("dear diary")
-        self.kit = self.create_kit()
-
-    def create_kit(self) -> RuntimeKit:
-        images = ImagePrograms({"app": Program((str(self.home / "venv/bin/app"),))})
-        isolation = IsolationPolicy(self.kernel, (self.data_dir,))
-        runtime = ProcessRuntime(self.data_dir / "pods", images, LoopbackNetwork(os.getpid()), isolation)
-        return RuntimeKit(runtime, "podium/sh", shell=True, run_forever=FOREVER)
-
-    async def start_pod(self, uid: str = UID, *, pod: dict[str, Any] | None = None, **container: Any) -> str:
-        await self.kit.runtime.create_sandbox(SandboxConfig(uid, "default", "pod", 0, **(pod or {})))
-        return await run_container(self.kit, uid=uid, **container)
-
-    async def run_script(self, container_id: str, script: str) -> str:
-        """The standard output of an exec."""
-        result = await self.kit.runtime.exec(container_id, ["sh", "-c", f"exec 2>/dev/null; {script}"], 30)
-        return result.output.decode()
-
-    def create_volume(self, name: str) -> Path:
-        (self.data_dir / name).mkdir()
-        (self.data_dir / name).chmod(0o777)
-        return self.data_dir / name
-
-
-@pytest.fixture
-def home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    with tempfile.TemporaryDirectory(prefix="podium-home-") as folder:
-        os.chmod(folder, 0o755)
-        monkeypatch.setenv("HOME", folder)
-        yield Path(folder).resolve()
-
-
-@pytest.fixture
-async def machine(home: Path, means: str) -> AsyncIterator[Machine]:
-    machine = Machine(home, select_means(means))
-    await machine.kit.runtime.start(lambda uid: None)
-    yield machine
-    for pod in await machine.kit.runtime.pods():
-        await machine.kit.runtime.remove_pod(pod.uid)
-    await machine.kit.runtime.close()
 
 
 @with_namespaces

@@ -23,7 +23,7 @@ from orchestrator.private_files import create_private_directory
 
 SHIM_START_SECONDS = 10.0
 LOST_EXIT_CODE = 137
-START_ONLY_KEYS = ("argv", "env", "namespaces", "landlock")
+START_ONLY_KEYS = ("argv", "env", "namespaces", "landlock", "warnings")
 """The parts of a process specification that only the shim keeps, in memory, once the container has started."""
 
 

@@ -3,7 +3,8 @@
 Pods survive the daemon. Their state is in ``root/<pod uid>/``: ``pod.json``, the shim's socket and lock, and for each
 container ``<name>.<attempt>/`` with ``container.json``, ``log``, ``state`` and ``root/``. Programs see the part of
 the machine's file system that ``isolation`` allows. Volumes are mounts or symbolic links below the container's
-``root/``, which is the default working directory and the value of ``PODIUM_ROOT``.
+``root/``, which is the default working directory and the value of ``PODIUM_ROOT``. In a mount namespace, volumes are
+also at their ``mountPath``.
 """
 
 from __future__ import annotations
@@ -319,6 +320,9 @@ class ProcessRuntime:
             raise RuntimeFailure("CreateContainerError", str(failure)) from failure
         pod.containers[key] = stored
         return key
+
+    def list_container_warnings(self, container_id: str) -> list[str]:
+        return list(self._find_container(container_id)[1].spec.get("warnings", ()))
 
     async def start_container(self, container_id: str) -> str | None:
         pod, stored = self._find_container(container_id)

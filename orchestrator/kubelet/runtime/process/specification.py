@@ -37,7 +37,10 @@ def prepare_container(
     """Create the container's directory ``folder``, and return the specification of its process. Raises ``OSError``."""
     folder, kernel = folder.resolve(), isolation.kernel
     config = msgspec.structs.replace(
-        config, mounts=normalize_mounts(config.mounts), working_dir=config.working_dir or program.working_dir
+        config,
+        mounts=normalize_mounts(config.mounts),
+        working_dir=config.working_dir or program.working_dir,
+        termination_message_path=normalize_container_path(config.termination_message_path),
     )
     mounted_by_script = bool(config.user) and own_network and not kernel.namespaces
     mounted = kernel.namespaces or mounted_by_script
@@ -47,9 +50,12 @@ def prepare_container(
     volume_paths = [path for mount in config.mounts for path in (mount.source, mount.target)]
     # Landlock cannot give a container a /tmp of its own.
     temporary_folder = {"TMPDIR": str(folder / "tmp")} if kernel.confines_pods and not mounted else {}
+    argv = program.build_argv(config.command, config.args)
+    env = _build_default_environment(pod, root, program) | temporary_folder | program.env | dict(config.env)
+    config = msgspec.structs.replace(config, command=tuple(argv), args=(), env=tuple(env.items()))
     return {
-        "argv": program.build_argv(config.command, config.args),
-        "env": _build_default_environment(pod, root) | temporary_folder | program.env | dict(config.env),
+        "argv": argv,
+        "env": env,
         "cwd": f"{root}{normalize_container_path(config.working_dir)}".removesuffix("/"),
         "log": str(folder / "log"),
         "mounts": [str(root), str(files), *volume_paths] if mounted_by_script else [],
@@ -59,9 +65,16 @@ def prepare_container(
     }
 
 
-def _build_default_environment(pod: StoredPod, root: Path) -> dict[str, str]:
+def _build_search_path(program: Program) -> str:
+    """If an image's program is in a virtual environment, a ``command`` such as ``python`` is found there first."""
+    folder, search_path = Path(program.argv[0]).parent, os.environ.get("PATH", DEFAULT_PATH)
+    is_in_environment = folder.is_absolute() and os.path.exists(folder.parent / "pyvenv.cfg")
+    return f"{folder}:{search_path}" if is_in_environment else search_path
+
+
+def _build_default_environment(pod: StoredPod, root: Path, program: Program) -> dict[str, str]:
     return {
-        "PATH": os.environ.get("PATH", DEFAULT_PATH),
+        "PATH": _build_search_path(program),
         "HOME": str(root),
         "HOSTNAME": pod.config.kernel_hostname,
         "POD_IP": pod.sandbox.ip,

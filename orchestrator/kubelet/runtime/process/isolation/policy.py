@@ -7,29 +7,34 @@ directories, cannot change them, and does not run as a user of the machine if th
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Sequence
+import re
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from orchestrator.kubelet.container_config.hosts_file import HOSTS_PATH, POD_HOSTS_FILE
 from orchestrator.kubelet.mountinfo import find_aliases, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation import landlock
 from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
-from orchestrator.kubelet.runtime.process.isolation.program_files import find_program_files
+from orchestrator.kubelet.runtime.process.isolation.mount_paths import MountPathPlanner, describe_misplaced_volumes
+from orchestrator.kubelet.runtime.process.isolation.program_files import find_code_files, find_program_files
 from orchestrator.kubelet.runtime.process.isolation.view import (
     TEMPORARY_FOLDERS,
+    TERMINATION_LOG,
     ContainerView,
     list_home_folders,
     plan_landlock_rules,
     plan_mounts,
 )
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, PidNamespaceMode, SandboxConfig
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, PidNamespaceMode, SandboxConfig
 
 FIRST_MAPPED_ID = 0x7000_0000
 """The machine's ID for root in a strictly confined container. It lies above the usual ranges of ``/etc/subuid``."""
 MAPPED_IDS = 65536
+ABSOLUTE_PATH = re.compile(r"/[\w./@+-]+")
 
 
 class IsolationPolicy(msgspec.Struct, frozen=True):
@@ -59,18 +64,29 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
     def plan_container(
         self, pod: SandboxConfig, container: ContainerConfig, *, program: Sequence[str], folder: Path, root: Path
     ) -> dict[str, Any]:
-        """The entries of a process specification that confine the container. Blocking."""
+        """The entries of a process specification that confine the container, and ``warnings`` about its volumes.
+
+        ``container`` has the complete command and environment, and ``program`` is that of its image. Blocking.
+        """
+        # The view has the pod's /etc/hosts if the pod has its own network. Other pods need the machine's names.
+        volumes = [mount for mount in container.mounts if not _is_generated_hosts_file(mount)]
+        warnings = [describe_misplaced_volumes(volumes, "this machine permits no mount namespaces")] if volumes else []
         if not self.kernel.confines_pods:
-            return {}
+            return {"warnings": warnings}
         strict = pod.strict and not container.privileged
         view = self._build_view(pod, container, program, folder.resolve(), root)
         if not self.kernel.namespaces:
             deny_sockets = strict and self.kernel.landlock_abi < landlock.RESOLVE_UNIX_ABI
-            rules = plan_landlock_rules(view)
-            return {"landlock": {"rules": rules, "abi": self.kernel.landlock_abi, "deny_sockets": deny_sockets}}
+            plan = {"rules": plan_landlock_rules(view), "abi": self.kernel.landlock_abi, "deny_sockets": deny_sockets}
+            return {"landlock": plan, "warnings": warnings}
         own_ids = (container.user, container.group, *container.supplemental_groups)
         id_map = format_id_map(own_ids) if strict and self.kernel.root else ""
-        return {"namespaces": {"staging": str(view.folder / "mnt"), "steps": plan_mounts(view), "id_map": id_map}}
+        planner = _create_planner(view, (program, container.command or program), dict(container.env))
+        steps = planner.plan([*volumes, *_list_message_mounts(view, container.termination_message_path)])
+        if strict:
+            steps.append(("seal", "/", {}))
+        plan = {"staging": str(view.folder / "mnt"), "steps": steps, "id_map": id_map}
+        return {"namespaces": plan, "warnings": planner.warnings}
 
     def _build_view(
         self, pod: SandboxConfig, container: ContainerConfig, program: Sequence[str], folder: Path, root: Path
@@ -97,6 +113,24 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
 
 
 NO_ISOLATION = IsolationPolicy()
+
+
+def _is_generated_hosts_file(mount: Mount) -> bool:
+    return (Path(mount.source).name, Path(mount.target)) == (POD_HOSTS_FILE, HOSTS_PATH)
+
+
+def _create_planner(view: ContainerView, commands: Sequence[Sequence[str]], env: Mapping[str, str]) -> MountPathPlanner:
+    program_paths = {path for argv in commands for path in find_code_files(argv, env.get("PATH", os.defpath))}
+    texts = [*env.values(), *(word for argv in commands for word in argv)]
+    named_paths = {Path(os.path.normpath(path)) for text in texts for path in (text, *ABSOLUTE_PATH.findall(text))}
+    return MountPathPlanner(view, plan_mounts(view), program_paths=program_paths, named_paths=named_paths)
+
+
+def _list_message_mounts(view: ContainerView, path: str) -> list[Mount]:
+    """The mount for a ``terminationMessagePath`` that is neither the default nor in a volume."""
+    if path == TERMINATION_LOG or any(Path(path).is_relative_to(volume.target) for volume in view.volumes):
+        return []
+    return [Mount(f"{view.folder}/root{path}", path)]
 
 
 def format_id_map(own_ids: Iterable[int | None]) -> str:

@@ -1,6 +1,6 @@
 """Finds the files that the program of an image needs, so that a container sees them even in a hidden directory.
 
-Blocking. Only the administrator's ``images`` are examined, never the command of a pod.
+Blocking. Only the administrator's ``images`` make files visible, never the command of a pod.
 """
 
 from __future__ import annotations
@@ -32,6 +32,13 @@ def find_program_files(argv: Sequence[str], private_folders: Collection[Path]) -
         if path.is_absolute():
             paths |= {path, path.parent} if path.suffix in SCRIPT_SUFFIXES else {path}
     return {path for path in paths if os.path.exists(path) and not is_private(path)}
+
+
+def find_code_files(argv: Sequence[str], search_path: str) -> set[Path]:
+    """The executable of ``argv`` with its installation, and the scripts among the arguments, but no data files."""
+    paths = set(_find_executable_files(which(argv[0], path=search_path) or "", (), MAX_INDIRECTIONS))
+    paths |= {Path(word) for word in argv if word.startswith("/") and word.endswith((*SCRIPT_SUFFIXES, ".sh", ".jar"))}
+    return {path for path in paths if os.path.exists(path)}
 
 
 def _find_executable_files(name: str, private_folders: Collection[Path], indirections: int) -> Iterator[Path]:
@@ -71,6 +78,8 @@ def _read_base_interpreters(prefix: Path) -> list[str]:
 
 
 def _read_lines(file: Path, max_bytes: int = 65536) -> list[str]:
+    if not os.path.isfile(file):
+        return []  # A pipe would block.
     try:
         with file.open("rb") as stream:
             return os.fsdecode(stream.read(max_bytes)).splitlines()

@@ -74,7 +74,11 @@ class RootBuilder:
         if map_ids and self._user_namespace is not None:
             _map_owners(tree, self._user_namespace)
         target_fd = open_beneath(self._root, target, DIRECTORY if stat.S_ISDIR(os.fstat(tree).st_mode) else FILE)
-        syscalls.attach_tree(tree, target_fd)
+        try:
+            syscalls.attach_tree(tree, target_fd)
+        except FileNotFoundError:  # The source has just been deleted, as happens in /tmp.
+            if not optional:
+                raise
         for descriptor in (source_fd, tree, target_fd):
             os.close(descriptor)
 

@@ -80,20 +80,20 @@ def list_home_folders() -> set[Path]:
 
 
 def plan_mounts(view: ContainerView) -> list[Step]:
-    """The steps that build the root directory of a container."""
+    """The steps that build the root directory of a container, with its volumes below ``PODIUM_ROOT``."""
     steps = [*_plan_machine_folders(view), *_plan_proc(view), *_plan_dev(view)]
     if view.strict:
-        steps += [_bind(view.folder / "tmp", target) for target in TEMPORARY_FOLDERS]
+        steps += [plan_bind(view.folder / "tmp", target) for target in TEMPORARY_FOLDERS]
     steps += [("hide", str(path), {}) for path in sorted(view.hidden)]
     for path in view.list_extra_program_files():
         source = path.resolve()
-        steps.append(_bind(source, path, read_only=view.strict, map_ids=True, optional=True))
+        steps.append(plan_bind(source, path, read_only=view.strict, map_ids=True, optional=True))
         covered = (hidden for hidden in sorted(view.hidden) if hidden.is_relative_to(source))
         steps += [("hide", str(path / hidden.relative_to(source)), {}) for hidden in covered]
-    steps.append(_bind(view.folder / "root", view.root, map_ids=True))
+    steps.append(plan_bind(view.folder / "root", view.root, map_ids=True))
     for volume in view.volumes:
-        steps.append(_bind(volume.source, f"{view.root}{volume.target}", read_only=volume.read_only, map_ids=True))
-    return [*steps, ("seal", "/", {})] if view.strict else steps
+        steps.append(plan_bind(volume.source, f"{view.root}{volume.target}", read_only=volume.read_only, map_ids=True))
+    return steps
 
 
 def _plan_machine_folders(view: ContainerView) -> Iterator[Step]:
@@ -103,7 +103,7 @@ def _plan_machine_folders(view: ContainerView) -> Iterator[Step]:
         else:
             yield _mirror_entry(folder, read_only=view.strict or (folder.name == "sys" and not view.privileged))
     if not RESOLV_CONF.resolve().is_relative_to("/etc") and not (view.strict or view.etc_files):
-        yield _bind(_find_resolver_source(), _find_resolver_source(), read_only=True, optional=True)
+        yield plan_bind(_find_resolver_source(), _find_resolver_source(), read_only=True, optional=True)
 
 
 def _plan_etc(view: ContainerView) -> Iterator[Step]:
@@ -116,7 +116,7 @@ def _plan_etc(view: ContainerView) -> Iterator[Step]:
         if entry.name not in replacements:
             yield _mirror_entry(entry, read_only=view.strict)
     for name, source in replacements.items():
-        yield _bind(source, f"/etc/{name}", read_only=view.strict, optional=True)
+        yield plan_bind(source, f"/etc/{name}", read_only=view.strict, optional=True)
 
 
 def _find_resolver_source() -> Path:
@@ -126,7 +126,7 @@ def _find_resolver_source() -> Path:
 
 
 def _plan_proc(view: ContainerView) -> Iterator[Step]:
-    yield _bind("/proc", "/proc") if view.host_pid else ("mount", "/proc", {"kind": "proc"})
+    yield plan_bind("/proc", "/proc") if view.host_pid else ("mount", "/proc", {"kind": "proc"})
     if not view.privileged:
         yield from (("protect", path, {}) for path in READ_ONLY_PROC)
         yield from (("hide", path, {}) for path in HIDDEN_PROC)
@@ -134,23 +134,23 @@ def _plan_proc(view: ContainerView) -> Iterator[Step]:
 
 def _plan_dev(view: ContainerView) -> Iterator[Step]:
     if view.privileged:
-        yield _bind("/dev", "/dev")
+        yield plan_bind("/dev", "/dev")
     else:
-        yield from (_bind(os.path.realpath(device), device, optional=True) for device in (*DEVICES, *view.devices))
+        yield from (plan_bind(os.path.realpath(device), device, optional=True) for device in (*DEVICES, *view.devices))
         yield from (("link", path, {"destination": destination}) for path, destination in DEVICE_LINKS.items())
         yield "link", TERMINATION_LOG, {"destination": f"{view.root}{TERMINATION_LOG}"}
         yield "mount", "/dev/pts", {"kind": "devpts", "options": "newinstance,ptmxmode=0666,mode=0620"}
     shared_memory = Path("/dev/shm").resolve() if view.host_ipc else view.folder.parent / SHARED_MEMORY_FOLDER
-    yield _bind(shared_memory, "/dev/shm")
+    yield plan_bind(shared_memory, "/dev/shm")
 
 
 def _mirror_entry(path: Path, *, read_only: bool) -> Step:
     if os.path.islink(path):
         return "link", str(path), {"destination": os.readlink(path)}
-    return _bind(path, path, read_only=read_only, optional=True)
+    return plan_bind(path, path, read_only=read_only, optional=True)
 
 
-def _bind(source: Path | str, target: Path | str, **options: bool) -> Step:
+def plan_bind(source: Path | str, target: Path | str, **options: bool) -> Step:
     return "bind", str(target), {"source": str(source), **options}
 
 
