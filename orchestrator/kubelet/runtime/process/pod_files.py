@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import marshal
 import os
+import shutil
 import signal
 import socket
 import subprocess
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +17,7 @@ import msgspec
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
+from orchestrator.kubelet.runtime.process.memory_cgroup import MemoryCgroup
 from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.shim_client import ShimContainerState, is_shim_listening, pack_frame
 from orchestrator.kubelet.runtime.process.shim_tree import kill_tree
@@ -53,6 +56,14 @@ def store_pod(folder: Path, stored: StoredPod) -> None:
 def create_pod_folder(folder: Path, stored: StoredPod) -> None:
     create_private_directory(folder)
     store_pod(folder, stored)
+
+
+def remove_folder(folder: Path) -> None:
+    """Delete the directory of a pod or container, and the control groups that a killed shim has left."""
+    with suppress(OSError):
+        for file in (*folder.glob("container.json"), *folder.glob("*/container.json")):
+            MemoryCgroup(str(file.parent)).remove()
+    shutil.rmtree(folder, ignore_errors=True)
 
 
 def start_shim(folder: Path, command: list[str]) -> int:

@@ -12,7 +12,6 @@ from __future__ import annotations
 import asyncio
 import os
 import resource
-import shutil
 import signal
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -44,6 +43,7 @@ from orchestrator.kubelet.runtime.process.pod_files import (
     kill_orphaned_containers,
     read_states,
     read_stored_containers,
+    remove_folder,
     shim_pid,
     start_shim,
     store_container,
@@ -135,7 +135,7 @@ class ProcessRuntime:
             except msgspec.DecodeError:
                 # A power cut has ended the pod before its files reached the disk. The kubelet creates the pod again.
                 await asyncio.to_thread(end_shim, folder)
-                await asyncio.to_thread(shutil.rmtree, folder, True)
+                await asyncio.to_thread(remove_folder, folder)
 
     def _list_pod_folders(self) -> list[Path]:
         create_private_directory(self._root)
@@ -274,7 +274,7 @@ class ProcessRuntime:
             return
         self._host_ports.close(pod_uid)
         await self._end_shim(pod)
-        await asyncio.to_thread(shutil.rmtree, pod.folder, True)
+        await asyncio.to_thread(remove_folder, pod.folder)
         self._pods.pop(pod_uid, None)
         self._addresses.release(pod.sandbox.ip)
 
@@ -345,13 +345,18 @@ class ProcessRuntime:
             await self._call_shim(pod, "signal", container_id, int(number))
 
     async def resize_container(self, container_id: str, size: ContainerSize) -> None:
-        """Changes only the memory limit, which applies to each process separately."""
-        for pod in self._pods.values():
-            state = pod.states.get(container_id)
-            if state is not None and not state["finished"]:
-                await asyncio.to_thread(_limit_memory, state["pid"], size.memory_bytes)
-                return
-        raise NoSuchContainer(container_id)
+        """Changes only the memory limit."""
+        pod, _ = self._find_container(container_id)
+        if self._container_phase(pod, container_id) is not Phase.RUNNING:
+            raise NoSuchContainer(container_id)
+        pid = pod.states[container_id]["pid"]
+        try:
+            await self._call_shim(pod, "limit", container_id, size.memory_bytes)
+        except RuntimeFailure as failure:
+            if failure.reason != "Unknown":
+                message = f"the memory limit cannot be changed: {failure.message}"
+                raise RuntimeFailure("ResizeFailed", message) from failure
+            await asyncio.to_thread(_limit_address_space, pid, size.memory_bytes)
 
     async def resize_pod(self, pod_uid: str, size: ContainerSize) -> None:
         """Nothing limits the processes of a pod together."""
@@ -364,7 +369,7 @@ class ProcessRuntime:
             await self._call_shim(pod, "forget", container_id)
         container = pod.containers.pop(container_id).container
         pod.states.pop(container_id, None)
-        await asyncio.to_thread(shutil.rmtree, pod.folder / f"{container.name}.{container.attempt}", True)
+        await asyncio.to_thread(remove_folder, pod.folder / f"{container.name}.{container.attempt}")
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
         session = await self._start_command(container_id, command, tty=False, stdin=False)
@@ -454,8 +459,8 @@ def _with_shim_state(container: RuntimeContainer, state: ShimContainerState | No
     )
 
 
-def _limit_memory(leader: int, memory: int) -> None:
-    """Limit the data of each process of a session. Raises ``RuntimeFailure``."""
+def _limit_address_space(leader: int, memory: int) -> None:
+    """Limit the data of each process of a session, as shims of earlier releases do. Raises ``RuntimeFailure``."""
     for pid in session_pids(leader):
         try:
             hard_limit = resource.prlimit(pid, resource.RLIMIT_DATA)[1]

@@ -147,10 +147,34 @@ class Shim:
         self.watch_fd(wake, select.EPOLLIN, self.reap_children)
         self.watch_fd(self.listener.fileno(), select.EPOLLIN, self.accept)
         while not self.ending:
-            for fd, events in self.epoll.poll():
+            for fd, events in self.epoll.poll(self.enforce_memory_limits()):
                 handler = self.handlers.get(fd)
                 if handler is not None:
                     handler(fd, events)
+
+    def enforce_memory_limits(self) -> float | None:
+        """Kill the containers that have exceeded their limits. Returns the seconds until the next check, if any."""
+        limited = [
+            process for process in self.processes.values() if process.memory.limit_bytes and not process.finished
+        ]
+        for container in limited:
+            if container.memory.next_check <= time.monotonic():
+                self.check_memory(container)
+        return min((max(container.memory.next_check - time.monotonic(), 0) for container in limited), default=None)
+
+    def check_memory(self, container: ShimProcess) -> None:
+        container.memory.check(lambda: self.list_root_pids(container))
+        if container.memory.exceeded:
+            container.kill(signal.SIGKILL)
+
+    def list_root_pids(self, container: ShimProcess) -> list[int]:
+        """The program of a container, its commands, and the processes that its commands have left behind."""
+        running = {process.pid: process for process in self.processes.values() if not process.finished}
+        orphans = children_of(self.init_pid or os.getpid()) - running.keys()
+        return [
+            *(pid for pid, process in running.items() if container in (process, process.container)),
+            *(pid for pid in orphans if format_root_variable(container) in environment_of(pid)),
+        ]
 
     def accept(self, fd: int, events: int) -> None:
         self.connections.append(ShimConnection(self, accept_connection(self.listener)))
@@ -179,11 +203,7 @@ class Shim:
         left by the commands of running containers, and have that container's ``PODIUM_ROOT`` in their environment.
         """
         running = [process for process in self.processes.values() if not process.finished and process is not ended]
-        roots = {
-            b"PODIUM_ROOT=" + os.fsencode(process.spec["env"].get("PODIUM_ROOT", ""))
-            for process in running
-            if process.connection is None
-        }
+        roots = {format_root_variable(process) for process in running if process.connection is None}
         for process in running:
             if process.container is ended and process.pid:
                 kill_tree(process.pid)
@@ -218,11 +238,15 @@ class Shim:
             process.kill(number)
         connection.send(("ok", []))
 
+    def do_limit(self, connection: ShimConnection, container: str, memory_bytes: int) -> None:
+        self.processes[container].memory.resize(memory_bytes)
+        connection.send(("ok", []))
+
     def do_forget(self, connection: ShimConnection, container: str) -> None:
         process = self.processes.pop(container, None)
         if process is not None:
             process.kill(signal.SIGKILL)
-            process.release_namespaces()
+            process.release_resources()
         connection.send(("ok", []))
 
     def do_watch(self, connection: ShimConnection) -> None:
@@ -284,6 +308,7 @@ class Shim:
                 time.sleep(0.002)
             for process in list(self.processes.values()):
                 if pid and process.pid == pid and not process.finished:
+                    self.kill_remaining_processes(process)
                     process.on_exit(status)
         for pid in children_of(os.getpid()):
             kill_tree(pid)
@@ -311,6 +336,10 @@ class Shim:
         for connection in list(self.connections):
             if connection.watching:
                 connection.send(("states", states))
+
+
+def format_root_variable(container: ShimProcess) -> bytes:
+    return b"PODIUM_ROOT=" + os.fsencode(container.spec["env"].get("PODIUM_ROOT", ""))
 
 
 def open_listener() -> socket.socket:

@@ -11,14 +11,15 @@ import termios
 import time
 import warnings  # noqa: F401  # ``os.execvpe`` imports it when Python's own files may be out of sight.
 from pwd import getpwuid
-from resource import RLIM_INFINITY, RLIMIT_CORE, RLIMIT_DATA, setrlimit
+from resource import RLIMIT_CORE, setrlimit
 
 from orchestrator.kubelet.runtime.process.isolation.beneath import read_file_beneath
 from orchestrator.kubelet.runtime.process.isolation.landlock import deny_unix_sockets, restrict_files
 from orchestrator.kubelet.runtime.process.isolation.namespaces import ContainerNamespaces
 from orchestrator.kubelet.runtime.process.shim_log import MAX_LINE, LogWriter
+from orchestrator.kubelet.runtime.process.shim_memory import MemoryLimit
 from orchestrator.kubelet.runtime.process.shim_modules import signal
-from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, drop_privileges
+from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, drop_privileges, session_pids, start_ticks
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -68,30 +69,6 @@ The script serves pods that have a network and a mount namespace, but no root di
 """
 
 
-def start_ticks(pid: int) -> int:
-    """The start time of a process in clock ticks since boot. With the pid it identifies the process for ever."""
-    try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            return int(file.read().rsplit(b")", 1)[1].split()[19])
-    except (OSError, IndexError):
-        return 0
-
-
-def session_pids(pid: int) -> list[int]:
-    """All processes of the session that ``pid`` leads."""
-    pids = []
-    for name in os.listdir("/proc"):
-        if name.isdigit():
-            try:
-                with open(f"/proc/{name}/stat", "rb") as file:
-                    fields = file.read().rsplit(b")", 1)[1].split()
-            except OSError:
-                continue
-            if int(fields[3]) == pid:
-                pids.append(int(name))
-    return pids
-
-
 def read_log_tail(log: LogWriter) -> bytes:
     """The end of a log without timestamps, for FallbackToLogsOnError: at most 80 lines and 2 KB."""
     with open(log.path, "rb") as file:
@@ -111,6 +88,7 @@ class ShimProcess:
         """The namespaces of the container, which belong to its main process."""
         self.container: ShimProcess | None = None
         """For an exec, the main process of its container."""
+        self.memory = MemoryLimit(spec["memory"])
         self.watchers: list[Connection] = []
         self.pid = self.ticks = self.finished = self.code = self.signal = 0
         self.reason = self.message = ""
@@ -128,6 +106,8 @@ class ShimProcess:
         try:
             if self.connection is None and "namespaces" in self.spec:
                 self.namespaces = ContainerNamespaces(self.spec["namespaces"])
+            if self.memory.limit_bytes and self.spec.get("may_create_cgroup"):
+                self.memory.create_cgroup(os.path.dirname(self.spec["log"]))
         except OSError as failure:
             return str(failure)
         return self.spawn()
@@ -176,9 +156,8 @@ class ShimProcess:
             for number in (signal.SIGCHLD, signal.SIGPIPE, signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
                 signal.signal(number, signal.SIG_DFL)
             setrlimit(RLIMIT_CORE, (0, 0))
-            if self.spec.get("memory"):
-                # Only the soft limit is set, so that a resize can raise it.
-                setrlimit(RLIMIT_DATA, (self.spec["memory"], RLIM_INFINITY))
+            if cgroup := (self.container or self).memory.cgroup:
+                cgroup.enter()
             os.umask(0o022)
             self.mount_volumes()
             self.confine()
@@ -337,7 +316,9 @@ class ShimProcess:
             self.shim.unwatch_fd(self.input)
             os.close(self.input)
             self.input = None
-        self.release_namespaces()
+        self.release_resources()
+        if self.memory.exceeded:
+            self.reason, self.signal, self.code = "OOMKilled", int(signal.SIGKILL), 128 + signal.SIGKILL
         self.message = self.termination_message()
         self.finished = exited_at  # Set last, because closing the output above would report an incomplete state.
         self.save_state()
@@ -355,7 +336,8 @@ class ShimProcess:
         if fd in self.output_fds:
             self.close_output(fd)
 
-    def release_namespaces(self) -> None:
+    def release_resources(self) -> None:
+        self.memory.release()
         if self.namespaces is not None and self.connection is None:
             self.namespaces.close()
 
@@ -386,7 +368,7 @@ class ShimProcess:
 
     def record_start_failure(self, message: str) -> None:
         """Record that the program could not be started."""
-        self.release_namespaces()
+        self.release_resources()
         self.reason, self.message = "StartError", message
         self.code, self.finished = START_FAILED, time.time_ns()
         self.save_state()

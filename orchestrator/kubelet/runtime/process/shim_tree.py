@@ -28,6 +28,30 @@ def drop_privileges(capabilities: Iterable[int], no_new_privileges: bool) -> Non
         syscalls.set_process_option(syscalls.PR_SET_NO_NEW_PRIVS, 1)
 
 
+def start_ticks(pid: int) -> int:
+    """The start time of a process in clock ticks since boot. With the pid it identifies the process for ever."""
+    try:
+        with open(f"/proc/{pid}/stat", "rb") as file:
+            return int(file.read().rsplit(b")", 1)[1].split()[19])
+    except (OSError, IndexError):
+        return 0
+
+
+def session_pids(pid: int) -> list[int]:
+    """All processes of the session that ``pid`` leads."""
+    pids = []
+    for name in os.listdir("/proc"):
+        if name.isdigit():
+            try:
+                with open(f"/proc/{name}/stat", "rb") as file:
+                    fields = file.read().rsplit(b")", 1)[1].split()
+            except OSError:
+                continue
+            if int(fields[3]) == pid:
+                pids.append(int(name))
+    return pids
+
+
 def children_of(parent: int) -> set[int]:
     """The direct children of a process."""
     children: set[int] = set()

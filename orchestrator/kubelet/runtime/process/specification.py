@@ -60,6 +60,7 @@ def prepare_container(
         "log": str(folder / "log"),
         "mounts": [str(root), str(files), *volume_paths] if mounted_by_script else [],
         "message_path": locate_container_path(files, config.mounts, config.termination_message_path),
+        "may_create_cgroup": kernel.root,
         **_describe_process(config, keeps_capabilities=kernel.root or not kernel.namespaces),
         **isolation.plan_container(pod.config, config, program=program.argv, folder=folder, root=root),
     }

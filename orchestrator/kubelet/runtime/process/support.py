@@ -46,7 +46,7 @@ SUPPORT = RuntimeSupport(
         "containers.volumeMounts.mountPropagation": PLAIN_VOLUMES,
     },
     unenforced={
-        "resources.limits": "only the memory of single processes is limited",
+        "resources.limits": "only the memory of single containers is limited",
         "securityContext.appArmorProfile": NO_PROFILES,
         "securityContext.seLinuxChangePolicy": NO_PROFILES,
         "securityContext.seLinuxOptions": NO_PROFILES,
