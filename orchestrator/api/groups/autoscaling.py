@@ -5,19 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from orchestrator.api.groups.core.resource_names import validate_container_resource_name
 from orchestrator.api.groups.workload_rules import WorkloadRules
-from orchestrator.api.groups.workload_validation import NEGATIVE
+from orchestrator.api.groups.workload_validation import NEGATIVE, validate_non_negative
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.table_cells import NONE, UNSET, format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_format, validate_required_format
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import check_path_segment
+from orchestrator.apimachinery.names import check_dns_label, check_path_segment
 from orchestrator.apimachinery.quantity import compare_quantities
 
 _SPEC = Path("spec")
 DEFAULT_UTILIZATION = 80
 METRICS = "autoscaling.alpha.kubernetes.io/metrics"
 """The annotation in which ``autoscaling/v1`` has all metrics but the CPU utilization."""
+MAX_PERIOD_SECONDS = 1800
 _MAX_LISTED_METRICS = 2
 _UNKNOWN = "<unknown>"
 _SCALE_UP_DEFAULTS: Object = {
@@ -100,6 +104,14 @@ def validate_autoscaler(obj: Object) -> list[FieldError]:
     return errors
 
 
+def _validate_status(new: Object, old: Object) -> list[FieldError]:
+    status, path = new.get("status") or {}, Path("status")
+    errors = validate_non_negative(status, path, "currentReplicas", "desiredReplicas")
+    for position, condition in enumerate(status.get("conditions") or ()):
+        errors += validate_non_negative(condition, path.child("conditions").index(position), "observedGeneration")
+    return ratchet(errors)
+
+
 def _validate_scale_target_ref(reference: Object, path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     version = reference.get("apiVersion") or ""
@@ -116,6 +128,8 @@ def _validate_kind_and_name(reference: Object, path: Path) -> list[FieldError]:
             errors.append(required(path.child(key)))
         else:
             errors.extend(invalid(path.child(key), value, text) for text in check_path_segment(value))
+    if (version := reference.get("apiVersion") or "").count("/") > 1:
+        errors += ratchet([invalid(path.child("apiVersion"), version, f"unexpected GroupVersion string: {version}")])
     return errors
 
 
@@ -162,6 +176,23 @@ def _validate_resource_source(source: Object, path: Path) -> Iterator[FieldError
 def _validate_metric_name(source: Object, path: Path) -> Iterator[FieldError]:
     if not (source.get("metric") or {}).get("name"):
         yield required(path.child("metric", "name"), "must specify a metric name")
+    else:
+        yield from ratchet(validate_format(path.child("metric", "name"), source["metric"]["name"], check_path_segment))
+
+
+def _validate_pods_source(source: Object, path: Path) -> Iterator[FieldError]:
+    yield from _validate_metric_name(source, path)
+    if not _count_target_fields(source, "averageValue"):
+        yield from ratchet(
+            [required(path.child("target", "averageValue"), "must specify a positive target averageValue")]
+        )
+
+
+def _validate_container_source(source: Object, path: Path) -> Iterator[FieldError]:
+    yield from _validate_resource_source(source, path)
+    if source.get("name"):
+        yield from ratchet(validate_container_resource_name(source["name"], path.child("name")))
+    yield from ratchet(validate_required_format(path.child("container"), source.get("container"), check_dns_label))
 
 
 def _validate_object_source(source: Object, path: Path) -> Iterator[FieldError]:
@@ -173,6 +204,9 @@ def _validate_object_source(source: Object, path: Path) -> Iterator[FieldError]:
 
 def _validate_external_source(source: Object, path: Path) -> Iterator[FieldError]:
     yield from _validate_metric_name(source, path)
+    if not _count_target_fields(source, "value", "averageValue"):
+        text = "must set either a target value for metric or a per-pod target"
+        yield from ratchet([required(path.child("target", "averageValue"), text)])
     if _count_target_fields(source, "value", "averageValue") > 1:
         yield forbidden(
             path.child("target", "value"), "may not set both a target value for metric and a per-pod target"
@@ -182,9 +216,9 @@ def _validate_external_source(source: Object, path: Path) -> Iterator[FieldError
 _SOURCE_CHECKS = {
     "object": _validate_object_source,
     "external": _validate_external_source,
-    "pods": _validate_metric_name,
+    "pods": _validate_pods_source,
     "resource": _validate_resource_source,
-    "containerResource": _validate_resource_source,
+    "containerResource": _validate_container_source,
 }
 
 
@@ -220,6 +254,11 @@ def _validate_scaling_rules(rules: Object, path: Path, errors: list[FieldError])
         for key in ("value", "periodSeconds"):
             if (policy.get(key) or 0) <= 0:
                 errors.append(invalid(policy_path.child(key), policy.get(key) or 0, "must be greater than zero"))
+        if (period := policy.get("periodSeconds") or 0) > MAX_PERIOD_SECONDS:
+            text = f"must be less than or equal to {MAX_PERIOD_SECONDS}"
+            errors.extend(ratchet([invalid(policy_path.child("periodSeconds"), period, text)]))
+    if compare_quantities(rules.get("tolerance") or "0", "0") < 0:
+        errors.extend(ratchet([invalid(path.child("tolerance"), rules["tolerance"], NEGATIVE)]))
 
 
 def _format_metrics(obj: Object) -> str:
@@ -288,6 +327,7 @@ RULES = (
         bumps_generation=spec_changed,
         default=set_autoscaler_defaults,
         check=validate_autoscaler,
+        check_status=_validate_status,
         columns=parse_columns("Name", "Reference", "Targets", "MinPods", "MaxPods", "Replicas", "Age"),
         row=_build_autoscaler_row,
     ),

@@ -10,6 +10,7 @@ from orchestrator.api.pod.resource_validation import validate_resize_policy, val
 from orchestrator.api.pod.restart_validation import validate_restart, validate_stop_signal
 from orchestrator.api.pod.security_validation import validate_container_security
 from orchestrator.api.pod.volume_files import validate_descending_path
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import (
@@ -77,7 +78,7 @@ def validate_containers(spec: Object, volumes: dict[str, Object], path: Path) ->
             errors.extend(validate_restart(container, container_path))
         _validate_unique_name(container, seen, container_path, errors)
         _validate_init_container(container, pod, container_path, errors)
-    target_names = {container.get("name") for container in containers or ()}
+    target_names = {container.get("name") for container in (*(containers or ()), *(spec.get("initContainers") or ()))}
     for position, container in enumerate(spec.get("ephemeralContainers") or ()):
         container_path = path.child("ephemeralContainers").index(position)
         _validate_common_fields(container, pod, container_path, errors)
@@ -156,6 +157,9 @@ def _validate_lifecycle(lifecycle: Object, pod: _PodContext, path: Path, errors:
 
 
 def _validate_init_container(container: Object, pod: _PodContext, path: Path, errors: list[FieldError]) -> None:
+    port_errors: list[FieldError] = []
+    _validate_host_ports(container, set(), path, port_errors)
+    errors.extend(ratchet(port_errors))
     policy = container.get("restartPolicy")
     if policy == "Always":
         _validate_hooks_and_probes(container, pod, path, errors)
@@ -175,6 +179,16 @@ def _validate_ephemeral_container(container: Object, path: Path, errors: list[Fi
     for key in ("ports", "resources", "resizePolicy", "restartPolicyRules", *_PROBES, "lifecycle"):
         if container.get(key):
             errors.append(forbidden(path.child(key), "cannot be set for an Ephemeral Container"))
+    places = [path.child("restartPolicy")] if container.get("restartPolicy") is not None else []
+    for position, mount in enumerate(container.get("volumeMounts") or ()):
+        places += [
+            path.child("volumeMounts").index(position).child(key)
+            for key in ("subPath", "subPathExpr")
+            if mount.get(key)
+        ]
+    errors.extend(ratchet(forbidden(place, "cannot be set for an Ephemeral Container") for place in places))
+    if (image := container.get("image") or "") != image.strip():
+        errors.extend(ratchet([invalid(path.child("image"), image, "must not have leading or trailing whitespace")]))
 
 
 def _validate_ports(ports: list[Object], path: Path, errors: list[FieldError]) -> None:

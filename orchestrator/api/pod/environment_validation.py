@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from orchestrator.api.pod.field_references import validate_field_reference, validate_resource_reference
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_format
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_found, required
 from orchestrator.apimachinery.names import check_config_key, check_dns_label, check_dns_subdomain, check_env_var_name
@@ -80,8 +82,8 @@ def _validate_env_source(
 
 def _validate_key_reference(reference: Object, path: Path, errors: list[FieldError]) -> None:
     name, key = reference.get("name") or "", reference.get("key")
-    if name:
-        errors.extend(invalid(path.child("name"), name, text) for text in check_dns_subdomain(name))
+    name_errors = validate_format(path.child("name"), name, check_dns_subdomain)
+    errors.extend(name_errors if name else ratchet(name_errors))
     if not key:
         errors.append(required(path.child("key")))
     else:

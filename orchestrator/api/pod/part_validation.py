@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_format
 from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, required
@@ -47,6 +49,8 @@ def _validate_dns_searches(searches: list[str], path: Path) -> list[FieldError]:
         name = search.removesuffix(".")
         if search != "." and check_dns_subdomain(name.replace("_", "a")):
             errors.extend(invalid(path.index(position), name, text) for text in check_dns_subdomain(name))
+        elif any(label.endswith("_") or label.startswith(("__", "_-")) for label in name.split(".")):
+            errors.extend(ratchet(validate_format(path.index(position), name, check_dns_subdomain)))
     return errors
 
 

@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Iterator
+
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_format, validate_formats
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import check_label_key, check_label_value
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key, check_label_value
 from orchestrator.apimachinery.selectors import validate_label_selector
 
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
@@ -100,6 +105,10 @@ def _validate_node_term(term: Object, path: Path, errors: list[FieldError]) -> N
             errors.append(required(place.child("values"), text))
         if requirement.get("key") != "metadata.name":
             errors.append(invalid(place.child("key"), requirement.get("key") or "", "not a valid field selector key"))
+        else:
+            errors.extend(
+                ratchet(validate_formats(place.child("values"), requirement.get("values"), check_dns_subdomain))
+            )
 
 
 def _validate_node_requirement(requirement: Object, path: Path, errors: list[FieldError]) -> None:
@@ -136,11 +145,36 @@ def _validate_pod_affinity(affinity: Object, path: Path, errors: list[FieldError
 def _validate_pod_term(term: Object, path: Path, errors: list[FieldError]) -> None:
     errors.extend(validate_label_selector(term.get("labelSelector"), path.child("labelSelector")))
     errors.extend(validate_label_selector(term.get("namespaceSelector"), path.child("namespaceSelector")))
+    for name in term.get("namespaces") or ():
+        errors.extend(ratchet(validate_format(path.child("namespace"), name, check_dns_label)))
+    errors.extend(ratchet(_validate_label_keys(term, path)))
     key = term.get("topologyKey")
     if not key:
         errors.append(required(path.child("topologyKey"), "can not be empty"))
     else:
         errors.extend(invalid(path.child("topologyKey"), key, text) for text in check_label_key(key))
+
+
+def _validate_label_keys(term: Object, path: Path) -> Iterator[FieldError]:
+    selector = term.get("labelSelector")
+    for name in ("matchLabelKeys", "mismatchLabelKeys"):
+        if term.get(name) and selector is None:
+            yield forbidden(path.child(name), "must not be specified when labelSelector is not set")
+        elif term.get(name):
+            yield from validate_formats(path.child(name), term[name], check_label_key)
+    if not term.get("matchLabelKeys"):
+        return
+    # The selector of a pod has each key once, because `merge_label_keys` runs before validation.
+    uses = Counter(list((selector or {}).get("matchLabels") or ()))
+    uses.update(requirement.get("key") for requirement in (selector or {}).get("matchExpressions") or ())
+    mismatch_keys = set(term.get("mismatchLabelKeys") or ())
+    for key, position in {key: position for position, key in enumerate(term["matchLabelKeys"])}.items():
+        if uses[key] > 1:
+            yield invalid(path.index(position), key, "exists in both matchLabelKeys and labelSelector")
+        if key in mismatch_keys:
+            yield invalid(
+                path.child("matchLabelKeys").index(position), key, "exists in both matchLabelKeys and mismatchLabelKeys"
+            )
 
 
 def validate_topology_spread(constraints: list[Object], path: Path) -> list[FieldError]:
@@ -157,8 +191,6 @@ def validate_topology_spread(constraints: list[Object], path: Path) -> list[Fiel
             errors.append(invalid(place.child("maxSkew"), skew, "must be greater than 0"))
         if not key:
             errors.append(required(place.child("topologyKey"), "can not be empty"))
-        else:
-            errors.extend(invalid(place.child("topologyKey"), key, text) for text in check_label_key(key))
         if action not in _UNSATISFIABLE:
             errors.append(not_supported(place.child("whenUnsatisfiable"), action or "", _UNSATISFIABLE))
         if (key or "", action or "") in seen:
@@ -180,6 +212,8 @@ def _validate_inclusion_fields(constraint: Object, path: Path) -> list[FieldErro
     ]
     if constraint.get("matchLabelKeys") and constraint.get("labelSelector") is None:
         errors.append(forbidden(path.child("matchLabelKeys"), "must not be specified when labelSelector is not set"))
+    elif constraint.get("matchLabelKeys"):
+        errors.extend(ratchet(_validate_label_keys(constraint, path)))
     return errors
 
 

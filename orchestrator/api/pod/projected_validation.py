@@ -10,9 +10,17 @@ from orchestrator.api.groups.certificates import (
     MIN_POD_SECONDS,
     validate_signer_name,
 )
-from orchestrator.api.pod.volume_files import validate_file_items, validate_file_owner, validate_required_file_path
+from orchestrator.api.pod.volume_files import (
+    validate_file_items,
+    validate_file_owner,
+    validate_mode,
+    validate_required_file_path,
+)
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_format, validate_user_annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apimachinery.selectors import validate_label_selector
 
 MIN_TOKEN_SECONDS, MAX_TOKEN_SECONDS = 600, 1 << 32
@@ -23,6 +31,8 @@ KUBERNETES_DOMAIN = "kubernetes.io"
 
 def validate_projected(volume: Object, path: Path) -> list[FieldError]:
     errors = validate_file_owner(volume, "defaultUser", path)
+    if mode_errors := validate_mode(volume, "defaultMode", path):
+        errors += ratchet(mode_errors)
     written: set[str] = set()
     for position, source in enumerate(volume.get("sources") or ()):
         place = path.child("sources").index(position)
@@ -86,6 +96,7 @@ def _validate_trust_bundle(body: Object, path: Path) -> list[FieldError]:
     elif name is not None:
         if not name:
             errors.append(required(path.child("name"), "must be a valid object name"))
+        errors += ratchet(validate_format(path.child("name"), name, _check_bundle_name))
         if body.get("labelSelector") is not None:
             text = "labelSelector must be unset if name is specified"
             errors.append(invalid(path.child("labelSelector"), body["labelSelector"], text))
@@ -97,9 +108,15 @@ def _validate_trust_bundle(body: Object, path: Path) -> list[FieldError]:
     return errors + validate_required_file_path(body.get("path"), path.child("path"))
 
 
+def _check_bundle_name(name: str) -> list[str]:
+    """The name of a bundle can begin with its signer and a colon."""
+    return [f"not a valid clustertrustbundlename: {text}" for text in check_dns_subdomain(name.rpartition(":")[2])]
+
+
 def _validate_pod_certificate(body: Object, path: Path) -> list[FieldError]:
     signer = body.get("signerName") or ""
     errors = validate_signer_name(signer, path.child("signerName"))
+    errors += ratchet(validate_user_annotations(path.child("userAnnotations"), body.get("userAnnotations")))
     if body.get("keyType") not in KEY_TYPES:
         errors.append(not_supported(path.child("keyType"), body.get("keyType") or "", KEY_TYPES))
     seconds = body.get("maxExpirationSeconds")

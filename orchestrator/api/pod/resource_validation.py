@@ -13,6 +13,7 @@ from orchestrator.api.groups.core.resource_names import (
     validate_container_resource_name,
     validate_resource_amount,
 )
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     ErrorType,
@@ -25,7 +26,7 @@ from orchestrator.apimachinery.field import (
     required,
 )
 from orchestrator.apimachinery.names import check_dns_label
-from orchestrator.apimachinery.quantity import CACHE_SIZE, QuantityError, compare_quantities
+from orchestrator.apimachinery.quantity import CACHE_SIZE, Quantity, QuantityError, compare_quantities
 
 _STANDARD_RESOURCES = frozenset(("cpu", "memory", "ephemeral-storage"))
 """Standard resource names, which are valid without further checks."""
@@ -69,6 +70,16 @@ def _is_non_negative_quantity(amount: Any) -> bool:
 def _validate_amount(name: str, amount: Any, path: Path, errors: list[FieldError]) -> None:
     errors.extend(validate_container_resource_name(name, path))
     errors.extend(validate_resource_amount(name, amount, path))
+    if name.startswith(HUGE_PAGES) and not _is_whole_pages(amount, name.removeprefix(HUGE_PAGES)):
+        errors.extend(ratchet([invalid(path, str(amount), f"{amount} is not positive integer multiple of {name}")]))
+
+
+def _is_whole_pages(amount: Any, page_size: str) -> bool:
+    try:
+        page = Quantity.parse(page_size)
+        return page.milli() > 0 and page.milli() % 1000 == 0 and Quantity.parse(amount).value() % page.value() == 0
+    except QuantityError:
+        return False
 
 
 def _validate_request_against_limit(name: str, amount: Any, limit: Any, path: Path) -> list[FieldError]:

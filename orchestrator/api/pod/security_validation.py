@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required, too_long
 
@@ -11,6 +14,13 @@ _PROFILES = ("Localhost", "RuntimeDefault", "Unconfined")
 _CHANGES = ("Always", "OnRootMismatch")
 _GROUPS = ("Merge", "Strict")
 _LABELS = ("MountOption", "Recursive")
+
+
+def iter_containers(spec: Object, path: Path) -> Iterator[tuple[Path, Object]]:
+    """Yield the init, regular and ephemeral containers of a pod spec with their paths."""
+    for key in ("initContainers", "containers", "ephemeralContainers"):
+        for position, container in enumerate(spec.get(key) or ()):
+            yield path.child(key).index(position), container
 
 
 def validate_container_security(security: Object, path: Path, *, shares_users: bool = True) -> list[FieldError]:
@@ -101,47 +111,13 @@ def _validate_app_armor(profile: Object | None, path: Path) -> list[FieldError]:
     return [*errors, too_long(place, MAX_PROFILE_PATH)] if len(local) > MAX_PROFILE_PATH else errors
 
 
-def uses_windows(spec: Object) -> bool:
-    contexts = [
-        spec.get("securityContext"),
-        *(container.get("securityContext") for container in spec.get("containers") or ()),
-    ]
-    return any("windowsOptions" in context for context in contexts if context)
-
-
-def validate_windows_host_process(spec: Object, path: Path) -> list[FieldError]:
-    """Validates Windows ``hostProcess``: all containers set it or none does, and it requires the host network."""
-    pod_value = ((spec.get("securityContext") or {}).get("windowsOptions") or {}).get("hostProcess")
-    container_values = [
-        (path.child(key).index(position), _read_host_process(container))
-        for key in ("initContainers", "containers", "ephemeralContainers")
-        for position, container in enumerate(spec.get(key) or ())
-    ]
-    errors: list[FieldError] = []
-    for place, value in container_values:
-        if pod_value is not None and value is not None and pod_value != value:
-            text = f"pod hostProcess value must be identical if both are specified, was {str(pod_value).lower()}"
-            errors.append(invalid(place.child("securityContext", "windowsOptions", "hostProcess"), value, text))
-    used = [bool(pod_value if value is None else value) for _, value in container_values]
-    if any(used):
-        if not all(used):
-            text = "If pod contains any hostProcess containers then all containers must be HostProcess containers"
-            errors.append(invalid(path, "", text))
-        if not spec.get("hostNetwork"):
-            text = "hostNetwork must be true if pod contains any hostProcess containers"
-            errors.append(invalid(path.child("hostNetwork"), False, text))
-    return errors
-
-
-def _read_host_process(container: Object) -> bool | None:
-    host_process: bool | None = ((container.get("securityContext") or {}).get("windowsOptions") or {}).get(
-        "hostProcess"
-    )
-    return host_process
-
-
 def validate_user_namespace(spec: Object, path: Path) -> list[FieldError]:
     """Validates that a pod with its own user namespace (``hostUsers: false``) does not share the node's network, PID or
     IPC namespace."""
     shared = (("hostNetwork", "hostNetwork"), ("hostPID", "HostPID"), ("hostIPC", "HostIPC"))
-    return [forbidden(path.child(name), "when `hostUsers` is false") for key, name in shared if spec.get(key)]
+    text = "when `hostUsers` is false"
+    return [forbidden(path.child(name), text) for key, name in shared if spec.get(key)] + ratchet(
+        forbidden(place.child("volumeDevices"), text)
+        for place, container in iter_containers(spec, path)
+        if container.get("volumeDevices")
+    )

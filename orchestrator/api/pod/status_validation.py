@@ -6,6 +6,9 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 
 from orchestrator.api.pod.annotations import validate_annotation_changes
+from orchestrator.api.pod.container_status_validation import validate_container_statuses
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_format, validate_unique
 from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -35,10 +38,15 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = validate_annotation_changes(new, old)
     for position, condition in enumerate(status.get("conditions") or ()):
+        if (condition.get("observedGeneration") or 0) < 0:
+            errors.extend(_refuse_generation(condition, _STATUS.child("conditions").index(position)))
         kind = condition.get("type") or ""
         if kind not in _OWN_CONDITIONS:
             place = _STATUS.child("conditions").index(position).child("Type")
             errors.extend(invalid(place, kind, text) for text in check_label_key(kind))
+    if (status.get("observedGeneration") or 0) < 0:
+        errors.extend(_refuse_generation(status, _STATUS))
+    errors += ratchet(validate_container_statuses(status, old))
     nominated = status.get("nominatedNodeName")
     if nominated and nominated != before.get("nominatedNodeName"):
         place = _STATUS.child("nominatedNodeName")
@@ -51,9 +59,26 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
             errors.extend(_validate_ip_list(status, before, key, first))
     if (claims := status.get("resourceClaimStatuses")) and claims != before.get("resourceClaimStatuses"):
         errors.extend(_validate_claim_statuses(claims, before, old.get("spec") or {}))
+    if claims:
+        errors += ratchet(_validate_claim_names(claims))
     if (extended := status.get(_EXTENDED)) is not None and extended != before.get(_EXTENDED):
         errors.extend(_validate_extended_claim_status(extended, old.get("spec") or {}))
     return errors
+
+
+def _refuse_generation(holder: Object, path: Path) -> list[FieldError]:
+    return ratchet(
+        [invalid(path.child("observedGeneration"), holder["observedGeneration"], "must be a non-negative integer")]
+    )
+
+
+def _validate_claim_names(claims: list[Object]) -> Iterator[FieldError]:
+    path = _STATUS.child("resourceClaimStatuses")
+    yield from validate_unique(path, claims, "name")
+    for position, claim in enumerate(claims):
+        yield from validate_format(
+            path.index(position).child("resourceClaimName"), claim.get("resourceClaimName"), check_dns_subdomain
+        )
 
 
 def _validate_extended_claim_status(extended: Object, spec: Object) -> Iterator[FieldError]:

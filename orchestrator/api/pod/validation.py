@@ -2,24 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from ipaddress import ip_address
 
-from orchestrator.api.pod.annotations import validate_pod_annotations
+from orchestrator.api.pod.annotations import validate_annotated_fields, validate_pod_annotations
 from orchestrator.api.pod.container_validation import validate_containers
+from orchestrator.api.pod.os_validation import validate_os, validate_windows_options
 from orchestrator.api.pod.part_validation import validate_dns, validate_resource_claims
 from orchestrator.api.pod.placement_validation import validate_affinity, validate_tolerations, validate_topology_spread
 from orchestrator.api.pod.resource_validation import validate_resources
 from orchestrator.api.pod.resources import validate_pod_resources
 from orchestrator.api.pod.security_validation import (
-    uses_windows,
     validate_pod_security,
     validate_user_namespace,
-    validate_windows_host_process,
 )
 from orchestrator.api.pod.size_limits import validate_pod_growth, validate_pod_size
 from orchestrator.api.pod.sysctl_validation import validate_sysctls
 from orchestrator.api.pod.volume_validation import validate_volumes
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -28,17 +29,16 @@ from orchestrator.apimachinery.field import (
     forbidden,
     invalid,
     not_supported,
-    required,
     too_long,
 )
 from orchestrator.apimachinery.meta import validate_annotations, validate_labels
 from orchestrator.apimachinery.names import NameRule, check_dns_label, check_dns_subdomain, check_label_key
+from orchestrator.apimachinery.quoting import quote
 
 RESTART_POLICIES = ("Always", "OnFailure", "Never")
 DNS_POLICIES = ("ClusterFirstWithHostNet", "ClusterFirst", "Default", "None")
 _PREEMPTION = ("PreemptLowerPriority", "Never")
 MAX_INT32 = 2**31 - 1
-_SYSTEMS = ("linux", "windows")
 MAX_HOSTNAME = 64
 _SPEC = Path("spec")
 
@@ -46,6 +46,8 @@ _SPEC = Path("spec")
 def validate_pod(pod: Object) -> list[FieldError]:
     spec = pod.get("spec") or {}
     errors = validate_pod_spec(spec, _SPEC, is_pod=True)
+    if ephemeral_volumes := [volume for volume in spec.get("volumes") or () if "ephemeral" in volume]:
+        errors.extend(ratchet(_validate_ephemeral_claim_names(pod, ephemeral_volumes)))
     if not spec.get("serviceAccountName"):
         _forbid_token_projections(spec, errors)
     for key in ("containers", "initContainers"):
@@ -63,6 +65,19 @@ def validate_changed_pod(new: Object, old: Object) -> list[FieldError]:
     stored = validate_pod(old) if errors else []
     size_errors = validate_pod_growth(new.get("spec") or {}, old.get("spec") or {})
     return [error for error in errors if error not in stored] + size_errors
+
+
+def _validate_ephemeral_claim_names(pod: Object, ephemeral_volumes: list[Object]) -> Iterator[FieldError]:
+    pod_name = pod["metadata"].get("name")
+    claim_names = {f"{pod_name}-{volume.get('name')}" for volume in ephemeral_volumes}
+    for position, volume in enumerate(pod["spec"]["volumes"] if pod_name else ()):
+        place, name = _SPEC.child("volumes").index(position), volume.get("name")
+        if "ephemeral" in volume and name:
+            for text in check_dns_subdomain(claim := f"{pod_name}-{name}"):
+                yield invalid(place.child("name"), name, f"PVC name {quote(claim)}: {text}")
+        if (used_claim := (volume.get("persistentVolumeClaim") or {}).get("claimName")) in claim_names:
+            text = "must not reference a PVC that gets created for an ephemeral volume"
+            yield invalid(place.child("persistentVolumeClaim", "claimName"), used_claim, text)
 
 
 def _forbid_token_projections(spec: Object, errors: list[FieldError]) -> None:
@@ -85,6 +100,7 @@ def validate_create_only_rules(pod: Object) -> list[FieldError]:
         errors.append(forbidden(_SPEC.child("nodeName"), text))
     if annotations := pod["metadata"].get("annotations"):
         errors.extend(validate_pod_annotations(annotations, spec))
+        errors.extend(ratchet(validate_annotated_fields(annotations, spec, _SPEC)))
     if spec.get("resources") is not None:
         errors.extend(validate_pod_resources(spec))
     return errors
@@ -98,6 +114,9 @@ def validate_template(template: Object, path: Path, owner_kind: str = "") -> lis
     errors.extend(validate_annotations(meta.get("annotations") or {}, path.child("annotations")))
     place = path.child("spec")
     errors.extend(validate_pod_spec(spec, place))
+    if annotations := meta.get("annotations"):
+        errors.extend(ratchet(validate_pod_annotations(annotations, spec, path.child("annotations"))))
+        errors.extend(ratchet(validate_annotated_fields(annotations, spec, place)))
     if spec.get("resources") is not None:
         errors.extend(validate_pod_resources(spec, place.child("resources")))
     if spec.get("ephemeralContainers"):
@@ -133,8 +152,7 @@ def validate_pod_spec(spec: Object, path: Path, *, is_pod: bool = False) -> list
         errors.extend(validate_sysctls(spec, path.child("securityContext", "sysctls")))
     if dns == "None" or "dnsConfig" in spec:
         errors.extend(validate_dns(spec.get("dnsConfig"), dns, path.child("dnsConfig")))
-    if uses_windows(spec):
-        errors.extend(validate_windows_host_process(spec, path))
+    errors += validate_windows_options(spec, path)
     if not _RARE_FIELDS.isdisjoint(spec):
         _validate_rare_fields(spec, path, errors)
     return errors
@@ -161,11 +179,7 @@ def _validate_rare_fields(spec: Object, path: Path, errors: list[FieldError]) ->
     if "overhead" in spec:
         errors.extend(validate_resources({"limits": spec["overhead"]}, path.child("overhead")))
     if "os" in spec:
-        system = (spec["os"] or {}).get("name")
-        if not system:
-            errors.append(required(path.child("os", "name")))
-        elif system not in _SYSTEMS:
-            errors.append(not_supported(path.child("os"), system, _SYSTEMS))
+        errors.extend(validate_os(spec, path))
 
 
 def _validate_hostname_override(spec: Object, name: str, path: Path) -> list[FieldError]:
@@ -224,6 +238,8 @@ def _validate_host_aliases(aliases: list[Object], path: Path) -> list[FieldError
         address = alias.get("ip") or ""
         if not is_ip_address(address):
             errors.append(invalid(path.index(position).child("ip"), address, ADDRESS_TEXT))
+        else:
+            errors.extend(ratchet(validate_ip(path.index(position).child("ip"), address)))
         for number, name in enumerate(alias.get("hostnames") or ()):
             place = path.index(position).child("hostnames").index(number)
             errors.extend(invalid(place, name, text) for text in check_dns_subdomain(name))

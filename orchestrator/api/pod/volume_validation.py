@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
-from orchestrator.api.groups.core.persistent_sources import validate_inline_source
+from orchestrator.api.groups.core.persistent_sources import validate_inline_source, validate_iscsi_interface
 from orchestrator.api.pod.claim_templates import check_ephemeral_template
 from orchestrator.api.pod.projected_validation import validate_projected
 from orchestrator.api.pod.volume_files import (
+    validate_descending_path,
     validate_file_items,
     validate_file_owner,
     validate_mode,
     validate_no_backsteps,
 )
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.value_validation import validate_required_format
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -84,6 +87,7 @@ def _validate_volume_sources(volume: Object, path: Path) -> list[FieldError]:
         sources = [key for key in SOURCES if key in volume]
     if sources[0] in _PERSISTENT_SOURCES:
         errors.extend(validate_inline_source(sources[0], volume[sources[0]], path))
+        errors.extend(validate_iscsi_interface(volume, volume.get("name") or "", path.child("name")))
     elif sources[0] not in _PLAIN:
         _validate_source(sources[0], volume[sources[0]], path.child(sources[0]), errors)
     elif volume.get("emptyDir"):
@@ -118,12 +122,12 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
         if source.get("path") and not source["path"].startswith("/"):
             errors.append(invalid(path.child("path"), source["path"], "must be an absolute path"))
     elif kind == "csi":
-        driver, place = source.get("driver") or "", path.child("driver")
-        if not driver:
-            errors.append(required(place))
-        if len(driver) > MAX_DRIVER:
-            errors.append(too_long(place, MAX_DRIVER))
-        errors.extend(invalid(place, driver, text) for text in check_dns_subdomain(driver.lower()) if driver)
+        _validate_csi(source, path, errors)
+    elif kind == "gitRepo":
+        missing = [] if source.get("repository") else [required(path.child("repository"))]
+        errors.extend(
+            ratchet(missing + validate_descending_path(source.get("directory") or "", path.child("directory")))
+        )
     elif kind == "image":
         if not source.get("reference"):
             errors.append(required(path.child("reference")))
@@ -132,6 +136,18 @@ def _validate_source(kind: str, source: Object, path: Path, errors: list[FieldEr
     elif kind == "ephemeral":
         template, place = source.get("volumeClaimTemplate"), path.child("volumeClaimTemplate")
         errors.extend(check_ephemeral_template(template, place) if template else [required(place)])
+
+
+def _validate_csi(source: Object, path: Path, errors: list[FieldError]) -> None:
+    driver, place = source.get("driver") or "", path.child("driver")
+    if not driver:
+        errors.append(required(place))
+    if len(driver) > MAX_DRIVER:
+        errors.append(too_long(place, MAX_DRIVER))
+    errors.extend(invalid(place, driver, text) for text in check_dns_subdomain(driver.lower()) if driver)
+    if (secret := source.get("nodePublishSecretRef")) is not None:
+        place = path.child("name") if secret.get("name") else path.child("nodePublishSecretRef", "name")
+        errors.extend(ratchet(validate_required_format(place, secret.get("name"), check_dns_subdomain)))
 
 
 def _validate_file_source(kind: str, source: Object, path: Path, errors: list[FieldError]) -> None:

@@ -6,12 +6,14 @@ import re
 from collections.abc import Callable, Iterator
 
 from orchestrator.api.pod.volume_files import validate_no_backsteps
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required, too_long
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 Errors = Iterator[FieldError]
 MAX_DRIVER_NAME_LENGTH = 63
+MAX_ISCSI_INTERFACE_BYTES = 64
 MAX_UNIT = 255
 """The highest number of a partition or a logical unit."""
 SOURCES: dict[str, tuple[str, ...]] = {
@@ -80,6 +82,18 @@ def validate_inline_source(kind: str, source: Object, path: Path) -> list[FieldE
     optional_keys = ("name", "namespace") if kind == "iscsi" else ("namespace",)
     fields = [str(path.child(kind, "secretRef", key)) for key in optional_keys]
     return [error for error in errors if error.field not in fields]
+
+
+def validate_iscsi_interface(volume: Object, name: str, path: Path) -> list[FieldError]:
+    """An iSCSI volume with its own initiator gets an interface that is named after the volume and its portal."""
+    source = volume.get("iscsi") or {}
+    if (
+        "initiatorName" not in source
+        or len(f"{name}:{source.get('targetPortal', '')}".encode()) <= MAX_ISCSI_INTERFACE_BYTES
+    ):
+        return []
+    text = f"<volume name>:<iscsi.targetPortal> must be under {MAX_ISCSI_INTERFACE_BYTES} characters"
+    return ratchet([invalid(path, name, f"Total length of {text} if iscsi.initiatorName is specified.")])
 
 
 def _validate_local_path(source: Object, path: Path) -> Errors:
