@@ -9,6 +9,7 @@ from orchestrator.api.ratcheting import list_tolerated_errors, subtract_errors, 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
+from orchestrator.apiserver.authorization.authorizer import NODES
 from orchestrator.apiserver.authorization.components import is_builtin_controller
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.registry.ephemeral import validate_ephemeral
@@ -43,7 +44,7 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
 
 def _drop_tolerated_errors(write: Write, new: Object, field_errors: list[FieldError]) -> list[FieldError]:
     """Tolerate the violations of ratcheted rules that the stored object has, or that a controller copies from one."""
-    if not is_builtin_controller(write.call.identity):
+    if not is_builtin_controller(write.call.identity) and not _is_kubelet_report(write):
         if write.old is None:
             return field_errors
         tolerated_errors = list_tolerated_errors(rules_of(write.plan.validated_resource), write.old)
@@ -52,6 +53,11 @@ def _drop_tolerated_errors(write: Write, new: Object, field_errors: list[FieldEr
     write.cache_key = None  # The result holds neither for other callers nor for other objects.
     with suspend_ratcheted_rules():
         return _collect_field_errors(write, new, write.old)
+
+
+def _is_kubelet_report(write: Write) -> bool:
+    """A kubelet, which may be of an earlier release, must be able to report what happened to its pods."""
+    return write.call.subresource == "status" and write.resource.kind == "Pod" and NODES in write.call.identity.groups
 
 
 def _collect_field_errors(write: Write, new: Object, old: Object | None) -> list[FieldError]:
