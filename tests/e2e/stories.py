@@ -11,7 +11,7 @@ from orchestrator import Behaviour
 from tests.e2e.images import IMAGE, USERS
 
 SERVE_SCRIPT = "trap 'exit 0' TERM; while true; do sleep 1; done"
-RUNS_FOREVER = Behaviour(run_seconds=inf)
+RUNS_FOREVER = Behaviour(run_seconds=inf, stop_exit_code=0)
 
 
 class Story(NamedTuple):

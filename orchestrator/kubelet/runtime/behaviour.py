@@ -1,4 +1,4 @@
-"""Rules for how simulated containers behave, by image or label: delays, exits, readiness, usage, logs. Pure.
+"""Rules for how simulated containers behave, by image or label: delays, exits, readiness, usage, logs.
 
 The first matching rule applies. By ``DEFAULT_RULES`` the pods of a Job complete, and pulling an image fails if the
 Kubernetes tests expect it to be missing.
@@ -6,8 +6,10 @@ Kubernetes tests expect it to be missing.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+import warnings
+from collections.abc import Awaitable, Callable, Iterator
 from fnmatch import fnmatchcase
+from functools import cached_property
 from math import inf
 from typing import Any
 
@@ -20,6 +22,24 @@ Curve = Callable[[float, float], float]
 Commands = Callable[[list[str]], tuple[int, str]]
 Play = Callable[[Stage], Awaitable[int | None]]
 
+JOB_LABEL = "batch.kubernetes.io/job-name"
+TERMINATED_EXIT_CODE = 143
+"""The exit code of a program that SIGTERM has ended."""
+READINESS_FIELDS = frozenset(("ready", "ready_after_seconds", "flapping"))
+_BATCH_FIELDS = frozenset(
+    ("start_seconds", "jitter_seconds", "log_lines", "error_lines", "timed_lines", "termination_message")
+)
+"""The fields that have their effect also in a container that ends by itself after its last line."""
+_OVERRIDDEN_FIELDS = {
+    "play": (
+        *("stop_seconds", "stop_exit_code", "ready_after_seconds", "flapping", "healthy_seconds"),
+        *("cpu_curve", "memory_curve"),
+    ),
+    "ready": ("ready_after_seconds", "flapping"),
+    "cpu_curve": ("cpu_millis",),
+    "memory_curve": ("memory_bytes",),
+}
+
 
 class Behaviour(msgspec.Struct, frozen=True):
     """How one simulated container behaves, from the pull of its image to its exit."""
@@ -30,23 +50,25 @@ class Behaviour(msgspec.Struct, frozen=True):
     jitter_seconds: float = 0.0
     """The start is delayed further by a random time, uniformly distributed up to this."""
     run_seconds: float | None = None
-    """How long the container runs. Infinity: until it is stopped. None: the same, but an init container exits at
-    once."""
+    """How long the container runs. Infinity: until it is stopped. None: the same, but an init container exits after
+    its last line, and so does a Job's container if only its start and its output are described."""
     exit_code: int = 0
+    """Without ``run_seconds``, a code other than 0 makes the container exit after its last line."""
     stop_seconds: float = 0.0
     """Time from the stop signal to the exit. If it exceeds the grace period, the container is killed."""
-    stop_exit_code: int = 0
+    stop_exit_code: int | None = None
+    """The exit code after the stop signal. None: 143 if that interrupts a Job or a run of known length, otherwise 0."""
     ready_after_seconds: float = 0.0
     ready: bool = True
     healthy_seconds: float | None = None
     """Age from which liveness probes fail. None: never."""
     cpu_millis: float = 1.0
     memory_bytes: int = 16 * 1024 * 1024
-    """If this exceeds the container's memory limit, the container is OOM-killed one second after its start."""
+    """If this exceeds the container's memory limit, the container is OOM-killed within a second of its start."""
     cpu_curve: Curve | None = None
     """Replaces ``cpu_millis`` by a function of the container's age and the wall time, both in seconds."""
     memory_curve: Curve | None = None
-    """Replaces ``memory_bytes`` by a function of the container's age and the wall time, both in seconds."""
+    """Replaces ``memory_bytes`` in the same way. It is compared with the memory limit every second."""
     flapping: tuple[float, float] | None = None
     """Readiness alternates: ready for the first number of seconds, not ready for the second."""
     log_lines: tuple[str, ...] = ()
@@ -64,6 +86,43 @@ class Behaviour(msgspec.Struct, frozen=True):
     termination_message: str = ""
     """What the container has written to its ``terminationMessagePath`` when it ends."""
 
+    def __post_init__(self) -> None:
+        for problem in _iter_contradictions(self):
+            warnings.warn(f"Behaviour: {problem}", stacklevel=2)
+
+
+_DEFAULT_VALUES = {field.name: field.default for field in msgspec.structs.fields(Behaviour)} | {"http": {}}
+
+
+def list_named_fields(behaviour: Behaviour) -> set[str]:
+    """The fields that differ from their defaults."""
+    return {name for name, value in msgspec.structs.asdict(behaviour).items() if value != _DEFAULT_VALUES[name]}
+
+
+def _iter_contradictions(behaviour: Behaviour) -> Iterator[str]:
+    named_fields = list_named_fields(behaviour)
+    overridden_fields = _OVERRIDDEN_FIELDS | {"pull_error": sorted(named_fields - {"pull_error"})}
+    for field, others in overridden_fields.items():
+        if field in named_fields:
+            yield from (f"{other} has no effect beside {field}" for other in others if other in named_fields)
+    for field in ("log_lines", "error_lines"):
+        if field in named_fields and isinstance(getattr(behaviour, field), str):
+            yield f"{field} is a string, so each character becomes a line; pass a list of lines"
+    if behaviour.run_seconds == inf and behaviour.exit_code and behaviour.play is None:
+        yield "exit_code has no effect on a container that runs until it is stopped; set stop_exit_code"
+    ages = {
+        "timed_lines": _find_last_line_age(behaviour),
+        "ready_after_seconds": behaviour.ready_after_seconds,
+        "healthy_seconds": behaviour.healthy_seconds or 0.0,
+    }
+    for field, age in ages.items():
+        if behaviour.run_seconds is not None and age > max(behaviour.run_seconds, 0.0):
+            yield f"{field} has no effect at {age:g} s, because run_seconds is {behaviour.run_seconds:g}"
+
+
+def _find_last_line_age(behaviour: Behaviour) -> float:
+    return max((age for age, _ in behaviour.timed_lines), default=0.0)
+
 
 class Rule(msgspec.Struct, frozen=True):
     """Matches if the image matches the shell pattern ``image`` and the pod has the ``label``, if given."""
@@ -73,6 +132,12 @@ class Rule(msgspec.Struct, frozen=True):
     label: str = ""
     value: str | None = None
 
+    def __post_init__(self) -> None:
+        if self.value is not None and not self.label:
+            warnings.warn("Rule: value has no effect without label", stacklevel=2)
+        if "=" in self.label:
+            warnings.warn(f"Rule: no pod has the label {self.label!r}; pass label and value separately", stacklevel=2)
+
     def matches(self, image: str, labels: dict[str, str]) -> bool:
         if self.label:
             label_value = labels.get(self.label)
@@ -81,22 +146,42 @@ class Rule(msgspec.Struct, frozen=True):
         return self.image == "*" or fnmatchcase(image, self.image)
 
 
-def run_seconds(behaviour: Behaviour, role: ContainerRole) -> float | None:
+def compute_run_seconds(behaviour: Behaviour, role: ContainerRole, *, is_job: bool) -> float | None:
     """Time from the start of a container to its exit. None: it runs until it is stopped, or ``play`` ends it."""
-    if role is ContainerRole.SIDECAR and behaviour is _COMPLETED:
+    if behaviour.run_seconds == inf or (role is ContainerRole.SIDECAR and behaviour is COMPLETED):
         return None
-    if role is ContainerRole.INIT and behaviour.run_seconds is None and behaviour.play is None:
-        return 0.0
-    return None if behaviour.run_seconds == inf else behaviour.run_seconds
+    if behaviour.run_seconds is not None or behaviour.play is not None:
+        return behaviour.run_seconds
+    if behaviour.exit_code or role is ContainerRole.INIT:
+        return _find_last_line_age(behaviour)
+    # Tests keep a Job running with an empty Behaviour, or with one that describes a running container.
+    if is_job and role is ContainerRole.MAIN and set() < list_named_fields(behaviour) <= _BATCH_FIELDS:
+        return _find_last_line_age(behaviour)
+    return None
 
 
-_COMPLETED = Behaviour(run_seconds=0.0)
+def choose_stop_exit_code(behaviour: Behaviour, role: ContainerRole, *, is_job: bool) -> int:
+    """A server shuts down cleanly, but interrupted work has not succeeded."""
+    if behaviour.stop_exit_code is not None:
+        return behaviour.stop_exit_code
+    has_work = is_job or role is ContainerRole.INIT or compute_run_seconds(behaviour, role, is_job=False) is not None
+    return TERMINATED_EXIT_CODE if has_work and role is not ContainerRole.SIDECAR else 0
+
+
+def prepare_stage(stage: Stage, behaviour: Behaviour) -> None:
+    """Give a stage the values with which its coroutine starts."""
+    stage.ready, stage.cpu_millis, stage.memory_bytes = behaviour.ready, behaviour.cpu_millis, behaviour.memory_bytes
+    stage.http, stage.commands = dict(behaviour.http), behaviour.commands
+    stage.termination_message = behaviour.termination_message
+
+
+COMPLETED = Behaviour(run_seconds=0.0)
 _MISSING = Behaviour(pull_error="manifest unknown: the simulated registry does not have it")
 
 DEFAULT_RULES = (
     Rule(_MISSING, image="*:non-existent"),
     Rule(_MISSING, image="webserver:404"),
-    Rule(_COMPLETED, label="batch.kubernetes.io/job-name"),
+    Rule(COMPLETED, label=JOB_LABEL),
 )
 DEFAULT = Behaviour()
 MAX_REMEMBERED = 1024
@@ -115,7 +200,7 @@ class _RuleDocument(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
     run_seconds: float | None = None
     exit_code: int = 0
     stop_seconds: float = 0.0
-    stop_exit_code: int = 0
+    stop_exit_code: int | None = None
     ready_after_seconds: float = 0.0
     ready: bool = True
     healthy_seconds: float | None = None
@@ -144,6 +229,12 @@ class Behaviours:
         self._default = default
         self._labels = frozenset(rule.label for rule in self._rules if rule.label)
         self._cache: dict[str | tuple[str, ...], Behaviour] = {}
+
+    @cached_property
+    def after_pull(self) -> Behaviours:
+        """The rules for containers that exist already, which a failing pull does not affect."""
+        rules = tuple(rule for rule in self._rules if not rule.behaviour.pull_error)
+        return Behaviours(rules, default=self._default)
 
     def of(self, image: str, labels: dict[str, str]) -> Behaviour:
         key: str | tuple[str, ...] = image

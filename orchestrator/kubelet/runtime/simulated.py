@@ -8,7 +8,8 @@ through ``notify``. Clock and random source are injected, so runs are reproducib
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Sequence
+from collections.abc import AsyncIterator
+from functools import partial
 from math import inf
 from sys import intern
 
@@ -16,14 +17,18 @@ import msgspec
 
 from actors import Clock
 from orchestrator.apimachinery.interned import intern_labels
-from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.client.nodes.images import NodeImageList
-from orchestrator.kubelet.runtime.behaviour import Behaviour, run_seconds
+from orchestrator.kubelet.runtime.behaviour import (
+    DEFAULT,
+    JOB_LABEL,
+    Behaviour,
+    choose_stop_exit_code,
+    compute_run_seconds,
+    prepare_stage,
+)
 from orchestrator.kubelet.runtime.errors import ImageFailure, NoSuchContainer, RuntimeFailure, never_pull_error
 from orchestrator.kubelet.runtime.image_name import validate_image_name
 from orchestrator.kubelet.runtime.runtime import (
-    FALLBACK_BYTES,
-    FALLBACK_LINES,
     ContainerConfig,
     ContainerMetrics,
     ContainerRole,
@@ -41,6 +46,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     Session,
 )
+from orchestrator.kubelet.runtime.simulated_log import AttachedSession, SimulatedLog
 from orchestrator.kubelet.runtime.simulated_responses import (
     FinishedSession,
     HttpResponses,
@@ -48,20 +54,18 @@ from orchestrator.kubelet.runtime.simulated_responses import (
     find_page,
 )
 from orchestrator.kubelet.runtime.simulated_world import DEFAULT_MACHINE as DEFAULT_MACHINE
+from orchestrator.kubelet.runtime.simulated_world import KILLED_EXIT_CODE
 from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld as SimulatedWorld
-from orchestrator.kubelet.runtime.stage import ErrorLine, Stage
+from orchestrator.kubelet.runtime.stage import Stage
 from orchestrator.kubelet.support import RuntimeSupport
 
-KILLED_EXIT_CODE = 137
 SIGKILL = 9
-FOLLOW_SECONDS = 1.0
-"""Polling interval for new lines of a followed log."""
 MIN_OK_STATUS, MIN_ERROR_STATUS = 200, 400
 """An HTTP probe succeeds for status codes from ``MIN_OK_STATUS`` up to but not including ``MIN_ERROR_STATUS``."""
 LISTING_SECONDS = 1.0
 """A kubelet lists containers at this interval, so it sees a shorter run only after its end: never running or ready."""
-MEMORY_SECONDS = 5.0
-"""Interval at which a changing memory usage is compared with the limit."""
+MEMORY_SECONDS = 1.0
+"""Interval at which a ``memory_curve`` is compared with the limit."""
 CRASHED_EXIT_CODE = 1
 """Exit code of a container whose coroutine raised an exception."""
 
@@ -188,13 +192,7 @@ class SimulatedRuntime:
     async def remove_pod(self, pod_uid: str) -> None:
         pod = self._pods.pop(pod_uid, None)
         for container in pod.containers if pod is not None else ():
-            self._stages.pop(container.id, None)
-            self._world.roles.pop(container.id, None)
-            self._world.memory_limits.pop(container.id, None)
-            self._world.from_logs.discard(container.id)
-            self._cpu_used.pop(container.id, None)
-            if container.id in self._plays:
-                self._plays.pop(container.id).cancel()
+            self._world.forget_container(container.id)
         self._labels.pop(pod_uid, None)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
@@ -226,7 +224,7 @@ class SimulatedRuntime:
             RunState.CREATED,
             self._clock.time(),
         )
-        behaviour = self._behaviour_for(container)
+        behaviour = self._world.behaviours.of(container.image, self._labels.get(pod_uid, {}))
         # A rule for the pod's labels can let the pull fail. ``ensure_image`` could not apply it, because it does not
         # know the pod.
         if behaviour.pull_error:
@@ -242,7 +240,9 @@ class SimulatedRuntime:
             arguments = (*config.command, *config.args)
             stage = Stage(self._clock, f"{pod.namespace}/{pod.name}", config.name, config.image, arguments)
             stage.env = dict(config.env)
-            self._stages[container_id] = stage
+            prepare_stage(stage, behaviour)
+            stage.check_memory = partial(self._check_memory, container_id)
+            self._stages[container_id], self._world.logs[container_id] = stage, stage.output
         return container_id
 
     async def start_container(self, container_id: str) -> None:
@@ -261,19 +261,28 @@ class SimulatedRuntime:
         container = self._find_container(container_id)
         if container is None or container.state is not RunState.CREATED:
             return
-        seconds = run_seconds(behaviour, self._world.roles.pop(container_id, ContainerRole.MAIN))
+        role = self._world.roles.get(container_id, ContainerRole.MAIN)
+        seconds = compute_run_seconds(behaviour, role, is_job=JOB_LABEL in self._labels.get(container.pod_uid, ()))
         state = RunState.CREATED if seconds is not None and seconds < LISTING_SECONDS else RunState.RUNNING
-        self._replace_container(replace(container, state=state, starting=True, started_at=self._clock.time()))
+        container = replace(container, state=state, starting=True, started_at=self._clock.time())
+        self._replace_container(container)
+        if behaviour.log_lines or behaviour.error_lines or behaviour.timed_lines:
+            self._write_lines(container, behaviour)
         if behaviour.play is not None and container_id in self._stages:
-            running = self._run_coroutine(container_id, behaviour.play(self._stages[container_id]))
+            running = self._run_coroutine(container_id, behaviour)
             self._plays[container_id] = self._world.start_coroutine(running, container_id)
         if self._may_exceed_memory_limit(container_id, behaviour):
             self._world.call_later(LISTING_SECONDS, lambda: self._check_memory(container_id))
         if seconds is not None:
-            code = behaviour.exit_code
-            self._world.call_later(seconds, lambda: self._exit_container(container_id, code, notify=True))
+            self._world.batch_behaviours[container_id] = behaviour
+            self._world.call_later(seconds, partial(self._finish_run, container_id, behaviour, behaviour.exit_code))
         if notify:
             self._notify(container.pod_uid)
+
+    def _finish_run(self, container_id: str, behaviour: Behaviour, code: int) -> None:
+        if behaviour.memory_curve is not None or behaviour.memory_bytes != DEFAULT.memory_bytes:
+            self._check_memory(container_id)  # A short run ends before the first regular check.
+        self._exit_container(container_id, code, notify=True)
 
     def _may_exceed_memory_limit(self, container_id: str, behaviour: Behaviour) -> bool:
         """Whether the container has a memory limit and may use more."""
@@ -282,7 +291,7 @@ class SimulatedRuntime:
         return limit is not None and (changes or behaviour.memory_bytes > limit)
 
     def _check_memory(self, container_id: str) -> None:
-        """Kill the container if it uses more memory than its limit. A constant usage is checked once."""
+        """Kill the container if it uses more memory than its limit. Only a curve needs further checks."""
         container, limit = self._find_container(container_id), self._world.memory_limits.get(container_id)
         if container is None or limit is None or container.state is RunState.EXITED:
             return
@@ -290,7 +299,7 @@ class SimulatedRuntime:
         if self._memory_usage(behaviour, stage, now - container.started_at, now) > limit:
             self._replace_container(replace(container, reason="OOMKilled"))
             self._exit_container(container_id, KILLED_EXIT_CODE, notify=True, signal=SIGKILL)
-        elif stage is not None or behaviour.memory_curve is not None:
+        elif stage is None and behaviour.memory_curve is not None:
             self._world.call_later(MEMORY_SECONDS, lambda: self._check_memory(container_id))
 
     @staticmethod
@@ -299,14 +308,20 @@ class SimulatedRuntime:
             return stage.memory_bytes
         return behaviour.memory_bytes if behaviour.memory_curve is None else behaviour.memory_curve(age, now)
 
-    async def _run_coroutine(self, container_id: str, play: Awaitable[int | None]) -> None:
+    async def _run_coroutine(self, container_id: str, behaviour: Behaviour) -> None:
         """Run the coroutine of a container. When it returns, the container has exited."""
+        assert behaviour.play is not None
+        stage = self._stages[container_id]
         try:
-            code = _require_exit_code(await play or 0)
+            result = await behaviour.play(stage)
+            code = behaviour.exit_code if result is None else _require_exit_code(result or 0)
+        except SystemExit as request:
+            code = (request.code or 0) if isinstance(request.code, int | None) else CRASHED_EXIT_CODE
         except Exception as failure:
-            self._stages[container_id].log(f"{type(failure).__name__}: {failure}", stderr=True)
+            stage.log(f"{type(failure).__name__}: {failure}", stderr=True)
             code = CRASHED_EXIT_CODE
-        self._exit_container(container_id, code, notify=True)
+        self._plays.pop(container_id, None)
+        self._finish_run(container_id, behaviour, code)
 
     def _exit_container(self, container_id: str, code: int, *, notify: bool, signal: int = 0) -> None:
         container = self._find_container(container_id)
@@ -316,20 +331,20 @@ class SimulatedRuntime:
         self._replace_container(
             replace(container, state=RunState.EXITED, finished_at=now, exit_code=code, signal=signal, message=message)
         )
-        play = self._plays.pop(container_id, None)
-        if play is not None and play is not asyncio.current_task():
-            play.cancel()
+        if container_id in self._world.logs:
+            self._world.logs[container_id].close(code)
+        if container_id in self._plays:
+            self._plays.pop(container_id).cancel()
         if notify:
             self._notify(container.pod_uid)
 
     def _termination_message(self, container: RuntimeContainer, code: int) -> str:
         """The termination message of a container that ends with ``code``."""
         stage = self._stages.get(container.id)
-        message = (self._behaviour_for(container) if stage is None else stage).termination_message
+        message = (self._get_ending_behaviour(container) if stage is None else stage).termination_message
         if message or not code or container.id not in self._world.from_logs:
             return message
-        text = _format_log_lines(self._log_lines(container)[-FALLBACK_LINES:], timestamps=False)
-        return text[-FALLBACK_BYTES:].decode(errors="replace")
+        return self._open_log(container).read_ending()
 
     async def stop_container(self, container_id: str) -> None:
         container = self._find_container(container_id)
@@ -339,13 +354,15 @@ class SimulatedRuntime:
             self._stages[container_id].stopping.set()
             return
         behaviour = self._behaviour_for(container)
+        # The current rule may name the exit code. Otherwise, the code depends on the work that the container began.
+        deciding = self._get_ending_behaviour(container) if behaviour.stop_exit_code is None else behaviour
+        role = self._world.roles.get(container_id, ContainerRole.MAIN)
+        code = choose_stop_exit_code(deciding, role, is_job=JOB_LABEL in self._labels.get(container.pod_uid, ()))
         if behaviour.stop_seconds > 0:
-            code = behaviour.stop_exit_code
-            self._world.call_later(
-                behaviour.stop_seconds, lambda: self._exit_container(container_id, code, notify=True)
-            )
+            exit_container = partial(self._exit_container, container_id, code, notify=True)
+            self._world.call_later(behaviour.stop_seconds, exit_container)
         else:
-            self._exit_container(container_id, behaviour.stop_exit_code, notify=False)
+            self._exit_container(container_id, code, notify=False)
 
     async def kill_container(self, container_id: str) -> None:
         self._exit_container(container_id, KILLED_EXIT_CODE, notify=False, signal=SIGKILL)
@@ -365,11 +382,7 @@ class SimulatedRuntime:
         if pod is not None:
             remaining = tuple(container for container in pod.containers if container.id != container_id)
             self._pods[pod.uid] = replace(pod, containers=remaining)
-        self._stages.pop(container_id, None)
-        self._cpu_used.pop(container_id, None)
-        self._world.roles.pop(container_id, None)
-        self._world.memory_limits.pop(container_id, None)
-        self._world.from_logs.discard(container_id)
+        self._world.forget_container(container_id)
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
         if container_id in self._plays:
@@ -391,7 +404,7 @@ class SimulatedRuntime:
         self._world.sessions.append(description)
 
     async def attach(self, container_id: str, *, stdin: bool) -> Session:
-        raise RuntimeFailure("NotSupported", "a simulated container has no streams to attach to")
+        return AttachedSession(self._open_log(self._require_container(container_id)))
 
     def http_responses(self, container_id: str) -> HttpResponses:
         """The container's current HTTP responses by path. Empty if it does not run."""
@@ -415,43 +428,32 @@ class SimulatedRuntime:
             return SimulatedHttpConnection(lambda: self.http_responses(container_id))
         raise ConnectionRefusedError(f"nothing listens on port {port}")
 
-    async def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        remaining = options.limit_bytes
-        all_lines = self._log_lines(self._require_container(container_id))
-        lines = [line for line in all_lines if line[0] >= options.since]
-        if options.tail_lines is not None:
-            lines = lines[max(len(lines) - options.tail_lines, 0) :]
-        last_sent = all_lines[-1] if all_lines else (0.0, "")
-        while True:
-            text = _format_log_lines(
-                [entry for entry in lines if _is_in_stream(options.stream, entry[1])], options.timestamps
-            )
-            if text:
-                yield text if remaining is None else text[:remaining]
-                remaining = None if remaining is None else remaining - len(text)
-            container = self._find_container(container_id)
-            finished = (
-                container is None or container.state is RunState.EXITED or (remaining is not None and remaining <= 0)
-            )
-            if finished or container is None or not options.follow:
-                return
-            await self._clock.sleep(FOLLOW_SECONDS)
-            all_lines = self._log_lines(container)
-            lines = [line for line in all_lines if line[0] > last_sent[0]]
-            last_sent = all_lines[-1] if all_lines else last_sent
+    def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
+        return self._open_log(self._require_container(container_id)).read(options)
 
-    def _log_lines(self, container: RuntimeContainer) -> list[tuple[float, str]]:
-        """The log lines written so far, with their times."""
-        stage = self._stages.get(container.id)
-        if stage is not None:
-            return list(stage.lines)
-        if not container.started_at:
-            return []
-        behaviour, started_at = self._behaviour_for(container), container.started_at
-        end = container.finished_at or self._clock.time()
-        timed = [(started_at + age, line) for age, line in behaviour.timed_lines if started_at + age <= end]
-        first = (*behaviour.log_lines, *map(ErrorLine, behaviour.error_lines))
-        return [*((started_at, line) for line in first), *timed]
+    def _open_log(self, container: RuntimeContainer) -> SimulatedLog:
+        """The log of a container. A server that started without lines gets those of the current rules."""
+        log = self._world.logs.setdefault(container.id, SimulatedLog())
+        if container.state is RunState.EXITED:
+            log.close(container.exit_code)
+        elif container.started_at and not log.is_scripted and container.id not in self._stages:
+            self._write_lines(container, self._get_ending_behaviour(container))
+        return log
+
+    def _write_lines(self, container: RuntimeContainer, behaviour: Behaviour) -> None:
+        """Write the lines that are due, and schedule the others."""
+        log, started_at = self._world.logs.setdefault(container.id, SimulatedLog()), container.started_at
+        log.is_scripted = bool(behaviour.log_lines or behaviour.error_lines or behaviour.timed_lines)
+        for line in behaviour.log_lines:
+            log.write(started_at, line)
+        for line in behaviour.error_lines:
+            log.write(started_at, line, stderr=True)
+        current_age = self._clock.time() - started_at
+        for age, line in behaviour.timed_lines:
+            if age <= current_age:
+                log.write(started_at + age, line)
+            else:
+                self._world.call_later(age - current_age, partial(log.write, started_at + age, line))
 
     async def collect_stats(self) -> list[PodMetrics]:
         running = [
@@ -516,7 +518,10 @@ class SimulatedRuntime:
         return self._clock.time() + good - (age - behaviour.ready_after_seconds) % (good + bad)
 
     def _behaviour_for(self, container: RuntimeContainer) -> Behaviour:
-        return self._world.behaviours.of(container.image, self._labels.get(container.pod_uid, {}))
+        return self._world.behaviours.after_pull.of(container.image, self._labels.get(container.pod_uid, {}))
+
+    def _get_ending_behaviour(self, container: RuntimeContainer) -> Behaviour:
+        return self._world.batch_behaviours.get(container.id) or self._behaviour_for(container)
 
     def _find_container(self, container_id: str) -> RuntimeContainer | None:
         pod = self._pods.get(container_id.split(".", 1)[0])
@@ -537,10 +542,6 @@ class SimulatedRuntime:
         pod = self._pods[container.pod_uid]
         containers = tuple(container if existing.id == container.id else existing for existing in pod.containers)
         self._pods[pod.uid] = replace(pod, containers=containers)
-
-
-def _is_in_stream(stream: str, line: str) -> bool:
-    return stream == "All" or (stream == "Stderr") is isinstance(line, ErrorLine)
 
 
 def _require_exit_code(result: object) -> int:
@@ -565,9 +566,3 @@ def _is_in_unready_phase(behaviour: Behaviour, age: float) -> bool:
         return False
     good, bad = behaviour.flapping
     return (age - behaviour.ready_after_seconds) % (good + bad) >= good
-
-
-def _format_log_lines(lines: Sequence[tuple[float, str]], timestamps: bool) -> bytes:
-    return "".join(
-        f"{rfc3339_micro(timestamp)} {line}\n" if timestamps else f"{line}\n" for timestamp, line in lines
-    ).encode()

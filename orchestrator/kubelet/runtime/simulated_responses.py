@@ -8,7 +8,7 @@ from http import HTTPStatus
 
 MAX_REQUEST_BYTES = 64 * 1024
 """The size of the buffer for HTTP requests to a simulated container. Older bytes are discarded."""
-STDOUT = 1
+STDOUT, STDERR = 1, 2
 
 HttpResponses = Mapping[str, tuple[int, str]]
 

@@ -14,10 +14,12 @@ from typing import Any, Protocol
 
 from actors import Clock, Handle
 from actors.patterns.tasks import BackgroundTasks
-from orchestrator.kubelet.runtime.behaviour import Behaviours
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours
 from orchestrator.kubelet.runtime.runtime import ContainerRole, MachineInfo
+from orchestrator.kubelet.runtime.simulated_log import SimulatedLog
 from orchestrator.kubelet.runtime.stage import Stage
 
+KILLED_EXIT_CODE = 137
 FIRST_ADDRESS = (10 << 24) | (64 << 16) | 1
 ADDRESS_COUNT = (1 << 22) - 2
 """Simulated pods get the four million addresses of 10.64.0.0/10 in turn."""
@@ -70,7 +72,7 @@ class SimulatedWorld:
         self.labels: dict[str, dict[str, str]] = {}
         """Labels of the pods of all nodes, by pod uid.
 
-        The next six attributes are keyed by container id, ``<pod uid>.<...>``.
+        The following attributes are keyed by container id, ``<pod uid>.<...>``.
         """
         self.stages: dict[str, Stage] = {}
         """The controls of containers that a coroutine simulates."""
@@ -78,7 +80,11 @@ class SimulatedWorld:
         """The containers whose termination message falls back to their log."""
         self.playing: dict[str, asyncio.Task[None]] = {}
         self.roles: dict[str, ContainerRole] = {}
-        """The roles of init containers and sidecars that have not started yet."""
+        """The roles of init containers and sidecars."""
+        self.logs: dict[str, SimulatedLog] = {}
+        """The logs that were written or read."""
+        self.batch_behaviours: dict[str, Behaviour] = {}
+        """For containers that exit by themselves, the behaviour at their start. Later rules do not change their end."""
         self.memory_limits: dict[str, int] = {}
         self.used: dict[str, tuple[float, float]] = {}
         """For containers with a usage curve: when usage was last read, and the CPU nanoseconds until then."""
@@ -98,9 +104,20 @@ class SimulatedWorld:
         """Run the coroutine of a container as a task of no actor, because containers outlive their kubelet."""
         return contextvars.Context().run(self._plays.start, coroutine, f"container {name}")
 
+    def forget_container(self, container_id: str) -> None:
+        for table in (self.stages, self.roles, self.memory_limits, self.used, self.batch_behaviours):
+            if container_id in table:
+                del table[container_id]
+        self.from_logs.discard(container_id)
+        if container_id in self.logs:
+            self.logs.pop(container_id).close(KILLED_EXIT_CODE)
+        if container_id in self.playing:
+            self.playing.pop(container_id).cancel()
+
     async def cancel_coroutines(self) -> None:
-        """Cancel all coroutines that simulate containers."""
+        """Cancel all coroutines that simulate containers, and the timer."""
         await self._plays.close()
+        self.close()
 
     def allocate_pod_range(self) -> IPv4Network:
         """The addresses for the pods of one more node. They repeat after 16,384 nodes."""

@@ -3,19 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import Callable
 
 from actors import Clock
-
-MAX_LINES = 10_000
-"""The most log lines that are kept per container. The oldest are dropped first."""
-
-
-class ErrorLine(str):
-    """A line of the log that was written to standard error."""
-
-    __slots__ = ()
+from orchestrator.kubelet.runtime.simulated_log import SimulatedLog
 
 
 class Stage:
@@ -35,16 +26,28 @@ class Stage:
         self.ready = True
         self.healthy = True
         self.cpu_millis = 1.0
-        self.memory_bytes = 16 * 1024 * 1024
+        self._memory_bytes = 16 * 1024 * 1024
+        self.check_memory: Callable[[], None] = lambda: None
+        """Set by the runtime, which kills the container as soon as it exceeds its limit."""
         self.http: dict[str, tuple[int, str]] = {}
         self.commands: Callable[[list[str]], tuple[int, str]] | None = None
         self.termination_message = ""
         self.stopping = asyncio.Event()
-        self.lines: deque[tuple[float, str]] = deque(maxlen=MAX_LINES)
+        self.output = SimulatedLog()
+        self.lines = self.output.lines
+
+    @property
+    def memory_bytes(self) -> int:
+        return self._memory_bytes
+
+    @memory_bytes.setter
+    def memory_bytes(self, used_bytes: int) -> None:
+        self._memory_bytes = used_bytes
+        self.check_memory()
 
     def log(self, line: str, *, stderr: bool = False) -> None:
         """Append a line to the container's log."""
-        self.lines.append((self.clock.time(), ErrorLine(line) if stderr else line))
+        self.output.write(self.clock.time(), line, stderr=stderr)
 
     async def sleep(self, seconds: float) -> None:
         """Sleep on the cluster's clock, which may be virtual."""

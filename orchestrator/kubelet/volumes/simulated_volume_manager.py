@@ -7,6 +7,7 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
+from orchestrator.kubelet.behaviour_checks import BehaviourChecker
 from orchestrator.kubelet.container_config.environment import (
     build_environment,
     expand_arguments,
@@ -35,9 +36,17 @@ replace = msgspec.structs.replace
 class SimulatedVolumeManager(MinimalVolumeManager):
     """The volume manager of one simulated node. It reads other objects only for pods that refer to some."""
 
-    __slots__ = ("_client", "_clock", "_config", "_machine", "_sources")
+    __slots__ = ("_checker", "_client", "_clock", "_config", "_machine", "_sources")
 
-    def __init__(self, client: Client, config: NodeConfig, machine: MachineInfo, clock: Clock) -> None:
+    def __init__(
+        self,
+        client: Client,
+        config: NodeConfig,
+        machine: MachineInfo,
+        clock: Clock,
+        checker: BehaviourChecker | None = None,
+    ) -> None:
+        self._checker = checker
         self._client = client
         self._config = config
         self._machine = machine
@@ -94,6 +103,8 @@ class SimulatedVolumeManager(MinimalVolumeManager):
     ) -> ContainerConfig:
         bare = await super().build_container_config(pod, obj, name, attempt=attempt, image_id=image_id, sandbox=sandbox)
         container_spec = pod.container(name)
+        if container_spec is not None and self._checker is not None:
+            self._checker.check_container(pod, container_spec)
         if container_spec is not None and (
             container_spec.security_context or (pod.spec.security_context or NO_SECURITY).run_as_non_root
         ):

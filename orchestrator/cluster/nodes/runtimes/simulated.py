@@ -15,6 +15,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.nodes.node_settings import open_static_manifests
 from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
 from orchestrator.controllers.stages.claims import StageClaims
+from orchestrator.kubelet.behaviour_checks import BehaviourChecker
 from orchestrator.kubelet.kwok_kubelet import KwokAwareKubelet
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
@@ -38,6 +39,7 @@ class SimulatedNodeFactory:
         self.latency_seconds = 0.0
         """The longest time that an operation of a runtime takes. Set it before nodes are created."""
         self._clock = clock
+        self._checker = BehaviourChecker(self.world)
         self._node_clocks: dict[str, SkewedClock] = {}
 
     def create_kubelet_factory(self, config: NodeConfig, client: Client, services: KubeletServices) -> KubeletFactory:
@@ -48,7 +50,7 @@ class SimulatedNodeFactory:
             first, last = (self.world.ipv6_of(str(runtime.range[index])) for index in (0, -1))
             [ipv6_range] = ipaddress.summarize_address_range(ipaddress.IPv6Address(first), ipaddress.IPv6Address(last))
             config = msgspec.structs.replace(config, pod_cidr=f"{runtime.range},{ipv6_range}")
-        volume_manager = SimulatedVolumeManager(client, config, self.world.machine, clock)
+        volume_manager = SimulatedVolumeManager(client, config, self.world.machine, clock, self._checker)
         factory = partial(
             KwokAwareKubelet, self.claims, client, config, runtime, prober, volume_manager, *services, clock
         )

@@ -1,0 +1,64 @@
+"""Warns when a ``Behaviour`` does not do to a container what its author probably expects."""
+
+from __future__ import annotations
+
+import logging
+import warnings
+from collections.abc import Iterator
+
+from orchestrator.kubelet.pods.pod import Container, Pod
+from orchestrator.kubelet.runtime.behaviour import (
+    COMPLETED,
+    DEFAULT,
+    JOB_LABEL,
+    READINESS_FIELDS,
+    Behaviour,
+    compute_run_seconds,
+    list_named_fields,
+)
+from orchestrator.kubelet.runtime.runtime import ContainerRole
+from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
+
+MAX_WARNINGS = 100
+
+
+class BehaviourChecker:
+    """Checks the containers of all simulated nodes, and gives each warning once for each image."""
+
+    def __init__(self, world: SimulatedWorld) -> None:
+        self._world = world
+        self._warnings: set[str] = set()
+
+    def check_container(self, pod: Pod, container: Container) -> None:
+        behaviour = self._world.behaviours.of(container.image, pod.metadata.labels or {})
+        if behaviour is DEFAULT or behaviour is COMPLETED or container in pod.init_containers():
+            return
+        for problem in _iter_problems(behaviour, pod, container):
+            self._warn(f"the Behaviour of image {container.image!r} {problem}")
+
+    def _warn(self, message: str) -> None:
+        if message in self._warnings or len(self._warnings) >= MAX_WARNINGS:
+            return
+        self._warnings.add(message)
+        try:
+            warnings.warn(message, stacklevel=1)
+        except UserWarning:  # A filter has turned the warning into an error, which would only restart the kubelet.
+            logging.getLogger(__name__).warning(message)
+
+
+def _iter_problems(behaviour: Behaviour, pod: Pod, container: Container) -> Iterator[str]:
+    named_fields = list_named_fields(behaviour)
+    if container.readiness_probe is None and container.startup_probe is None:
+        for field in sorted(named_fields & READINESS_FIELDS):
+            yield f"sets {field}, which has no effect without a readinessProbe"
+    if "healthy_seconds" in named_fields and container.liveness_probe is None:
+        yield "sets healthy_seconds, which has no effect without a livenessProbe"
+    is_job = JOB_LABEL in (pod.metadata.labels or ())
+    is_endless = compute_run_seconds(behaviour, ContainerRole.MAIN, is_job=is_job) is None
+    if not is_endless or named_fields & {"play", "pull_error"}:
+        return
+    if is_job and behaviour.run_seconds is None:
+        yield "has no run_seconds, so its Job never completes; set math.inf if that is intended"
+    is_bare_task = not is_job and pod.spec.restart_policy != "Always"
+    if is_bare_task and behaviour.run_seconds and behaviour.stop_exit_code is None:
+        yield "makes its pod succeed when it is stopped; set stop_exit_code, or a finite run_seconds"
