@@ -194,7 +194,7 @@ def _serve_envtest(assets: Path, options: argparse.Namespace) -> Iterator[dict[s
 
 def _run_with_daemon(options: argparse.Namespace) -> int:
     """Run the command with a daemon. ``PODIUM_DATA_DIR`` makes ``podium`` commands within it use that daemon."""
-    from orchestrator.testing.disposable import create_disposable_data_dir
+    from orchestrator.embedding.disposable import create_disposable_data_dir
 
     if sys.platform != "linux" and options.runtime in ("cri", "process"):
         raise CommandError(f"podium test: the {options.runtime} runtime needs Linux", code=2)

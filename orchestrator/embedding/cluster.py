@@ -8,9 +8,12 @@ async with Cluster(nodes=3, clock="virtual") as cluster:
 from __future__ import annotations
 
 import builtins
+import os
+import sys
 import time
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
+from dataclasses import replace
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -26,7 +29,7 @@ from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.flags import FlagError, check_cluster_flags
 from orchestrator.apiserver.reads.past import PastStoreClient
-from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.config import ClusterConfig, parse_image_command
 from orchestrator.cluster.config import scheduler as read_scheduler
 from orchestrator.cluster.early_listener import EarlyListener
 from orchestrator.cluster.errors import ConfigError
@@ -76,6 +79,8 @@ class Cluster(ClusterVerbs):
     ``version``, such as ``"1.35"``, is the Kubernetes version whose API is emulated.
     ``feature_gates`` and ``runtime_config`` turn gates and APIs on or off: a mapping of names to booleans, or text as
     in the flags of kube-apiserver.
+    With ``runtime="process"``, containers are real processes, and ``images`` maps image names to a program or a list of
+    a program and its arguments. Without ``data_dir``, such a cluster leaves no process and no file behind.
     """
 
     _runtime_type = OverridableRuntime
@@ -105,8 +110,10 @@ class Cluster(ClusterVerbs):
         version: str = "",
         feature_gates: Mapping[str, bool] | str = "",
         runtime_config: Mapping[str, bool] | str = "",
+        images: Mapping[str, str | Path | Sequence[str | Path]] | None = None,
     ) -> None:
         warn_about_patches(type(self))
+        image_commands = _parse_images(images, runtime) if images else {}
         feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
         reserved_listener = serve if isinstance(serve, EarlyListener) else None
@@ -118,6 +125,7 @@ class Cluster(ClusterVerbs):
             listen=listener.getsockname() if listener else None,
             nodes=nodes,
             runtime=runtime,
+            images=image_commands,
             scheduler=_read_scheduler_config(scheduler),
             member=seat.member,
             members=dict(seat.members),
@@ -127,11 +135,14 @@ class Cluster(ClusterVerbs):
             kubelet={} if normal_events else {"normalEvents": False},
             apiserver=feature_flags,
         )
-        loop = running_loop()
+        loop, temporary_files = running_loop(), None
+        chosen_clock = _choose_clock(clock, loop, config, begin)
+        if runtime == "process" and data_dir is None:
+            config, temporary_files = _add_disposable_data_dir(config)
         self._runtime = self._runtime_type(
             self,
             config,
-            clock=_choose_clock(clock, loop, config, begin),
+            clock=chosen_clock,
             seed=_resolve_seed(seed, loop),
             tap=tap,
             pki=https_setup.prepare_pki(config, reserved_listener.folder if reserved_listener else None)
@@ -144,6 +155,7 @@ class Cluster(ClusterVerbs):
             system_pods=system_pods,
             rules=behaviours,
         )
+        self._runtime.temporary_files = temporary_files
         self.namespace = namespace
 
     @classmethod
@@ -219,6 +231,32 @@ class Fork(Cluster):
 
         await wait_until_settled(self, within)
         return describe_changes(self.before, await read_workload_pods(self))
+
+
+def _parse_images(images: Mapping[str, Any], runtime: str) -> dict[str, list[str]]:
+    if runtime != "process":
+        raise ConfigError("images", f'expected runtime="process", which runs programs for images, found {runtime!r}')
+    if not isinstance(images, Mapping):
+        raise ConfigError("images", f"expected a mapping of image names to programs, found {images!r}")
+    commands = {}
+    for image, program in images.items():
+        words = program if isinstance(program, list | tuple) else [program]
+        # A container has its own working directory, in which a relative path would name nothing.
+        words = [os.path.abspath(word) if isinstance(word, os.PathLike) else word for word in words]
+        commands[image] = parse_image_command(image, words)
+    return commands
+
+
+def _add_disposable_data_dir(config: ClusterConfig) -> tuple[ClusterConfig, ExitStack]:
+    """The settings with a new data directory and Service addresses on loopback, and the directory's cleanup."""
+    if sys.platform != "linux":
+        raise ConfigError("runtime", "the process runtime needs Linux")
+    from orchestrator.cluster.network.service_range import assign_service_range
+    from orchestrator.embedding.disposable import create_disposable_data_dir
+
+    with ExitStack() as cleanup:
+        data_dir = cleanup.enter_context(create_disposable_data_dir())
+        return assign_service_range(replace(config, data_dir=data_dir)), cleanup.pop_all()
 
 
 def _resolve_seed(seed: int | None, loop: Any) -> int | None:

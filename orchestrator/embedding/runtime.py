@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from typing import Any, Never
 
 from actors import Clock, Ref
@@ -63,6 +64,8 @@ class EmbeddedRuntime(FaultyCluster):
         self.rules = tuple(rules)
         self.own_controllers: list[Ref[Never]] = []
         """The controllers that the program runs, the oldest first."""
+        self.temporary_files: ExitStack | None = None
+        """Deletes the data directory and ends its pods, if the program has named no directory."""
         self._guard: BlockedLoopGuard | None = None
         self.watch_tasks = RequestTasks(Exception)
         """A task for each open watch of the program. The reader of a watch gets its exception."""
@@ -125,7 +128,13 @@ class EmbeddedRuntime(FaultyCluster):
                         self._guard.stop()
                     await self.watch_tasks.close()
                     await super()._stop_components()
+            if self.temporary_files is not None and self.config.data_dir is not None:
+                from orchestrator.embedding.disposable import delete_unless_pods_remain
+
+                await asyncio.to_thread(delete_unless_pods_remain, self.config.data_dir)
         finally:
+            if self.temporary_files is not None:
+                await asyncio.to_thread(self.temporary_files.close)
             if isinstance(self.injected_clock, VirtualClock):
                 EMBEDDED.restore_thresholds()
 

@@ -8,7 +8,7 @@ In reading order:
   ``failure`` (the report of a failed test)
 - ``running`` (runs a program reproducibly from a seed), ``record`` (records every message of such a run)
 - ``companion`` (runs a cluster beside a command), ``pacing`` (advances its virtual time), ``envtest/`` (replaces the
-  programs of envtest), ``disposable`` (deletes a cluster with real containers after a command)
+  programs of envtest)
 - ``swarm/`` (simulates clusters under faults), ``explore/`` (finds the bugs of an operator), ``behaviour_files``
 
 The names here are imported on first use.

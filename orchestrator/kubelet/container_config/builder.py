@@ -66,7 +66,8 @@ class ConfigBuilder:
     """There is one per node.
 
     ``profiles`` is the directory of seccomp profiles. ``isolate`` is called before each container starts.
-    ``strictness`` is given for the process runtime.
+    ``strictness`` is given for the process runtime. ``api_address`` is the host and port of the API server, for
+    containers that cannot reach the Service ``kubernetes``.
     """
 
     def __init__(
@@ -79,7 +80,9 @@ class ConfigBuilder:
         isolate: IsolatePod | None = None,
         devices: DevicePlugins | None = None,
         strictness: StrictnessPolicy | None = None,
+        api_address: tuple[str, int] | None = None,
     ) -> None:
+        self._api_address = api_address
         self.devices = devices
         self.declared_features = config.declared_features
         self._isolate = isolate
@@ -221,16 +224,15 @@ class ConfigBuilder:
 
     async def _list_linked_services(self, namespace: str, spec: Object) -> list[Object]:
         """The Services for which a container gets environment variables."""
-        api_services = [
-            service
-            for service in await self._sources.list_services("default")
-            if service["metadata"]["name"] == "kubernetes"
-        ]
-        return (
-            api_services + await self._sources.list_services(namespace)
-            if spec.get("enableServiceLinks", True)
-            else api_services
-        )
+        services = list(filter(_is_api_service, await self._sources.list_services("default")))
+        if spec.get("enableServiceLinks", True):
+            services += await self._sources.list_services(namespace)
+        if self._api_address is None:
+            return services
+        host, port = self._api_address
+        direct_spec = {"clusterIP": host, "ports": [{"name": "https", "port": port}]}
+        other_services = [service for service in services if not _is_api_service(service)]
+        return [{"metadata": {"name": "kubernetes"}, "spec": direct_spec}, *other_services]
 
     async def _build_mounts(self, pod: Pod, spec: Object, container: Object, env: dict[str, str]) -> tuple[Mount, ...]:
         mounts = []
@@ -274,6 +276,10 @@ class ConfigBuilder:
 
     def get_placement(self, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
         return pod_placement(self._config, self._machine, pod, sandbox)
+
+
+def _is_api_service(service: Object) -> bool:
+    return (service["metadata"].get("namespace", "default"), service["metadata"]["name"]) == ("default", "kubernetes")
 
 
 def _get_container(pod: Pod, name: str) -> Container:

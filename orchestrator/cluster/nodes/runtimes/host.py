@@ -68,6 +68,7 @@ class NodeRuntime(NamedTuple):
     engine_socket: Path | None = None
     remove_tree: RemoveDirectory = remove_directory
     strictness: StrictnessPolicy | None = None
+    api_address: tuple[str, int] | None = None
 
 
 class PodBridge(NamedTuple):
@@ -208,7 +209,9 @@ class HostNodeFactory(ABC):
             ),
         )
         machine, profiles = read_machine_info(folder, ""), data_dir / "seccomp"
-        builder = ConfigBuilder(config, machine, volumes, sources, profiles, isolate, plugins, node.strictness)
+        builder = ConfigBuilder(
+            config, machine, volumes, sources, profiles, isolate, plugins, node.strictness, node.api_address
+        )
         prober, volume_manager = (
             NetworkProber(node.runtime, config.address),
             HostVolumeManager(volumes, sources, builder),

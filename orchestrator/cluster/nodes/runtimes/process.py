@@ -85,4 +85,12 @@ class ProcessNodeFactory(HostNodeFactory):
         return NodeRuntime(
             ProcessRuntime(folder / "pods", ImagePrograms(programs), self._network, self._isolation),
             strictness=build_strictness_policy(self.config, config.settings, self._isolation.kernel),
+            api_address=self._find_api_address(),
         )
+
+    def _find_api_address(self) -> tuple[str, int] | None:
+        """Only root can serve port 443 of the Service ``kubernetes``, so other pods call the API server directly."""
+        if self.config.kernel or self.config.listen is None:
+            return None
+        host, port = self.config.listen
+        return "127.0.0.1" if host in ("", "0.0.0.0", "::") else host, port

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import marshal
 import os
 import shutil
@@ -9,7 +10,8 @@ import signal
 import socket
 import subprocess
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -66,10 +68,25 @@ def remove_folder(folder: Path) -> None:
     shutil.rmtree(folder, ignore_errors=True)
 
 
+@contextmanager
+def _lock_folder(folder: Path) -> Iterator[int]:
+    """Yield a descriptor of a pod's directory. The thread of a cancelled start goes on, so an end must wait for it."""
+    descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        with suppress(OSError):  # A network file system may have no locks for directories.
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield descriptor
+    finally:
+        with suppress(OSError):
+            fcntl.flock(descriptor, fcntl.LOCK_UN)  # A forked child may have a copy of the descriptor.
+        os.close(descriptor)
+
+
 def start_shim(folder: Path, command: list[str]) -> int:
     """Start a shim, which is not a child of the daemon and survives it. Returns its pid. Raises ``RuntimeFailure``."""
     try:
-        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SHIM_START_SECONDS)
+        with _lock_folder(folder):
+            result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=SHIM_START_SECONDS)
     except subprocess.TimeoutExpired:
         raise RuntimeFailure("ShimFailed", f"the shim did not start within {SHIM_START_SECONDS:g} s") from None
     if result.returncode != 0:
@@ -134,17 +151,11 @@ def kill_orphaned_containers(states: dict[str, ShimContainerState]) -> dict[str,
 def end_shim(folder: Path) -> None:
     """End the shim of a previous daemon, if it runs, and its processes."""
     try:
-        descriptor = os.open(folder, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
-    except FileNotFoundError:
-        return
-    try:
-        with socket.socket(socket.AF_UNIX) as shim:
+        with _lock_folder(folder) as descriptor, socket.socket(socket.AF_UNIX) as shim:
             shim.connect(f"/proc/self/fd/{descriptor}/shim.sock")
             shim.sendall(pack_frame("end"))
     except OSError:
         return
-    finally:
-        os.close(descriptor)
     wait_for_shim_exit(folder)
 
 

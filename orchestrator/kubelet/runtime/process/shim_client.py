@@ -99,7 +99,7 @@ class ShimClient:
         self._pending_calls.append(future)
         self._writer.write(pack_frame(*frame))
         try:
-            return await asyncio.wait_for(asyncio.shield(future), CALL_SECONDS)
+            return await asyncio.wait_for(future, CALL_SECONDS)
         except TimeoutError:
             raise RuntimeFailure("ShimSilent", f"{frame[0]}: no response within {CALL_SECONDS:g} s") from None
 

@@ -14,6 +14,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from orchestrator.kubelet.mountinfo import mount_points_below, read_mounts
+
 PYTHON = (sys.executable, "-P", "-m")
 
 
@@ -28,7 +30,13 @@ def create_disposable_data_dir() -> Iterator[Path]:
         yield data_dir
     finally:
         with suppress(KeyboardInterrupt):  # The watcher finishes by itself.
-            watcher.communicate()
+            watcher.communicate(b"\n")  # A forked child of this process may keep the pipe open.
+
+
+def delete_unless_pods_remain(data_dir: Path) -> None:
+    """Delete the directory of a cleanly stopped cluster, which saves the seconds that the watcher's commands take."""
+    if not any(data_dir.glob("nodes/*/pods/*")) and not mount_points_below(data_dir, read_mounts()):
+        shutil.rmtree(data_dir, ignore_errors=True)
 
 
 def delete_cluster(data_dir: Path) -> None:
@@ -40,5 +48,6 @@ def delete_cluster(data_dir: Path) -> None:
 
 
 if __name__ == "__main__":
-    sys.stdin.buffer.read()
-    delete_cluster(Path(sys.argv[1]))
+    sys.stdin.buffer.read(1)
+    if Path(sys.argv[1]).exists():
+        delete_cluster(Path(sys.argv[1]))
