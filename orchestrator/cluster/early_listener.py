@@ -27,9 +27,9 @@ class EarlyListener(NamedTuple):
     kubeconfig: str
 
 
-def open_early_listener(folder: Path) -> EarlyListener:
-    """Take a free port on loopback, and create the keys that clients need in ``folder``."""
-    listener = socket.create_server((HOST, 0))
+def open_early_listener(folder: Path, port: int = 0) -> EarlyListener:
+    """Take ``port`` or a free port on loopback, and create the keys that clients need in ``folder``."""
+    listener = socket.create_server((HOST, port))
     keys = folder / "pki"
     keys.mkdir(mode=0o700)
     now = datetime.datetime.now(datetime.UTC)

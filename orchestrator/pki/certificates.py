@@ -164,14 +164,16 @@ def make_serving_cert(
     hosts: Sequence[str],
     user: str = "kube-apiserver",
     groups: Sequence[str] = (),
+    *,
+    key: PrivateKey | None = None,
 ) -> CertKeyPair:
-    """A server's certificate for these host names and IP addresses."""
+    """A server's certificate for these host names and IP addresses, by default with a new key."""
     from cryptography import x509
     from cryptography.x509.oid import ExtendedKeyUsageOID
 
     names: list[x509.GeneralName] = [_build_alternative_name(host) for host in dict.fromkeys(hosts)]
     extra = x509.SubjectAlternativeName(names)
-    return _issue_certificate(ca, now, user, groups, ExtendedKeyUsageOID.SERVER_AUTH, extra)
+    return _issue_certificate(ca, now, user, groups, ExtendedKeyUsageOID.SERVER_AUTH, extra, key=key)
 
 
 def make_client_cert(ca: CertKeyPair, now: datetime.datetime, user: str, groups: Sequence[str] = ()) -> CertKeyPair:
@@ -234,12 +236,19 @@ def serving_hosts(service_address: str, cluster_domain: str, hosts: Sequence[str
 
 
 def _issue_certificate(
-    ca: CertKeyPair, now: datetime.datetime, user: str, groups: Sequence[str], purpose: Any, extra: Any
+    ca: CertKeyPair,
+    now: datetime.datetime,
+    user: str,
+    groups: Sequence[str],
+    purpose: Any,
+    extra: Any,
+    *,
+    key: PrivateKey | None = None,
 ) -> CertKeyPair:
     from cryptography import x509
 
     issuer = x509.load_pem_x509_certificate(ca.certificate)
-    issuer_key, key = load_key(ca.key), new_key()
+    issuer_key, key = load_key(ca.key), key or new_key()
     expiry = now + datetime.timedelta(days=CERT_DAYS)
     builder = _make_certificate_builder(_build_subject_name(user, groups), issuer.subject, key, expiry)
     builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)

@@ -66,6 +66,8 @@ def make_search(request: pytest.FixtureRequest, tmp_path: Path) -> Callable[...,
         from orchestrator.testing.explore.search import Search
 
         scenario = load_scenario(command, request.path.parent, **options)
+        for note in scenario.notes:
+            print(f"note: {note}")
         started = Search(scenario, only=[only] if isinstance(only, str) else only, jobs=jobs, budget=budget)
         asyncio.run(started.run())
         write_files(report := started.report, tmp_path)

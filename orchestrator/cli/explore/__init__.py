@@ -20,16 +20,23 @@ if TYPE_CHECKING:
 
 PROGRESS_SECONDS = 10.0
 SECONDS_BY_UNIT = {"s": 1, "m": 60, "h": 3600}
-SCENARIO_OPTIONS = ("setup", "ignore", "service_account", "upgrade_from", "behaviours", "patience")
+SCENARIO_OPTIONS = ("setup", "ignore", "service_account", "upgrade_from", "behaviours", "patience", "deployment")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.usage = "podium explore [--setup SOURCE] --step SOURCE [options] -- COMMAND [ARGUMENT ...]"
     add_list = partial(parser.add_argument, action="append", default=[])
-    add_list("--setup", metavar="SOURCE", help="a manifest, folder or shell command for before the operator starts")
+    add_list("--setup", metavar="SOURCE", help="what to install first: a manifest, folder, Helm chart or shell command")
     add_list("--step", metavar="SOURCE", help="the same for a step; one manifest alone is created, deleted and created")
     add_list("--ignore", metavar="[OBJECT:]FIELD", help="do not compare these fields, as in 'secret/*:data.token'")
     add_list("--only", metavar="PLAN", help="run only these plans, as in crash-7c1e0a or 'crash-*'")
+    parser.add_argument(
+        "--deployment",
+        nargs="?",
+        const=True,
+        metavar="NAME",
+        help="run the command in place of this Deployment of the setup, with its environment, files and webhooks",
+    )
     parser.add_argument("--service-account", metavar="[NAMESPACE/]NAME", help="give the operator only these rights")
     parser.add_argument("--upgrade-from", metavar="OLD_COMMAND", help="also report the pods that an upgrade replaces")
     parser.add_argument("--behaviours", type=Path, metavar="FILE", help="what simulated containers do")
@@ -76,6 +83,8 @@ def run(options: argparse.Namespace) -> int:
         options.output.mkdir(parents=True, exist_ok=True)
     except (ExploreError, OSError) as error:
         raise CommandError(f"podium explore: {error}", code=2) from error
+    for note in scenario.notes:
+        print(f"note: {note}", flush=True)
     search = Search(scenario, only=options.only, jobs=options.jobs, budget=options.budget, on_progress=Progress())
     print(f"running without faults; each step ends after {scenario.patience:g} s of silence", file=sys.stderr)
     is_complete, report = asyncio.run(_run_until_signal(search)), search.report

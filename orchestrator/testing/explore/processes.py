@@ -8,16 +8,19 @@ import signal
 import socket
 import struct
 import subprocess
+import sys
+import tempfile
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
+from orchestrator.kubelet.runtime.process.isolation.namespaces import enter_pod_namespaces
 from orchestrator.kubelet.runtime.process.isolation.syscalls import CLONE_NEWUSER, call_kernel
 from orchestrator.kubelet.runtime.process.shim_tree import children_of, kill_tree
 from orchestrator.testing.isolation.environment import isolate_environment
 
 CLONE_NEWNET = 0x40000000
-SIOCSIFFLAGS, IFF_UP = 0x8914, 0x1
+SIOCSIFFLAGS, SIOCSIFADDR, SIOCSIFNETMASK, IFF_UP = 0x8914, 0x8916, 0x891C, 0x1
 MAX_OUTPUT_BYTES = 1024 * 1024
 LAST_LINES = 20
 
@@ -33,17 +36,43 @@ def enter_network_namespace() -> None:
             Path("/proc/self", name).write_text(text)
     with socket.socket() as control:
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
+    with suppress(OSError):  # As in a container, any user may listen on any port.
+        Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").write_text("0")
+
+
+def explain_missing_namespaces() -> str:
+    """Why a run cannot have a network and mounts of its own; "" if it can."""
+    with tempfile.TemporaryDirectory(prefix="podium-explore-") as folder:
+        probe = subprocess.run([sys.executable, "-P", "-m", __name__, folder], capture_output=True, text=True)
+    return probe.stderr.strip().rpartition("\n")[2] if probe.returncode else ""
+
+
+def add_local_address(address: str) -> None:
+    """Give the loopback interface a second IPv4 address. Call this only after ``enter_network_namespace``."""
+    with socket.socket() as control:
+        for request, value in ((SIOCSIFADDR, address), (SIOCSIFNETMASK, "255.255.255.255")):
+            fcntl.ioctl(control, request, struct.pack("16sH2x4s16x", b"lo:1", socket.AF_INET, socket.inet_aton(value)))
+
+
+def is_listening(address: str, port: int) -> bool:
+    with socket.socket() as probe:
+        probe.settimeout(1)
+        return probe.connect_ex((address, port)) == 0
+
+
+def build_environment(kubeconfig: Path) -> dict[str, str]:
+    environment = isolate_environment(os.environ, kubeconfig)
+    environment.pop("PODIUM_DATA_DIR", None)
+    return environment
 
 
 def start_process(command: Sequence[str], folder: str, kubeconfig: Path, log: Path) -> subprocess.Popen[bytes]:
     """Start a process group whose output is appended to ``log``. Raises ``OSError``."""
-    environment = isolate_environment(os.environ, kubeconfig)
-    environment.pop("PODIUM_DATA_DIR", None)
     with log.open("ab") as output:
         return subprocess.Popen(
             command,
             cwd=folder,
-            env=environment,
+            env=build_environment(kubeconfig),
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
@@ -80,3 +109,8 @@ def read_output(log: Path) -> str:
 
 def format_last_lines(output: str) -> str:
     return "".join(f"\n  {line}" for line in output.splitlines()[-LAST_LINES:] or ["(no output)"])
+
+
+if __name__ == "__main__":
+    enter_network_namespace()
+    enter_pod_namespaces(sys.argv[1], own_ipc=False)

@@ -3,33 +3,23 @@
 from __future__ import annotations
 
 import shlex
-import shutil
-import subprocess
 import sys
 from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
+from msgspec.structs import replace
 
-from orchestrator.api.files.manifests import SUFFIXES
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.embedding.kind_names import kind_of_object
-from orchestrator.embedding.manifests import ManifestError, load_objects
 from orchestrator.testing.behaviour_files import read_rule_documents
+from orchestrator.testing.explore.deployment.adoption import StandIn, adopt_deployment
+from orchestrator.testing.explore.errors import ExploreError as ExploreError
+from orchestrator.testing.explore.installation import Installation, format_key, get_group
+from orchestrator.testing.explore.sources import Step as Step
+from orchestrator.testing.explore.sources import load_step
 
 PATIENCE_SECONDS = 30.0
-
-
-class ExploreError(Exception):
-    """The search cannot be made. The message says why."""
-
-
-class Step(msgspec.Struct, frozen=True):
-    """``action`` is "apply" or "delete" for the ``objects`` of the manifest ``source``, or "run" for a command."""
-
-    action: str
-    source: str
-    objects: list[Object] = []
 
 
 class Scenario(msgspec.Struct, frozen=True):
@@ -46,6 +36,11 @@ class Scenario(msgspec.Struct, frozen=True):
     behaviours: list[Object]
     options: list[str]
     """The options of ``podium explore`` that give this scenario."""
+    stand_in: StandIn | None = None
+    absent_groups: list[str] = []
+    """The API groups whose objects the setup skips if the cluster does not serve them."""
+    notes: list[str] = []
+    """What was assumed about the setup."""
 
     def format_command(self, plan: str = "") -> str:
         return shlex.join(
@@ -64,6 +59,7 @@ def load_scenario(
     service_account: str = "",
     upgrade_from: str = "",
     behaviours: str | Path | None = None,
+    deployment: bool | str = False,
 ) -> Scenario:
     """Read the files, whose paths are relative to ``folder``. Raises ``ExploreError``."""
     if sys.platform != "linux":
@@ -73,12 +69,16 @@ def load_scenario(
     lists = {"--setup": setup, "--step": steps, "--ignore": ignore}
     if any(isinstance(values, str | Path) for values in lists.values()):
         raise ExploreError("expected lists for setup, steps and ignore")
+    if deployment and service_account:
+        raise ExploreError(
+            "--deployment gives the operator the Deployment's ServiceAccount; leave out --service-account"
+        )
     singles = {"--service-account": service_account, "--upgrade-from": upgrade_from, "--behaviours": behaviours}
     singles["--patience"] = "" if patience == PATIENCE_SECONDS else f"{patience:g}"
     options = [*((name, value) for name, values in lists.items() for value in values), *singles.items()]
-    return Scenario(
+    scenario = Scenario(
         list(map(str, command)),
-        [_load_step(str(source), folder) for source in setup],
+        [load_step(str(source), folder) for source in setup],
         _load_steps(steps, folder),
         str(folder),
         patience,
@@ -88,6 +88,46 @@ def load_scenario(
         _load_behaviours(folder / behaviours) if behaviours else [],
         [word for name, value in options if value for word in (name, str(value))],
     )
+    try:
+        return _complete_setup(scenario, deployment)
+    except (KeyError, TypeError, AttributeError, ValueError) as error:  # No API server has validated the objects yet.
+        problem = f"lacks the field {error}" if isinstance(error, KeyError) else f"has a malformed field ({error})"
+        raise ExploreError(f"an object of --setup {problem}; `podium apply` shows which") from error
+
+
+def _complete_setup(scenario: Scenario, deployment: bool | str) -> Scenario:
+    installation = Installation(scenario.setup)
+    if deployment:
+        from orchestrator.testing.explore.deployment.view import list_used_paths  # Linux only
+
+        _require_namespaces()
+        name = "" if deployment is True else deployment
+        used_paths = list_used_paths((*scenario.command, scenario.upgrade_from), Path(scenario.folder))
+        stand_in = adopt_deployment(
+            installation, name, command=scenario.command, steps=scenario.steps, used_paths=used_paths
+        )
+        options = [*scenario.options, f"--deployment={name}".removesuffix("=")]
+        scenario = replace(scenario, stand_in=stand_in, service_account=stand_in.service_account, options=options)
+    elif names := ", ".join(map(format_key, installation.select("Deployment"))):
+        installation.notes.append(
+            f"the pods of the setup's Deployments are only simulated ({names}); "
+            "add --deployment to let the command stand in for the operator's Deployment"
+        )
+    installation.add_missing_namespaces()
+    return replace(scenario, absent_groups=installation.find_absent_groups(), notes=installation.notes)
+
+
+def _require_namespaces() -> None:
+    from orchestrator.testing.explore.processes import explain_missing_namespaces  # Linux only
+
+    if reason := explain_missing_namespaces():
+        raise ExploreError(
+            f"--deployment needs user, mount and network namespaces, which this system forbids ({reason}). "
+            "Without them, the command gets neither the files of its ServiceAccount and volumes nor the calls of "
+            "its webhooks. Check the sysctls user.max_user_namespaces and "
+            "kernel.apparmor_restrict_unprivileged_userns, or the seccomp profile of your container; "
+            "or use --service-account and a setup without webhooks"
+        )
 
 
 def _load_behaviours(path: Path) -> list[Object]:
@@ -99,7 +139,7 @@ def _load_behaviours(path: Path) -> list[Object]:
 
 def _load_steps(sources: Sequence[str | Path], folder: Path) -> list[Step]:
     """A single manifest stands for three steps: create, delete and create again. Raises ``ExploreError``."""
-    steps = [_load_step(str(source), folder) for source in sources]
+    steps = [load_step(str(source), folder) for source in sources]
     if not steps:
         raise ExploreError("expected a step, such as the manifest of a sample object")
     if len(steps) > 1 or steps[0].action == "run":
@@ -107,34 +147,6 @@ def _load_steps(sources: Sequence[str | Path], folder: Path) -> list[Step]:
     [create] = steps
     custom = [obj for obj in create.objects if kind_of_object(obj) is None]
     deleted = custom or [obj for obj in create.objects if obj["kind"] != "Namespace"]
-    return [create, Step("delete", create.source, deleted[::-1]), create]
-
-
-def _load_step(source: str, folder: Path) -> Step:
-    """``source`` is a manifest, a folder of manifests, or else a shell command. Raises ``ExploreError``."""
-    path = folder / source
-    try:
-        exists, is_folder = path.exists(), path.is_dir()
-    except OSError:  # A long command is no valid path.
-        return Step("run", source)
-    if not is_folder and not (path.suffix in SUFFIXES and (exists or " " not in source)):
-        return Step("run", source)
-    try:
-        objects = list(load_objects(_kustomize(path) if is_folder and (path / "kustomization.yaml").exists() else path))
-    except (ManifestError, OSError) as error:
-        raise ExploreError(str(error)) from error
-    if not objects:
-        raise ExploreError(f"{source}: there is no object in it")
-    if any(not obj.get("metadata", {}).get("name") for obj in objects):
-        raise ExploreError(f"{source}: each object needs a name; use a command to create one with generateName")
-    return Step("apply", source, objects)
-
-
-def _kustomize(folder: Path) -> str:
-    command = ["kustomize", "build"] if shutil.which("kustomize") else ["kubectl", "kustomize"]
-    if not shutil.which(command[0]):
-        raise ExploreError(f"{folder} has a kustomization.yaml, which needs kustomize or kubectl")
-    result = subprocess.run([*command, str(folder)], capture_output=True, text=True)
-    if result.returncode:
-        raise ExploreError(f"{' '.join(command)} {folder} failed: {result.stderr.strip()}")
-    return result.stdout
+    # The samples for the versions of one kind often have the same name.
+    distinct = {(get_group(obj), obj["kind"], format_key(obj)): obj for obj in reversed(deleted)}
+    return [create, Step("delete", create.source, list(distinct.values())), create]

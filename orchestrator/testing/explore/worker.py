@@ -67,7 +67,7 @@ def _try_isolation() -> bool:
 
 
 def _play_run(scenario: Scenario, request: RunRequest, folder: Path, is_isolated: bool) -> RunResult:
-    if is_isolated:
+    if is_isolated or scenario.stand_in:
         enter_network_namespace()
     return create_event_loop().run_until_complete(Run(scenario, request, folder).play())
 

@@ -1,0 +1,101 @@
+"""Reads the source of a ``--setup`` or ``--step``: manifests, a kustomization, a Helm chart or a shell command."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import msgspec
+
+from orchestrator.api.files.manifests import SUFFIXES, InvalidManifest, parse_manifests
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.embedding.kind_names import kind_of_object
+from orchestrator.embedding.manifests import ManifestError, load_objects
+from orchestrator.testing.explore.errors import ExploreError
+from orchestrator.testing.isolation.environment import isolate_environment
+from orchestrator.version import DEFAULT_RELEASE
+
+KUSTOMIZATION_FILES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+CHART_FILE, CHART_SUFFIX = "Chart.yaml", ".tgz"
+HELM_TEMPLATE = re.compile(r"helm +template +([^|>;&]+)")
+"""A command whose only effect is to print a chart's manifests."""
+HELM_NAMESPACE = re.compile(r"""(?:^|\s)(?:-n|--namespace)[ =]*["']?([a-z0-9-]+)""")
+HELM_COMMAND = ("helm", "template", "--include-crds", f"--kube-version={DEFAULT_RELEASE}")
+HELM_RELEASE = "operator"
+
+
+class Step(msgspec.Struct, frozen=True):
+    """``action`` is "apply" or "delete" for the ``objects`` of the manifest ``source``, or "run" for a command."""
+
+    action: str
+    source: str
+    objects: list[Object] = []
+
+
+def load_step(source: str, folder: Path) -> Step:
+    """Raises ``ExploreError``."""
+    try:
+        objects = _read_objects(source, folder)
+    except (ManifestError, InvalidManifest, OSError) as error:
+        raise ExploreError(str(error)) from error
+    if objects is None:
+        return Step("run", source)
+    if not objects:
+        raise ExploreError(f"{source}: there is no object in it")
+    if any(not obj.get("metadata", {}).get("name") for obj in objects):
+        raise ExploreError(f"{source}: each object needs a name; use a command to create one with generateName")
+    return Step("apply", source, [obj if kind_of_object(obj) else _fill_empty_spec(obj) for obj in objects])
+
+
+def _fill_empty_spec(obj: Object) -> Object:
+    """In the samples that kubebuilder generates, only a comment follows ``spec:``."""
+    return obj | {"spec": {}} if obj.get("spec", {}) is None else obj
+
+
+def find_release_namespace(source: str) -> str:
+    """The namespace that a ``helm template`` command names, or ""."""
+    match = HELM_TEMPLATE.fullmatch(source) and HELM_NAMESPACE.search(source)
+    return match[1] if match else ""
+
+
+def _read_objects(source: str, folder: Path) -> list[Object] | None:
+    """Returns None for a shell command."""
+    if match := HELM_TEMPLATE.fullmatch(source):
+        return _render_chart(source, ["sh", "-c", " ".join((*HELM_COMMAND, match[1]))], folder)
+    path = folder.absolute() / source
+    if path.name in (*KUSTOMIZATION_FILES, CHART_FILE) and os.path.isfile(path):
+        path = path.parent
+    if any(os.path.isfile(path / name) for name in KUSTOMIZATION_FILES):
+        command = ["kustomize", "build"] if shutil.which("kustomize") else ["kubectl", "kustomize"]
+        if not shutil.which(command[0]):
+            raise ExploreError(f"{source} has a kustomization, which needs kustomize or kubectl on the PATH")
+        return _render_objects(source, [*command, str(path)], folder)
+    is_path = os.path.exists(path) or " " not in source
+    if os.path.isfile(path / CHART_FILE) or (is_path and path.suffix == CHART_SUFFIX):
+        return _render_chart(source, [*HELM_COMMAND, HELM_RELEASE, str(path)], folder)
+    if os.path.isdir(path) or (is_path and path.suffix in SUFFIXES):
+        return list(load_objects(path))
+    return None
+
+
+def _render_chart(source: str, command: list[str], folder: Path) -> list[Object]:
+    """The objects that ``helm install`` creates, which excludes tests and the hooks of other events."""
+    if not shutil.which("helm"):
+        raise ExploreError(f"{source} is a Helm chart, which needs helm on the PATH")
+    return [
+        obj
+        for obj in _render_objects(source, command, folder)
+        if "install" in (obj["metadata"].get("annotations") or {}).get("helm.sh/hook", "install")
+    ]
+
+
+def _render_objects(source: str, command: list[str], folder: Path) -> list[Object]:
+    # The namespace of the user's current context must not get into the manifests.
+    environment = isolate_environment(os.environ, Path(os.devnull)) | {"HELM_NAMESPACE": "default"}
+    result = subprocess.run(command, cwd=folder, env=environment, stdin=subprocess.DEVNULL, capture_output=True)
+    if result.returncode:
+        raise ExploreError(f"cannot render {source}: {result.stderr.decode(errors='replace').strip()}")
+    return [entry.object for entry in parse_manifests(f"the output for {source}", result.stdout, require_name=False)]
