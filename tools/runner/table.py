@@ -73,6 +73,7 @@ STEPS = [
         Part("shutdown", "full", "e2e/test_down.py"),
         Part("interruptions", "full", "e2e/test_interruptions.py e2e/test_restart_webhook.py"),
         Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
+        Part("batch", "full", "e2e/test_same_batch.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),
         Part("recorded-pods", "full", "differential/pods"),
         Part("install", "full", "docs/test_installation.py"),
