@@ -7,7 +7,6 @@ rule for new objects and changed fields, and tolerates the violations that a sto
 from __future__ import annotations
 
 import re
-from collections import Counter
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
@@ -49,15 +48,9 @@ def list_tolerated_errors(rules: Rules, stored: Object) -> list[FieldError]:
 
 
 def subtract_errors(errors: Iterable[FieldError], known_errors: Iterable[FieldError]) -> list[FieldError]:
-    """Remove one error for each equal known error. An element that has moved within its list counts as equal."""
-    known_counts = Counter(map(_identify_error, known_errors))
-    remaining = []
-    for error in errors:
-        identity = _identify_error(error)
-        known_counts[identity] -= 1
-        if known_counts[identity] < 0:
-            remaining.append(error)
-    return remaining
+    """The errors that are not known. Positions in lists are ignored, because elements can move."""
+    known_identities = set(map(_identify_error, known_errors))
+    return [error for error in errors if _identify_error(error) not in known_identities]
 
 
 def _validate_stored(rules: Rules, stored: Object) -> list[FieldError]:

@@ -12,6 +12,7 @@ from pathlib import Path
 from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.files.manifests import parse_manifests
 from orchestrator.api.groups.admission_rules import GROUP, STATIC_SUFFIX
+from orchestrator.api.ratcheting import suspend_ratcheted_rules
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
 from orchestrator.api.strategy import no_errors
@@ -73,7 +74,9 @@ def _prepare_object(document: Object) -> Object:
     obj: Object = result.obj
     rules = replace(find_rules(GROUP, document["kind"]), check_new=no_errors)
     rules.default(obj)
-    if problems := [*map(str, rules.validate(obj)), *_iter_static_problems(obj)]:
+    with suspend_ratcheted_rules():  # A file that an earlier release accepted must not keep the server from starting.
+        field_errors = rules.validate(obj)
+    if problems := [*map(str, field_errors), *_iter_static_problems(obj)]:
         raise ValueError("; ".join(problems))
     return obj
 

@@ -1,7 +1,7 @@
 """``podium doctor``: checks this machine and a cluster, and prints a remedy for each finding.
 
-``findings`` defines the result of a check. ``machine``, ``cluster`` and ``container`` have the checks, which change
-nothing.
+``findings`` defines the result of a check. ``machine``, ``cluster``, ``objects`` and ``container`` have the checks,
+which change nothing.
 """
 
 from __future__ import annotations

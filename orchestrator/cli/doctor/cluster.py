@@ -104,6 +104,7 @@ def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:
 
 
 def check_api(daemon_dir: Path) -> Iterator[Finding]:
+    from orchestrator.cli.doctor.objects import check_objects
     from orchestrator.cli.remote.access import load_access
     from orchestrator.cli.remote.connection import ApiConnection
 
@@ -111,6 +112,7 @@ def check_api(daemon_dir: Path) -> Iterator[Finding]:
         connection = ApiConnection(load_access(str(datadir.find_admin_kubeconfig(daemon_dir)), None, {}, Path.home()))
         try:
             status = connection.get(STATUS_PATH)
+            object_findings = list(check_objects(connection))
         finally:
             connection.close()
     except CommandError as error:
@@ -120,6 +122,7 @@ def check_api(daemon_dir: Path) -> Iterator[Finding]:
             yield from _report_degradations(record.degradations)
         return
     yield from check_status(status, daemon_dir)
+    yield from object_findings
 
 
 def check_status(status: Object, data_dir: Path) -> Iterator[Finding]:
