@@ -154,12 +154,15 @@ def apply(
     now: float,
     subresource: str = "",
     reset: FieldSet | None = None,
+    resets_all_versions: bool = True,
 ) -> Object:
     """Server-side apply: merge ``applied`` into ``live`` (None: create). The result is not defaulted yet.
 
     Fields that ``manager`` applied before and now omits are removed, unless another manager owns them. Raises
     ``StatusError``: 409 with the conflicts, 400 if the body sets managedFields or does not match its type (upstream:
     500). If nothing changed, the result equals ``live`` except for ``managedFields``.
+
+    Without ``resets_all_versions``, a change of the ``reset`` fields still concerns the managers of other API versions.
     """
     if applied.get("metadata", {}).get("managedFields") is not None:
         raise errors.bad_request("metadata.managedFields must be nil")
@@ -170,7 +173,7 @@ def apply(
         )
         raise errors.bad_request(text)
     base = live if live is not None else _build_empty_object(applied)
-    operation = _ApplyOperation(base, applied, shape, reset, now, version)
+    operation = _ApplyOperation(base, applied, shape, reset, now, version, resets_all_versions)
     entries = operation.load_entries(live, subresource)
     own_entry = ManagedFieldsEntry(
         manager or "unknown", "Apply", version, subresource, operation.collect_applied_fields(), rfc3339(now)
@@ -197,13 +200,21 @@ class _ApplyOperation:
     """One apply operation: merges the object, removes abandoned fields and updates the managers' entries."""
 
     def __init__(
-        self, live: Object, applied: Object, type: Shape, reset: FieldSet | None, now: float, version: str
+        self,
+        live: Object,
+        applied: Object,
+        type: Shape,
+        reset: FieldSet | None,
+        now: float,
+        version: str,
+        resets_all_versions: bool,
     ) -> None:
         self.live = _strip_managed_fields(live)
         self.applied = applied
         self.type = type
         self.layout: Layout = get_layout(type, not type.structural)
         self.reset = RESET_MAIN if reset is None else reset
+        self.resets_all_versions = resets_all_versions
         self.now = now
         self.version = version
 
@@ -245,7 +256,7 @@ class _ApplyOperation:
         if before is not None and before.fields:
             new = self._prune_abandoned_fields(new, before.fields, own_entry.fields, entries)
         changed, removed = _diff_fields(self.live, new, self.type, self.reset)
-        self._take_ownership(own_entry, entries, changed, removed, force)
+        self._take_ownership(own_entry, entries, new, (changed, removed), force)
         _set_entry_fields(entries, own_entry.identity, own_entry, difference(own_entry.fields, _STRIPPED))
         if not changed and not removed and new == self.live and own_entry.identity in entries:
             time = "" if before is None else before.time  # only an apply that changes the object has a time
@@ -276,11 +287,20 @@ class _ApplyOperation:
         return self.layout.remove(merged, abandoned) or {}
 
     def _take_ownership(
-        self, own_entry: ManagedFieldsEntry, entries: _Entries, changed: FieldSet, removed: FieldSet, force: bool
+        self,
+        own_entry: ManagedFieldsEntry,
+        entries: _Entries,
+        new: Object,
+        diff: tuple[FieldSet, FieldSet],
+        force: bool,
     ) -> None:
         """Remove the changed fields from all other managers. Raises a conflict if they own any, unless forced."""
         conflicts: dict[tuple[str, str, str, str], FieldSet] = {}
+        foreign_diff = diff
+        if not self.resets_all_versions and {entry.version for entry in entries.values()} != {self.version}:
+            foreign_diff = _diff_fields(self.live, new, self.type, {})
         for identity, entry in entries.items():
+            changed, _ = diff if entry.version == self.version else foreign_diff
             if identity != own_entry.identity and (overlap := intersection(entry.fields, changed)):
                 conflicts[identity] = overlap
         if conflicts and not force:
@@ -288,6 +308,7 @@ class _ApplyOperation:
         for identity, entry in list(entries.items()):
             if identity == own_entry.identity:
                 continue
+            _, removed = diff if entry.version == self.version else foreign_diff
             fields = difference(entry.fields, conflicts.get(identity, MEMBER))
             _set_entry_fields(entries, identity, entry, difference(fields, removed))
 

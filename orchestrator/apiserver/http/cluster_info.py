@@ -32,4 +32,5 @@ def build_cluster_info(config: ServerConfig) -> dict[str, object]:
         service_cidr=config.service_cidr,
         domain=config.cluster_domain,
         version=__version__,
+        kubernetes_version=config.git_version,
     ).to_document()

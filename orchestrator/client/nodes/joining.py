@@ -10,6 +10,7 @@ import msgspec
 
 from orchestrator.client.nodes.incarnation import Incarnation
 from orchestrator.pki.inspection import hash_public_key, parse_certificate, split_certificates
+from orchestrator.version import KUBERNETES_VERSION
 
 CLUSTER_INFO_PATH = "/podium/v1/cluster"
 """The URL path at which the API server publishes ``ClusterInfo``."""
@@ -62,6 +63,8 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     id: str = ""
     """The cluster's ID. Earlier releases send neither the ID nor the incarnation."""
     incarnation: Incarnation | None = None
+    kubernetes_version: str = KUBERNETES_VERSION
+    """The version that the cluster's nodes report. Earlier releases send none."""
 
     def is_same_cluster(self, cluster_id: str, founding_authority: str) -> bool:
         """Whether this is the cluster with that ID. If an ID is unknown, the first authorities decide."""

@@ -88,7 +88,7 @@ def must_join_again(data_dir: Path, url: str, cluster: ClusterInfo) -> bool:
 
 
 async def update_membership_state(data_dir: Path, transport: HttpTransport) -> Membership | None:
-    """Ask the cluster, and store its ID, its incarnation and why it refuses the node. Returns the result.
+    """Ask the cluster, and store its ID, incarnation and version, and why it refuses the node. Returns the result.
 
     Returns None if no server answers, or if the node is leaving the cluster. Raises ``OSError``.
     """
@@ -111,6 +111,8 @@ async def update_membership_state(data_dir: Path, transport: HttpTransport) -> M
     if (stored := read_membership(data_dir)) is None:
         return None
     known = replace(stored.cluster, id=cluster.id, incarnation=cluster.incarnation) if is_adopted else stored.cluster
+    if not refusal:
+        known = replace(known, kubernetes_version=cluster.kubernetes_version)
     if (updated := replace(stored, cluster=known, refusal=refusal)) != stored:
         write_membership(data_dir, updated)
     return updated
@@ -134,7 +136,7 @@ class _CheckServer(Tell, wire_name="orchestrator.daemon.joining.membership_check
 
 class MembershipWatcher(Actor):
     """Logs why the cluster refuses the node. Calls ``restart`` for a new incarnation, which may lack the node's latest
-    registration."""
+    registration, and for another version of Kubernetes, which the node has to report."""
 
     def __init__(
         self, data_dir: Path, transport: HttpTransport, membership: Membership, restart: Callable[[], None]
@@ -161,5 +163,7 @@ class MembershipWatcher(Actor):
             self._refusal = updated.refusal
             if has_later_incarnation(updated.cluster, self._membership):
                 self.context.log.warning("the state of the cluster has gone back, so the node registers again")
+                self._restart()
+            elif updated.cluster.kubernetes_version != self._membership.cluster.kubernetes_version:
                 self._restart()
         self.context.send_after(CHECK_SECONDS, _CheckServer())

@@ -116,6 +116,7 @@ class JoinedNode:
             taints=tuple(self._membership.taints),
             annotations=annotations,
             pod_cidr=self._membership.pod_cidr,
+            version=self._membership.cluster.kubernetes_version,
         )
         await system.spawn(
             build_supervisor(one_for_one, build_component_spec(lambda: ApiRelay(self._client), "apiserver")),

@@ -20,6 +20,7 @@ from orchestrator.apiserver.http.server import STOP_SECONDS
 from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import ApiServerHarness, config_map, install_crd, start_api_server
+from tests.cluster.objects import deployment
 
 pytestmark = pytest.mark.real_loop
 TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
@@ -61,6 +62,15 @@ async def test_a_list_may_be_a_table() -> None:
         _, table = await fetch(session, "/api/v1/namespaces", headers=TABLE)
         assert table["kind"] == "Table"
         assert table["rows"][0]["cells"][0] == "default"
+
+
+async def test_a_scale_may_be_a_table() -> None:
+    path = "/apis/apps/v1/namespaces/default/deployments"
+    async with open_http_session() as session:
+        await fetch(session, path, "POST", json=deployment("web", 2))
+        _, table = await fetch(session, f"{path}/web/scale", headers=TABLE)
+    assert [column["name"] for column in table["columnDefinitions"]] == ["Name", "Desired", "Available", "Age"]
+    assert table["rows"][0]["cells"][:3] == ["web", 2, 0]
 
 
 async def test_a_body_that_is_too_large_is_refused() -> None:

@@ -7,9 +7,12 @@ from typing import Any
 
 import pytest
 
+from tests.api.custom.definitions import definition
 from tests.oracle.cases import Case
 from tests.oracle.generated.compare import prepare
+from tests.oracle.generated.episodes import establish_definition
 from tests.oracle.podium import serve_podium
+from tests.polling import block_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 PATH = "/apis/example.com/v1/namespaces/oracle/gadgets/g?fieldManager=me"
@@ -31,3 +34,29 @@ def test_an_apply_refuses_wrong_shapes_and_nulls_without_a_default(tmp_path: Pat
     with serve_podium(tmp_path) as server:
         prepare(server)
         assert [server.send(case)["code"] for case in cases] == [415, 400, 422, 201]
+
+
+def apply_through_two_versions(server):
+    """The codes of status applies that also change the spec, through the owner's version and through another."""
+    crd = definition()
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    shared = {"served": True, "schema": schema, "subresources": {"status": {}}}
+    crd["spec"]["versions"] = [{"name": name, "storage": name == "v1", **shared} for name in ("v1", "v1beta1")]
+    for case in establish_definition(crd):
+        server.send(case)
+
+    def apply(version, suffix, image):
+        api_version = f"{crd['spec']['group']}/{version}"
+        body = {"apiVersion": api_version, "kind": "CronTab", "metadata": {"name": "a"}, "status": {"replicas": 1}}
+        body["spec"] = {"image": image}
+        path = f"/apis/{api_version}/namespaces/default/crontabs/a{suffix}"
+        return server.send(Case("apply", "PATCH", path, body, {"Content-Type": APPLY}))["code"]
+
+    block_until(lambda: apply("v1", "?fieldManager=owner", "old") == 201, timeout_seconds=60)
+    attempts = (("v1", ""), ("v1beta1", ""), ("v1beta1", "&force=true"), ("v1beta1", ""))
+    return [apply(version, f"/status?fieldManager=other{force}", "new") for version, force in attempts]
+
+
+def test_the_spec_in_a_status_apply_conflicts_only_with_managers_of_another_version(tmp_path: Path) -> None:
+    with serve_podium(tmp_path) as server:
+        assert apply_through_two_versions(server) == [200, 409, 200, 200]

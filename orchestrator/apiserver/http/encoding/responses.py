@@ -21,7 +21,12 @@ from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
 from orchestrator.apiserver.http.encoding.shards import ShardSelector, parse_shard_selector
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
-from orchestrator.apiserver.http.encoding.tables import build_list_metadata, build_partial_metadata, build_table
+from orchestrator.apiserver.http.encoding.tables import (
+    build_list_metadata,
+    build_partial_metadata,
+    build_table,
+    convert_scale,
+)
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response, Verb
 from orchestrator.version import DEFAULT_MINOR
@@ -78,7 +83,10 @@ async def build_http_response(
         retry = (document.get("details") or {}).get("retryAfterSeconds") if response.code >= 400 else None
         if retry:
             headers["Retry-After"] = str(retry)
-        if view.media.as_kind and response.code < 400 and document.get("kind") != "Status":
+        if view.media.as_kind in ("Table", "PartialObjectMetadata") and document.get("kind") == "Scale":
+            version = view.media.parameters.get("v", "v1")
+            document = convert_scale(document, view.media.as_kind, now, include=view.include, version=version)
+        elif view.media.as_kind and response.code < 400 and document.get("kind") != "Status":
             raise errors.not_acceptable((JSON, YAML, PROTOBUF))
         body = escape_like_go(orjson.dumps(document))
     elif response.items is not None:

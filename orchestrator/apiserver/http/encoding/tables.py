@@ -7,6 +7,7 @@ from collections.abc import Sequence
 import orjson
 
 from orchestrator.api.schema import Resource
+from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.tables import build_row, column_definitions, partial_object_metadata
 from orchestrator.apimachinery.work_budget import charge_work
@@ -14,6 +15,7 @@ from orchestrator.apiserver.http.encoding.json_cache import metadata_json
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.client.protocol import Response
 
+SCALE_COLUMNS = parse_columns("Name", "Desired:int", "Available:int", "Age")
 ROW_MICROSECONDS_PER_BYTE = 0.05
 """The estimated time to build the row of a stored object."""
 
@@ -44,6 +46,21 @@ def build_table(
         "metadata": {},
         "columnDefinitions": column_definitions(kind_rules.columns) if columns else [],
         "rows": rows,
+    }
+
+
+def convert_scale(scale: Object, kind: str, now: float, *, include: str, version: str) -> Object:
+    """A Scale as the ``kind`` Table or PartialObjectMetadata."""
+    if kind != "Table":
+        return partial_object_metadata(scale) | {"apiVersion": f"meta.k8s.io/{version}"}
+    replicas = [(scale.get(part) or {}).get("replicas", 0) for part in ("spec", "status")]
+    cells = [name_of(scale), *replicas, format_object_age(scale, now)]
+    return {
+        "kind": "Table",
+        "apiVersion": f"meta.k8s.io/{version}",
+        "metadata": {"resourceVersion": scale["metadata"].get("resourceVersion", "")},
+        "columnDefinitions": column_definitions(SCALE_COLUMNS),
+        "rows": [_build_table_row(cells, scale, include, version)],
     }
 
 

@@ -1,0 +1,33 @@
+"""What a joined node learns from its regular check of the server."""
+
+import datetime
+import json
+from types import SimpleNamespace
+
+import pytest
+from msgspec.structs import replace
+
+from orchestrator.client.nodes.joining import ClusterInfo
+from orchestrator.daemon.joining import membership_check
+from orchestrator.daemon.joining.membership_file import Membership, read_membership, write_membership
+from orchestrator.pki.certificates import make_ca, make_client_cert
+from orchestrator.version import KUBERNETES_VERSION
+
+
+@pytest.mark.real_loop
+async def test_a_node_stores_the_kubernetes_version_of_its_server(tmp_path, monkeypatch):
+    now, url = datetime.datetime.now(datetime.UTC), "https://127.0.0.1:1"
+    authority = make_ca(now)
+    info = ClusterInfo(authority.certificate.decode(), url, "10.96.0.0/12", "cluster.local", "0.2.0", id="a")
+    write_membership(tmp_path, Membership(url=url, cluster=info, name="other", address="127.0.0.1"))
+    document = json.loads((tmp_path / "joined/node.json").read_text())
+    del document["cluster"]["kubernetesVersion"]  # as in the file of an earlier release
+    (tmp_path / "joined/node.json").write_text(json.dumps(document))
+    assert read_membership(tmp_path).cluster.kubernetes_version == KUBERNETES_VERSION
+
+    report = SimpleNamespace(url=url, is_verified=True, cluster=replace(info, kubernetes_version="v1.99.0+podium"))
+    monkeypatch.setattr(membership_check, "probe_server", lambda url, authority: report)
+    certificate = make_client_cert(authority, now, "system:node:other").certificate
+    transport = SimpleNamespace(access=SimpleNamespace(server=url, others=(), certificate=certificate))
+    await membership_check.update_membership_state(tmp_path, transport)
+    assert read_membership(tmp_path).cluster.kubernetes_version == "v1.99.0+podium"
