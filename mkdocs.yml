@@ -46,6 +46,7 @@ nav:
           - guides/podium-test.md
           - guides/kubernetes-versions.md
           - guides/embedding.md
+          - guides/launchers.md
           - guides/faults.md
           - guides/simulation.md
           - guides/benchmark.md

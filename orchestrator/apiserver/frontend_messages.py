@@ -282,6 +282,7 @@ class PodLocation(msgspec.Struct, frozen=True, array_like=True):
     pod_uid: str = ""
     container: str = ""
     status: dict[str, Any] | None = None
+    node_name: str = ""
 
 
 class LocatePod(Ask[PodLocation], wire_name="orchestrator.apiserver.door_messages.Locate"):
@@ -308,6 +309,8 @@ class Backend(msgspec.Struct, frozen=True, array_like=True):
     node: str = ""
     kubelet: Ref[NodeRequest] | None = None
     status: dict[str, Any] | None = None
+    pod_node: str = ""
+    """The node of the pod that has the address."""
 
 
 class FindBackend(Ask[Backend], wire_name="orchestrator.apiserver.door_messages.FindBackend"):

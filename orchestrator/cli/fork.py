@@ -179,8 +179,9 @@ async def _explain_waiting_pod(cluster: Cluster, pod: str) -> str:
 
 async def _run_command(cluster: Cluster, command_line: list[str], namespace: str) -> int:
     """Run the command against the copy, whose time passes while the command waits."""
+    from orchestrator.embedding.verbs import get_runtime
+    from orchestrator.embedding.virtual_time.auto_advance import advance_time_for_clients
     from orchestrator.testing.isolation.environment import isolate_environment
-    from orchestrator.testing.pacing import advance_time_for_clients
 
     with tempfile.TemporaryDirectory(prefix="podium-fork-") as folder:
         kubeconfig = Path(folder) / "kubeconfig"
@@ -192,6 +193,6 @@ async def _run_command(cluster: Cluster, command_line: list[str], namespace: str
         except OSError as error:
             raise CommandError(f"podium fork: cannot run {command_line[0]}: {error.strerror}", code=127) from error
         async with RequestTasks() as tasks:
-            tasks.start(advance_time_for_clients(cluster), "time of the fork")
+            tasks.start(advance_time_for_clients(get_runtime(cluster)), "time of the fork")
             code = await command.wait()
         return code if code >= 0 else 128 - code

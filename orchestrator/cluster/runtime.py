@@ -574,12 +574,15 @@ class ClusterRuntime:
     def _list_worker_nodes(self) -> list[str]:
         return [self._format_worker_node_name(process) for process in self.config.workers]
 
-    def _build_metrics_supervisor(self) -> Supervisor:
+    def _build_metrics_supervisor(self, is_reachable: Callable[[str], bool] = lambda node: True) -> Supervisor:
         names, joined, find = self._local_nodes, self._joined_nodes, self._kubelet_ref_lookup
         of_members = self.member_nodes.members_by_node
         return build_supervisor(
             one_for_one,
-            build_component_spec(lambda: UsageCollector(lambda: (*names, *joined, *of_members), find), "collector"),
+            build_component_spec(
+                lambda: UsageCollector(lambda: [*filter(is_reachable, (*names, *joined, *of_members))], find),
+                "collector",
+            ),
         )
 
     @cached_property

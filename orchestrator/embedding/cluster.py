@@ -66,6 +66,7 @@ class Cluster(ClusterVerbs):
     uses an ``EarlyListener`` that is open already.
     ``clock`` is "real", "virtual" or a ``Clock``. Virtual time advances while one of the cluster's methods waits; with
     ``serve`` only in ``advance``, ``wait`` and ``settle``. On a deterministic loop the clock is always the loop's.
+    The clock "auto" is virtual time that also advances while an HTTPS client waits; it implies ``serve``.
     ``begin`` is when virtual time begins, as a datetime or RFC 3339 text: now, or on a deterministic loop always the
     same time. ``seed`` needs a deterministic loop, else it raises ``NotDeterministic``. ``namespace`` is used where a
     call names none. ``scheduler`` is a KubeSchedulerConfiguration: an object, the path of a file, or what
@@ -116,6 +117,10 @@ class Cluster(ClusterVerbs):
         image_commands = _parse_images(images, runtime) if images else {}
         feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
+        if auto_advance := clock == "auto":
+            if isinstance(running_loop(), DeterministicLoop):
+                raise ConfigError("clock", '"auto" follows HTTPS clients, which a deterministic loop cannot serve')
+            clock, serve = "virtual", serve or True
         reserved_listener = serve if isinstance(serve, EarlyListener) else None
         listener = (
             reserved_listener.listener if reserved_listener else https_setup.listen_on_loopback() if serve else None
@@ -154,6 +159,7 @@ class Cluster(ClusterVerbs):
             listener=listener,
             system_pods=system_pods,
             rules=behaviours,
+            auto_advance=auto_advance,
         )
         self._runtime.temporary_files = temporary_files
         self.namespace = namespace
@@ -164,7 +170,8 @@ class Cluster(ClusterVerbs):
         from orchestrator.embedding.blocking import BlockingCluster  # Async programs do not need it.
 
         return BlockingCluster(
-            lambda: cls(nodes, **options), serve=bool(options.get("serve")) and options.get("clock") != "virtual"
+            lambda: cls(nodes, **options),
+            serve=bool(options.get("serve")) and options.get("clock") not in ("virtual", "auto"),
         )
 
     @asynccontextmanager
@@ -298,7 +305,7 @@ def _choose_clock(clock: str | Clock, loop: Any, config: ClusterConfig, begin: d
     if not isinstance(clock, str):
         return clock
     if clock not in ("real", "virtual"):
-        raise ConfigError("clock", f'expected "real", "virtual" or a Clock, found {clock!r}')
+        raise ConfigError("clock", f'expected "real", "virtual", "auto" or a Clock, found {clock!r}')
     if isinstance(loop, DeterministicLoop):
         return None if start_time is None else _shift_clock(LoopClock(loop), start_time)
     if clock == "real":

@@ -16,7 +16,7 @@ from orchestrator.cluster.runtime import SERVER_LATER, SERVER_MAILBOX
 from orchestrator.cluster.specs import RESTART_BACKOFF
 from orchestrator.embedding.errors import TimeIsReal
 from orchestrator.embedding.faults import FailStarts, Fault, Heal, Kill
-from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.https_server import STREAMING_SUBRESOURCES, EmbeddedServer
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 from orchestrator.embedding.injection.injector import Faults
@@ -28,10 +28,12 @@ WORKER_SECONDS = 60.0
 
 
 class DaemonServer(EmbeddedServer):
-    """Skips fault injection while no fault is in force, except for watches, which can be cut at any time."""
+    """Skips fault injection while no fault is in force, except for watches and streams, which faults can cut."""
 
     async def intercept_request(self, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
-        if self._links.is_healthy and "watch" not in exchange.request.raw_path:
+        path = exchange.resource_path
+        is_stream = path is not None and path.target.subresource in STREAMING_SUBRESOURCES
+        if self._links.is_healthy and not is_stream and "watch" not in exchange.request.raw_path:
             return await call_next(exchange)
         return await super().intercept_request(call_next, exchange)
 

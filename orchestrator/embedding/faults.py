@@ -145,6 +145,24 @@ class OldList(Ask[bool], wire_name="orchestrator.embedding.faults.OldList"):
     who: str = "*"
 
 
+STREAM_EFFECTS = ("cut-streams", "stall-streams", "end-logs")
+NODE_EFFECTS = ("kill-node", "power-off", "partition")
+POD_EFFECTS = ("evict", "preempt", "drain", "delete", "oom-kill", *NODE_EFFECTS, "outage", *STREAM_EFFECTS)
+
+
+class FailPod(Ask[bool], wire_name="orchestrator.embedding.faults.FailPod"):
+    """Apply ``effect`` when a matching pod has been in ``phase`` for ``after`` seconds. See ``Faults.fail_pod``."""
+
+    effect: str
+    pod: str = "*"
+    selector: str = ""
+    after: float = 0.0
+    times: int = 1
+    phase: str = "Running"
+    container: str = ""
+    seconds: float = 0.0
+
+
 class SlowDisk(Ask[bool], wire_name="orchestrator.embedding.faults.SlowDisk"):
     """Delay each append to the log by a random time up to ``seconds``."""
 
@@ -175,7 +193,7 @@ class Lag(Ask[bool], wire_name="orchestrator.embedding.faults.Lag"):
 
 class CutWatches(Ask[bool], wire_name="orchestrator.embedding.faults.CutWatches"):
     """End watches of resources that match ``resource`` by users that match ``who``. ``silent``: the watcher is not
-    notified, as when the peer of a connection disappears."""
+    notified, as when the peer of a connection disappears. A subresource, such as ``pods/log``, selects streams."""
 
     resource: str = "*"
     silent: bool = False
@@ -212,6 +230,7 @@ Fault = (
     | TimeOut
     | Outage
     | FailWrite
+    | FailPod
     | HoldWatch
     | OldList
     | Lag
@@ -280,6 +299,9 @@ def describe(fault: Fault) -> str:
             action = "reject" if effect == "reject" else f"{effect} the response to"
             changes = f" that changes {', '.join(fields)}" if fields else ""
             return f"{action} {'write' if verb == '*' else verb} {nth} of {who} for {path}{changes}"
+        case FailPod(effect=effect, pod=pod, selector=selector, after=after, phase=phase):
+            labels = f" with the labels {selector}" if selector else ""
+            return f"{effect} when a pod {pod}{labels} has been {phase} for {after:g} s"
         case HoldWatch(path=path, who=who):
             return f"hold the events of {path} for {who}"
         case OldList(path=path, revision=revision, who=who):

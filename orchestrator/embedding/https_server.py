@@ -23,11 +23,13 @@ from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.http.verbs import METHODS, derive_verb
 from orchestrator.apiserver.http.watch_stream import SENT_AS_EVENT, send_watch_error
 from orchestrator.apiserver.http.watching import WatchSink
+from orchestrator.apiserver.streaming.control import STREAM_CONTROL
 from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest, Identity, Request, Response, Target, Verb
 from orchestrator.embedding.faults import Outage
 from orchestrator.embedding.injection.active_faults import ClientCall
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
+from orchestrator.embedding.injection.http_streams import SESSION_SUBRESOURCES, HttpStream, abort_connection
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.clock import VirtualClock
@@ -37,7 +39,7 @@ from orchestrator.embedding.virtual_time.pace import TimePacer
 from orchestrator.store.protocol import Changes, WatchFrame
 
 ADVANCE_PATH = "/podium/v1/advance"
-STREAMING_SUBRESOURCES = ("log", "exec", "attach", "portforward", "proxy")
+STREAMING_SUBRESOURCES = (*SESSION_SUBRESOURCES, "proxy")
 """Streaming subresources, whose requests do not go through ``ask``."""
 DECODED_REQUEST: ContextVar[Request | None] = ContextVar("decoded", default=None)
 """The decoded form of the request that the current task answers."""
@@ -64,23 +66,6 @@ class ControlRoutes(Protocol):
     def state(self) -> Object: ...
 
     async def handle_post(self, path: str, body: bytes) -> Object: ...
-
-
-class HttpWatch:
-    """An open watch of a client. ``serving`` is the task that writes its events."""
-
-    def __init__(self, call: ClientCall, request: web.BaseRequest, serving: asyncio.Task[web.StreamResponse]) -> None:
-        self.call = call
-        self._request = request
-        self._serving = serving
-        self.is_silent = False
-
-    def silence(self) -> None:
-        self.is_silent = True
-        self._serving.cancel()
-
-    def end(self) -> None:
-        _abort_connection(self._request)
 
 
 class NotifyingWatcher(DelayedWatcher):
@@ -239,19 +224,17 @@ class EmbeddedServer(HttpServer):
         request = exchange.request
         is_watch = call.requests[0].verb == Verb.WATCH
         try:
+            if is_watch or await self._is_streamed(call):
+                await self._links.apply_stream_faults(call)
+                return await self._serve_stream(call, call_next, exchange)
             await self._links.apply_request_faults(call)
-            if is_watch:
-                await self._links.raise_if_rejected(call)
-                return await self._serve_cuttable_watch(call, call_next, exchange)
-            if call.requests[0].target.subresource in STREAMING_SUBRESOURCES:
-                await self._links.raise_if_rejected(call)
             if call.url:  # The request is not for a resource, so it never reaches ``ask``.
                 return await self._links.call_with_faults(call, lambda: call_next(exchange))
             return await call_next(exchange)
         except TransportError as lost:
             if request.transport is not None and self._links.faults.find_matching(Outage, call):
                 request.transport.write(TORN_RESPONSE)
-            _abort_connection(request)
+            abort_connection(request)
             raise ConnectionResetError(str(lost)) from lost
         except StatusError as error:
             if is_watch and error.code in SENT_AS_EVENT:
@@ -295,25 +278,36 @@ class EmbeddedServer(HttpServer):
 
         return lambda frames: NotifyingWatcher(HoldingSink(frames, hold), lambda: links.draw_watch_lag(kind), on_events)
 
-    async def _serve_cuttable_watch(
-        self, call: ClientCall, call_next: Handler, exchange: Exchange
-    ) -> web.StreamResponse:
-        """Serve a watch in a task of its own: once that is cancelled, the connection stays open and silent."""
+    async def _is_streamed(self, call: ClientCall) -> bool:
+        """Whether a kubelet, a pod or an aggregated server writes the response."""
+        target = call.requests[0].target
+        if target.group and self._links.faults:
+            await self._definitions.refresh_catalog()
+        return target.subresource in STREAMING_SUBRESOURCES or (target.group, target.version) in self._definitions.apis
+
+    async def _serve_stream(self, call: ClientCall, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
+        """Serve a request in a task of its own: once that is cancelled, the connection stays open and silent."""
         self.rest(REACTION_SECONDS)
-        serving = RequestTasks(Exception).start(call_next(exchange), f"watch of {call.user}")
-        watch = HttpWatch(call, exchange.request, serving)
-        self._links.register_watch(watch)
-        self._request_log.add(self.context.clock.monotonic() - self._start_time, call, 200, None)
+        stream = HttpStream(call, exchange.request, self._links.is_cut)
+        token = STREAM_CONTROL.set(stream)
+        stream.serving = RequestTasks(Exception).start(call_next(exchange), f"stream of {call.user}")
+        STREAM_CONTROL.reset(token)
+        self._links.http_streams[stream] = None
+        if call.requests[0].verb == Verb.WATCH:
+            self._links.register_watch(stream)
+            self._request_log.add(self.context.clock.monotonic() - self._start_time, call, 200, None)
         try:
-            return await serving
+            return await stream.serving
         except asyncio.CancelledError:
-            if watch.is_silent:
+            task = asyncio.current_task()
+            if stream.is_silent and task is not None and not task.cancelling():
                 with self._streams.track():
                     # Keep the connection open until the client disconnects or the cluster stops.
                     await asyncio.Event().wait()
             raise
         finally:
-            self._links.unregister_watch(watch)
+            self._links.unregister_watch(stream)
+            del self._links.http_streams[stream]
 
 
 def describe_call(request: web.BaseRequest, identity: Identity, clock: Clock | None) -> ClientCall:
@@ -325,9 +319,3 @@ def describe_call(request: web.BaseRequest, identity: Identity, clock: Clock | N
         return ClientCall(identity.user, (Request(verbs[1], Target("", "", "")),), agent, request.path, clock)
     verb = Verb(derive_verb(request, path) or Verb.GET)
     return ClientCall(identity.user, (Request(verb, path.target),), agent, "", clock)
-
-
-def _abort_connection(request: web.BaseRequest) -> None:
-    """End the connection without a response."""
-    if request.transport is not None:
-        request.transport.abort()

@@ -53,6 +53,7 @@ class EmbeddedRuntime(FaultyCluster):
         *,
         clock: Clock | None,
         system_pods: bool,
+        auto_advance: bool = False,
         rules: Sequence[Rule],
         **options: Any,
     ) -> None:
@@ -60,6 +61,7 @@ class EmbeddedRuntime(FaultyCluster):
         super().__init__(config, clock=clock, **options)
         self.injected_clock = clock
         """The clock given by the embedder; None: the loop's own."""
+        self._auto_advance = auto_advance
         self._system_pods = system_pods
         self.rules = tuple(rules)
         self.own_controllers: list[Ref[Never]] = []
@@ -77,6 +79,10 @@ class EmbeddedRuntime(FaultyCluster):
             await super().__aenter__()
         if self._listener is not None:
             self._guard = BlockedLoopGuard(self.system, self._listener, self._list_connection_descriptors)
+        if self._auto_advance:
+            from orchestrator.embedding.virtual_time.auto_advance import advance_time_for_clients
+
+            self.watch_tasks.start(advance_time_for_clients(self), "automatic time")
         return self
 
     def _list_connection_descriptors(self) -> list[int]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import builtins
+import warnings
 from collections import Counter
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from functools import cached_property, partial
@@ -388,6 +389,8 @@ class ClusterVerbs(ReleasedMembers):
 
     def behave(self, *rules: Rule) -> None:
         """Set how containers behave from now on; the first matching rule applies."""
+        if rules and (runtime := self._runtime.node_factory.runtime) != "simulated":
+            warnings.warn(f"behaviours have no effect on the nodes with the runtime {runtime}", stacklevel=2)
         self._runtime.behave(*rules)
 
     async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
@@ -461,6 +464,7 @@ class ClusterVerbs(ReleasedMembers):
     refuse = delegate_to_faults(Faults.refuse)
     time_out = delegate_to_faults(Faults.time_out)
     fail_write = delegate_to_faults(Faults.fail_write)
+    fail_pod = delegate_to_faults(Faults.fail_pod)
     hold_watch = delegate_to_faults(Faults.hold_watch)
     old_list = delegate_to_faults(Faults.old_list)
     outage = delegate_to_faults(Faults.outage)

@@ -35,6 +35,7 @@ from orchestrator.kubelet.garbage.orphans import OrphanRemover
 from orchestrator.kubelet.messages import (
     CheckWatch,
     Describe,
+    DisruptPod,
     FindOrphans,
     Heartbeat,
     HeartbeatFinished,
@@ -74,6 +75,7 @@ from orchestrator.kubelet.probes.manager import ProbeManager
 from orchestrator.kubelet.probes.prober import Prober
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.status.pod_status import HostInfo
 from orchestrator.kubelet.status.writer import StatusWriter
 from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, LocalVolumeManager, VolumeManager
@@ -257,6 +259,9 @@ class Kubelet(Reflector):
                 return await self._stop_pods(seconds)
             case ShutDown():
                 return await self._advance_shutdown()
+            case DisruptPod():
+                disruption = self._disrupt_pod(message)
+                return self.context.later(disruption) if self._runtime.does_io else await disruption
             case Describe():
                 return self._build_status()
             case OpenWatch() if self._node.silent and self._runtime.does_io:
@@ -301,6 +306,22 @@ class Kubelet(Reflector):
         if pod_state.observed.verdict is None:
             self._fail_pod(pod_state, verdict)
             self._request_pod_sync(pod_state.uid)
+
+    async def _disrupt_pod(self, message: DisruptPod) -> bool:
+        from orchestrator.kubelet.eviction.injected import build_injected_verdict, remove_evicted_pod
+
+        pod_state = self._pod_states.get(message.uid)
+        if pod_state is None or pod_state.observed.is_ending(pod_state.pod()) or is_terminal(pod_state.pod()):
+            return False
+        if message.container:
+            was_killed = await self._get_pod_subsystems().pod_worker.kill_for_memory(pod_state, message.container)
+            self._request_pod_sync(pod_state.uid)
+            return was_killed
+        self._evict_pod(pod_state, await build_injected_verdict(pod_state, self._runtime))
+        if not self._volume_manager.refreshes:
+            removal = remove_evicted_pod(pod_state, self._runtime, self._volume_manager, self.context.clock)
+            self.context.task(removal, "removal of an evicted pod")
+        return True
 
     async def stop(self, exit: Any) -> None:
         if self._pod_services is not None:

@@ -64,6 +64,16 @@ class ShutDown(Ask[list[str]], wire_name="orchestrator.kubelet.messages.ShutDown
     """
 
 
+class DisruptPod(Ask[bool], wire_name="orchestrator.kubelet.messages.DisruptPod"):
+    """An injected fault: kill ``container`` as out of memory, or without a container, evict the pod.
+
+    The reply is False if the container does not run, or the pod is already ending.
+    """
+
+    uid: str
+    container: str = ""
+
+
 class KubeletStatus(msgspec.Struct, frozen=True):
     node: str
     pods: int
@@ -77,7 +87,7 @@ class Describe(Ask[KubeletStatus], wire_name="orchestrator.kubelet.messages.Desc
     """Read the state of the kubelet."""
 
 
-KubeletRequest = NodeRequest | StopPods | ShutDown | Describe
+KubeletRequest = NodeRequest | StopPods | ShutDown | Describe | DisruptPod
 """The requests that other components send to a kubelet."""
 KubeletSignal = (
     Register | Heartbeat | HeartbeatFinished | CheckWatch | FindOrphans | Refresh | ManifestsChanged | PodChanged | Wake

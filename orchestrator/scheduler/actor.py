@@ -452,7 +452,8 @@ class Scheduler(Actor):
         for victim in unschedulable.victims:
             if victim.terminating:
                 continue
-            text = f"{reference.namespace}/{reference.name}: preempting to accommodate a higher priority pod"
+            scheduler_name = "default-scheduler" if view is None else view.spec.get("schedulerName")
+            text = f"{scheduler_name}: preempting to accommodate a higher priority pod"
             victim_view = self._caches[PODS.label].get(victim.namespace, victim.name)
             generation = victim_view.generation if victim_view is not None else 0
             condition = build_condition("DisruptionTarget", "True", POD_PREEMPTED, text, now, generation)

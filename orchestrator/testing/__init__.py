@@ -7,8 +7,7 @@ In reading order:
   ``beside`` and ``operators/`` (run the program under test), ``isolation/`` (keeps it away from other clusters) and
   ``failure`` (the report of a failed test)
 - ``running`` (runs a program reproducibly from a seed), ``record`` (records every message of such a run)
-- ``companion`` (runs a cluster beside a command), ``pacing`` (advances its virtual time), ``envtest/`` (replaces the
-  programs of envtest)
+- ``companion`` (runs a cluster beside a command), ``envtest/`` (replaces the programs of envtest)
 - ``swarm/`` (simulates clusters under faults), ``explore/`` (finds the bugs of an operator), ``behaviour_files``
 
 The names here are imported on first use.

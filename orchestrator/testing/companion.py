@@ -34,9 +34,9 @@ class BackgroundCluster:
         try:
             log_errors_only()
             from orchestrator.embedding import Cluster
-            from orchestrator.testing.pacing import advance_time_for_clients
 
-            cluster = Cluster.start(**self._options)
+            clock = "auto" if self._options["clock"] == "virtual" else self._options["clock"]
+            cluster = Cluster.start(**{**self._options, "clock": clock})
         except Exception as error:  # Report every kind of error, or the command would wait for ever.
             self.failure = f"{type(error).__name__}: {error}"
             self._on_failure()
@@ -44,11 +44,9 @@ class BackgroundCluster:
         finally:
             self.started.set()
         self._cluster = cluster
-        if self._options["clock"] == "virtual":
-            cluster.call(advance_time_for_clients(cluster.cluster))  # type: ignore[arg-type]
 
     def end_faults(self) -> list[str]:
-        """End the faults of requests. Returns the warnings about those that never matched."""
+        """End the faults of requests and pods. Returns the warnings about those that never matched."""
         if self._cluster is None:
             return []
         from orchestrator.embedding.verbs import get_runtime
@@ -57,9 +55,10 @@ class BackgroundCluster:
 
         async def clear_faults() -> list[str]:
             runtime.links.faults.clear()
+            runtime.end_pod_faults()
             return runtime.take_fault_warnings()
 
-        return self._cluster.call(clear_faults()) if runtime.links.faults or runtime.fault_warnings else []
+        return self._cluster.call(clear_faults()) if runtime.fault_count else []
 
     def report(self) -> list[tuple[str, str]]:
         """The cluster's state as pairs of title and text; empty if no client has used the cluster."""

@@ -99,7 +99,7 @@ def _run_on_test_loop(setup: ClusterSetup, portal: IdlePortal) -> Iterator[Clust
 def _run_in_thread(setup: ClusterSetup, is_awaited: bool) -> Iterator[ClusterProxy]:
     if setup.seed is not None:
         raise pytest.UsageError("a seed needs an async test that names its fixtures: a thread's timing would show")
-    serves_in_real_time = setup.options["serve"] and setup.options["clock"] != "virtual"
+    serves_in_real_time = setup.options["serve"] and setup.options["clock"] not in ("virtual", "auto")
     with BlockingCluster(lambda: _create_cluster(setup), serve=serves_in_real_time) as blocking:
         yield ClusterProxy(blocking.cluster, get_portal(blocking), awaitable=True) if is_awaited else blocking
 

@@ -85,7 +85,7 @@ class ProxyBackendResolver:
         port = select_pod_port(pod, target)
         addresses = pod_addresses(pod)
         await self._require_reachable(pod, addresses[0] if addresses else "")
-        return Backend(target.scheme or "http", addresses[0], port)
+        return Backend(target.scheme or "http", addresses[0], port, pod_node=pod["spec"].get("nodeName", ""))
 
     async def _resolve_service(self, namespace: str, target: ProxyTarget) -> Backend:
         port = target.port
@@ -103,7 +103,8 @@ class ProxyBackendResolver:
             pod = await self._get_object("pods", namespace, endpoint.pod)
             if pod is not None and endpoint.address in pod_addresses(pod):
                 await self._require_reachable(pod, endpoint.address)
-                return Backend(target.scheme or "http", endpoint.address, endpoint.port)
+                node = pod["spec"].get("nodeName", "")
+                return Backend(target.scheme or "http", endpoint.address, endpoint.port, pod_node=node)
         raise errors.service_unavailable(f"no endpoints available for service {quote(target.name)}")
 
     async def _resolve_node(self, target: ProxyTarget) -> Backend:

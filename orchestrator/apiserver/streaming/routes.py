@@ -16,6 +16,7 @@ from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
 from orchestrator.apiserver.http.routing import ANY_METHOD, Access, Exchange, Route
+from orchestrator.apiserver.streaming.control import STREAM_CONTROL
 from orchestrator.apiserver.streaming.exec_attach import parse_connect_options
 from orchestrator.http.headers import get_upgrade_protocol
 
@@ -77,8 +78,14 @@ async def _locate_container(exchange: Exchange) -> PodLocation:
     location: PodLocation = await api.ask(message, REQUEST_SECONDS)
     if location.status is not None:
         raise errors.from_status(location.status)
+    _connect_node(location.node_name)
     audit_response_started(api, request.headers)
     return location
+
+
+def _connect_node(name: str) -> None:
+    if (control := STREAM_CONTROL.get()) is not None:
+        control.connect_node(name)
 
 
 async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
@@ -91,6 +98,7 @@ async def _forward_to_backend(exchange: Exchange) -> web.StreamResponse:
     backend = await server.api.ask(message, REQUEST_SECONDS)
     if backend.status is not None:
         raise errors.from_status(backend.status)
+    _connect_node(backend.node or backend.pod_node)
     audit_response_started(server.api, request.headers)
     namespace = f"/namespaces/{target.namespace}" if target.namespace else ""
     prefix = f"/api/v1{namespace}/{target.resource}/{target.name}/proxy"

@@ -7,6 +7,7 @@ from typing import Any, assert_never
 
 from actors import Actor, Ask, AskTimeout, Down, Mailbox, MailboxFull, Ref, Refused, Tell, temporary
 from orchestrator.apimachinery import errors
+from orchestrator.apiserver.streaming.control import STREAM_CONTROL
 from orchestrator.client.node_requests import NodeRequest
 from orchestrator.client.nodes.images import LoadImages
 from orchestrator.client.nodes.sessions import (
@@ -83,6 +84,7 @@ class KubeletSession:
 
     def __init__(self, actor: Actor) -> None:
         self._actor = actor
+        self._control = STREAM_CONTROL.get()
         self.frames: asyncio.Queue[Output | SessionFinished] = asyncio.Queue()
         self._credit = asyncio.Semaphore(INPUT_CREDIT)
         self._consumed_frames = 0
@@ -120,11 +122,19 @@ class KubeletSession:
         self._session = opened.session
         # Awaited, because a short session may end, and stop the sink, before a message is received.
         await self.sink.ask(MonitorSession(opened.session), OPEN_SECONDS)
+        if self._control is not None:
+            self._control.hang_up = lambda: self._hang_up(opened.session)
+
+    def _hang_up(self, session: Ref[SessionInput]) -> None:
+        session.tell_nowait(Hangup())
+        self.frames.put_nowait(SessionFinished(None))
 
     async def next_frame(self) -> Output | SessionFinished:
         """The next frame of output. While the session runs, the sender's credit is renewed whenever half of it is
         used."""
         frame = await self.frames.get()
+        if self._control is not None and self._control.is_silent:
+            await asyncio.Event().wait()  # until the client disconnects
         if isinstance(frame, SessionFinished):
             self._session = None
         elif self._session is not None and not self._ended.is_set():
@@ -136,6 +146,8 @@ class KubeletSession:
 
     async def write(self, data: bytes) -> None:
         """Send input. Waits while the receiver grants no credit."""
+        if self._control is not None and self._control.is_silent:
+            return
         for start in range(0, len(data), MAX_FRAME_BYTES):
             await self._credit.acquire()
             if self._session is None:

@@ -17,6 +17,7 @@ FAULTS_DISABLED_MESSAGE = (
     "several members or a placed http-server takes none"
 )
 OPTIONS = ("who", "verb", "path", "times", "retry_after", "applied", "silent", "message", "fields", "nth")
+POD_OPTIONS = ("phase", "container", "seconds")
 NODE_FAULTS = ("kill", "power-off", "revive", "partition", "clock-skew")
 
 
@@ -25,30 +26,52 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "fault",
         help="drop SHARE · delay SECONDS · refuse CODE · time-out SECONDS · outage SECONDS · cut-watches [RESOURCE] · "
         "fail-write withhold|lose|delay|reject · hold-watch RESOURCE · old-list RESOURCE REVISION · "
+        "fail-pod evict|preempt|drain|delete|oom-kill|kill-node|power-off|partition|outage|cut-streams|stall-streams|"
+        "end-logs [POD] · "
         "kill NODE|ACTOR · power-off NODE · revive NODE · partition NODE... · slow-disk SECONDS · "
         "fail-pull IMAGE · clock-skew NODE SECONDS · heal",
     )
     parser.add_argument("arguments", nargs="*", help="as in the list above")
-    parser.add_argument("-l", "--selector", metavar="LABELS", help="in place of NODE: each node with these labels")
+    parser.add_argument(
+        "-l",
+        "--selector",
+        metavar="LABELS",
+        help="in place of NODE: each node with these labels; fail-pod: only such pods",
+    )
     parser.add_argument("--who", metavar="PATTERN", help="only clients with this user name or User-Agent, as kopf*")
     parser.add_argument("--verb", metavar="VERBS", help="only these requests, as create,patch")
     parser.add_argument("--path", metavar="PATTERN", help="only requests for these resources or URL paths, as pods")
-    parser.add_argument("--times", type=int, metavar="N", help="end the fault after N effects (default: at heal)")
+    parser.add_argument(
+        "--times", type=int, metavar="N", help="end the fault after N effects (default: at heal; fail-pod: 1)"
+    )
     parser.add_argument("--retry-after", type=int, metavar="SECONDS", help="refuse: the header Retry-After")
     parser.add_argument("--applied", action="store_true", default=None, help="time-out: perform the request anyway")
     parser.add_argument("--silent", action="store_true", default=None, help="cut-watches: do not notify the watcher")
     parser.add_argument("--fields", metavar="PATHS", help="fail-write: only a write that changes these fields")
     parser.add_argument("--nth", type=int, metavar="N", help="fail-write: which of the matching writes (default 1)")
+    parser.add_argument(
+        "--after",
+        dest="after_seconds",
+        type=float,
+        metavar="SECONDS",
+        help="fail-pod: once the pod has run for this long",
+    )
+    parser.add_argument("--phase", help="fail-pod: wait for this phase of the pod (default Running)")
+    parser.add_argument("--container", metavar="NAME", help="fail-pod oom-kill: the container (default: the first)")
+    parser.add_argument("--seconds", type=float, help="fail-pod: how long the node or the API server fails")
     parser.add_argument("--message", help="refuse, fail-pull: the text of the error")
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     body = build_fault_request(options)
-    if options.selector and options.fault.replace("_", "-") not in NODE_FAULTS:
-        raise CommandError(f"podium fault: -l is for {', '.join(NODE_FAULTS)}, not for {options.fault}", code=2)
+    selects_nodes = options.selector and "selector" not in body["options"]
+    if selects_nodes and options.fault.replace("_", "-") not in NODE_FAULTS:
+        raise CommandError(
+            f"podium fault: -l is for fail-pod, {', '.join(NODE_FAULTS)}, not for {options.fault}", code=2
+        )
     with CommandSession.from_options(options) as session:
-        if not options.selector:
+        if not selects_nodes:
             return _inject_fault(session, body)
         nodes = session.list(session.discovery.find_resource("nodes"), "", labels=options.selector)
         if not nodes:
@@ -72,5 +95,9 @@ def _inject_fault(session: CommandSession, body: dict[str, Any]) -> int:
 
 def build_fault_request(options: argparse.Namespace) -> dict[str, Any]:
     """The body of the request: the name of a method of ``cluster.faults``, and its arguments."""
-    fault_options = {name: getattr(options, name) for name in OPTIONS if getattr(options, name) is not None}
-    return {"fault": options.fault.replace("-", "_"), "arguments": options.arguments, "options": fault_options}
+    fault = options.fault.replace("-", "_")
+    names = (*OPTIONS, *POD_OPTIONS, *(["selector"] if fault == "fail_pod" else []))
+    fault_options = {name: getattr(options, name) for name in names if getattr(options, name) is not None}
+    if options.after_seconds is not None:  # ``options.after`` has the words after ``--``.
+        fault_options["after"] = options.after_seconds
+    return {"fault": fault, "arguments": options.arguments, "options": fault_options}

@@ -6,11 +6,11 @@ import asyncio
 import socket
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any, assert_never
+from typing import TYPE_CHECKING, Any, assert_never
 
 import msgspec
 
-from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused
+from actors import Actor, ActorError, Ask, ChildSpec, Clock, Ref, Refused, Supervisor, transient
 from actors.log import Log
 from actors.message import type_name
 from actors.system import Tap
@@ -32,6 +32,7 @@ from orchestrator.embedding.faults import (
     CutWatches,
     Delay,
     Drop,
+    FailPod,
     FailPull,
     FailStarts,
     FailWrite,
@@ -65,6 +66,9 @@ from orchestrator.embedding.virtual_time.idle import RECOVERY_SECONDS, IdleHeart
 from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.store import protocol
+
+if TYPE_CHECKING:
+    from orchestrator.embedding.injection.pod_faults import ArmedPodFault
 
 FAULT_ACTOR_PATH = "faults"
 """The path of the actor that injects faults. Faults never hit it."""
@@ -123,6 +127,7 @@ class FaultyCluster(ClusterRuntime):
         self.standing_faults: deque[Fault] = deque(maxlen=MAX_RECENT_FAULTS)
         """The newest faults in force that only ``Heal`` ends."""
         self.fault_count = 0
+        self._pod_faults: list[ArmedPodFault] = []
         self._start_time = 0.0
         self.counts: Counter[str] = Counter()
         """How often each fault was injected, and how often each of its effects occurred."""
@@ -163,6 +168,7 @@ class FaultyCluster(ClusterRuntime):
 
     async def _stop_components(self) -> None:
         self.links.clients.release()
+        self.end_pod_faults()
         await super()._stop_components()
         if self._listener is not None:
             self._listener.close()
@@ -208,6 +214,12 @@ class FaultyCluster(ClusterRuntime):
 
         return msgspec.structs.replace(spec, factory=make_kubelet)
 
+    def _build_metrics_supervisor(self, is_reachable: Callable[[str], bool] = lambda node: True) -> Supervisor:
+        links = self.links
+        return super()._build_metrics_supervisor(
+            lambda node: is_reachable(node) and (links.is_healthy or not links.is_cut(build_node_identity(node).user))
+        )
+
     def _should_start_fail(self, path: str) -> bool:
         """Whether the current start of the actor at ``path`` has to fail."""
         if self._failing_starts[path] <= 0:
@@ -233,8 +245,9 @@ class FaultyCluster(ClusterRuntime):
         self._fault_actor.tell_nowait(lost)
 
     def _record_unmatched_fault(self, fault: Fault) -> None:
-        self.fault_warnings.append(f"{UNMATCHED_MESSAGE}: {describe(fault)}")
-        log.warning(UNMATCHED_MESSAGE, fault=describe(fault))
+        message = "a fault never hit a pod" if isinstance(fault, FailPod) else UNMATCHED_MESSAGE
+        self.fault_warnings.append(f"{message}: {describe(fault)}")
+        log.warning(message, fault=describe(fault))
 
     def take_fault_warnings(self) -> list[str]:
         warnings = list(self.fault_warnings)
@@ -265,7 +278,7 @@ class FaultyCluster(ClusterRuntime):
         Raises ``ValueError``, ``NoSuchNode`` and ``NotSimulated``.
         """
         validate_fault(fault)
-        if isinstance(fault, PowerOff | ClockSkew | FailPull) and self.node_factory.runtime != "simulated":
+        if _needs_simulated_nodes(fault) and self.node_factory.runtime != "simulated":
             raise NotSimulated(describe(fault), f"simulated nodes, found the runtime {self.node_factory.runtime}")
         if isinstance(fault, SlowDisk) and fault.seconds and self._disk is None:
             raise NotSimulated(describe(fault), "a simulated disk, found a data directory")
@@ -277,14 +290,38 @@ class FaultyCluster(ClusterRuntime):
             await self._idle.wake(RECOVERY_SECONDS)
         done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
         self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
+        if isinstance(fault, FailPod):
+            await self._arm_pod_fault(fault)
         return done
+
+    async def _arm_pod_fault(self, fault: FailPod) -> None:
+        from orchestrator.embedding.injection.pod_effects import PodEffects
+        from orchestrator.embedding.injection.pod_faults import ArmedPodFault, PodFaultTrigger
+
+        self._pod_faults.append(armed := ArmedPodFault(fault))
+        await self.system.spawn(lambda: PodFaultTrigger(armed, PodEffects(self)), restart=transient)
+
+    def is_stream_awaited(self) -> bool:
+        """Whether a fault has just fallen due, and waits for a client to open a stream."""
+        return any(self.system.clock.monotonic() < armed.awaits_stream_until for armed in self._pod_faults)
+
+    def end_pod_faults(self) -> None:
+        for armed in self._pod_faults:
+            armed.is_healed = True
+            armed.stop_trigger()
+            if not armed.hits:
+                self._record_unmatched_fault(armed.fault)
+        self._pod_faults.clear()
+
+    def record_fault(self, description: str) -> None:
+        self.fault_history.append(f"{self.age():8.3f} s  {description}")
 
     def age(self) -> float:
         """Seconds since the start, on the cluster's clock."""
         return self.system.clock.monotonic() - self._start_time
 
     def _apply_fault(self, fault: Fault) -> bool | Awaitable[bool]:
-        self.fault_history.append(f"{self.age():8.3f} s  {describe(fault)}")
+        self.record_fault(describe(fault))
         self.fault_count += 1
         if _lasts_until_healed(fault):
             self.standing_faults.append(fault)
@@ -296,6 +333,7 @@ class FaultyCluster(ClusterRuntime):
                 return self.system.kill(path)
             case PowerOff(node=name):
                 self.off.add(name)
+                self.links.break_node_streams(build_node_identity(name).user)
                 self.node_factory.simulation.runtimes[name].power_off()
                 self.system.kill(f"nodes/{name}")
             case PowerOn(node=name):
@@ -305,6 +343,8 @@ class FaultyCluster(ClusterRuntime):
                     self.links.cut(build_node_identity(name).user)
             case Drop() | Delay() | Late() | Refuse() | TimeOut() | FailWrite() | HoldWatch() | OldList():
                 self.links.faults.add(fault)
+            case FailPod():
+                pass  # ``inject`` arms the fault outside this actor, because its effects inject other faults.
             case Outage():
                 self.links.begin_outage(fault)
             case Lag(seconds=seconds, kind=kind):
@@ -362,12 +402,19 @@ class FaultyCluster(ClusterRuntime):
 
     def _heal_faults(self) -> None:
         self.links.heal()
+        self.end_pod_faults()
         self.standing_faults.clear()
         self._failing_starts.clear()
         self._set_disk_delay(0.0)
         self._fail_pull("", "")
         for name in self._list_node_names():
             self.node_factory.simulation.set_clock_skew(name, 0.0)
+
+
+def _needs_simulated_nodes(fault: Fault) -> bool:
+    if isinstance(fault, FailPod):
+        return fault.effect in ("kill-node", "power-off")
+    return isinstance(fault, PowerOff | ClockSkew | FailPull)
 
 
 def _lasts_until_healed(fault: Fault) -> bool:

@@ -2,21 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from actors.deprecation.members import DeprecatedAlias, DeprecatedAttribute
-from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.kinds import NODES
 from orchestrator.embedding import faults
 from orchestrator.embedding.faults import Fault
 from orchestrator.embedding.injection.faulty_cluster import FAULT_ACTOR_PATH, FaultyCluster
+from orchestrator.embedding.injection.node_taint import set_out_of_service
 from orchestrator.embedding.plan import KillOne, Plan
 from orchestrator.embedding.virtual_time.advancing_transport import TimePassingContext
-
-OUT_OF_SERVICE = {"key": "node.kubernetes.io/out-of-service", "value": "nodeshutdown", "effect": "NoExecute"}
-MAX_TAINT_ATTEMPTS = 10
-"""The taint by which an operator declares that a machine is off."""
 
 
 class Faults:
@@ -52,7 +46,7 @@ class Faults:
         if self._cluster.is_actor_path(what):
             return await self.do(faults.Kill(what))
         await self.do(faults.PowerOff(what))
-        await self._set_taints(what, lambda taints: [*_without_out_of_service_taint(taints), OUT_OF_SERVICE])
+        await set_out_of_service(self._cluster.client, what, is_tainted=True)
         return True
 
     async def power_off(self, node: str) -> None:
@@ -65,23 +59,7 @@ class Faults:
         If the Node object was deleted, the machine registers a new one.
         """
         await self.do(faults.PowerOn(node))
-        await self._set_taints(node, _without_out_of_service_taint)
-
-    async def _set_taints(self, name: str, change: Callable[[Sequence[Object]], Sequence[Object]]) -> None:
-        """Change the taints of a Node, if it exists. The node lifecycle controller may change them at the same time."""
-        client = self._cluster.client
-        for attempt in range(1, MAX_TAINT_ATTEMPTS + 1):
-            try:
-                node = await client.get(NODES, name)
-                before = list(node.get("spec", {}).get("taints") or [])
-                if (after := list(change(before))) != before:
-                    await client.update(NODES, {**node, "spec": {**node.get("spec", {}), "taints": after}})
-                return
-            except StatusError as error:
-                if error.code == 404:
-                    return
-                if error.code != 409 or attempt == MAX_TAINT_ATTEMPTS:
-                    raise
+        await set_out_of_service(self._cluster.client, node, is_tainted=False)
 
     async def partition(self, nodes: str | Sequence[str]) -> None:
         """Disconnect nodes from the API server until ``heal()``. Their containers keep running."""
@@ -136,6 +114,28 @@ class Faults:
         """
         await self.do(faults.FailWrite(effect, who, verb, path, tuple(filter(None, fields.split(","))), nth))
 
+    async def fail_pod(
+        self,
+        effect: str,
+        pod: str = "*",
+        *,
+        selector: str = "",
+        after: float = 0.0,
+        times: int = 1,
+        phase: str = "Running",
+        container: str = "",
+        seconds: float = 0.0,
+    ) -> None:
+        """Hit the first matching pod that stays in ``phase`` for ``after`` seconds. The pod need not exist yet.
+
+        ``pod`` is a shell pattern of ``NAME`` (outside kube-system) or ``NAMESPACE/NAME``; ``selector`` selects labels.
+        The ``effect`` on the pod is "evict" (node pressure), "preempt", "drain" (the Eviction API), "delete" or
+        "oom-kill" (of ``container``, by default the first). On its node: "kill-node", "power-off" or "partition",
+        for ``seconds`` if given. On its open streams: "cut-streams", "stall-streams" or "end-logs". "outage" stops the
+        API server for ``seconds``. ``counts[effect]`` counts the hits.
+        """
+        await self.do(faults.FailPod(effect, pod, selector, after, times, phase, container, seconds))
+
     async def hold_watch(self, resource: str, who: str = "*") -> None:
         """Hold back the watch events of ``resource`` from HTTPS clients, and deliver them at ``heal``."""
         await self.do(faults.HoldWatch(resource, who))
@@ -149,7 +149,10 @@ class Faults:
         await self.do(faults.Outage(seconds, who))
 
     async def cut_watches(self, resource: str = "*", who: str = "*", *, silent: bool = False) -> bool:
-        """End open watches, ``silent`` without notifying the watcher. False: there was none."""
+        """End open watches, ``silent`` without notifying the watcher. False: there was none.
+
+        A subresource selects streams instead: ``pods/log``, ``pods/exec``, or ``pods/*`` for all.
+        """
         return await self.do(faults.CutWatches(resource, silent, who))
 
     async def slow_disk(self, seconds: float) -> None:
@@ -202,7 +205,3 @@ class Faults:
     async def heal(self) -> None:
         """End every fault except lost power."""
         await self.do(faults.Heal())
-
-
-def _without_out_of_service_taint(taints: Sequence[Object]) -> list[Object]:
-    return [taint for taint in taints if taint["key"] != OUT_OF_SERVICE["key"]]

@@ -70,8 +70,7 @@ class LinkTransport:
 
     async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
         call = ClientCall(self._user, (request,))
-        await self._links.apply_request_faults(call)
-        await self._links.raise_if_rejected(call)
+        await self._links.apply_stream_faults(call)
         try:
             inner = await self._inner.watch(request, subscriber, tag)
         except StatusError as error:

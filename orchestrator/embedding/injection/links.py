@@ -6,8 +6,7 @@ import asyncio
 import random
 from collections import Counter
 from collections.abc import Awaitable, Callable, Coroutine
-from fnmatch import fnmatchcase
-from typing import Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from actors import Clock, Handle
 from orchestrator.apimachinery.errors import StatusError
@@ -22,10 +21,14 @@ from orchestrator.embedding.injection.active_faults import (
     RequestFault,
     error_for_fault,
     is_request_still_applied,
+    matches_call,
 )
 from orchestrator.embedding.injection.client_faults import ClientFaults
 from orchestrator.embedding.injection.delayed_watcher import find_longest_lag
 from orchestrator.embedding.virtual_time.clock import VirtualClock
+
+if TYPE_CHECKING:
+    from orchestrator.embedding.injection.http_streams import HttpStream
 
 UNREACHABLE_SECONDS = 5.0
 """A request over a cut link fails after this time."""
@@ -82,6 +85,8 @@ class SimulatedLinks:
         detect silence; in virtual time these frames would be most of an idle cluster's work."""
         self._cut_users: set[str] = set()
         self._open_watches: dict[CuttableWatch, None] = {}
+        self.http_streams: dict[HttpStream, None] = {}
+        """The open watches and streams of HTTPS clients, including the silenced ones."""
         self._outage_timers: list[Handle] = []
         """The timers that end simulated outages of the API server."""
 
@@ -91,6 +96,19 @@ class SimulatedLinks:
         for watch in [open_watch for open_watch in self._open_watches if open_watch.call.user == user]:
             del self._open_watches[watch]
             watch.silence()
+        self.break_node_streams(user)
+
+    def restore(self, user: str) -> None:
+        self._cut_users.discard(user)
+
+    def break_node_streams(self, node_user: str) -> None:
+        for stream in self.http_streams:
+            if stream.node_user == node_user:
+                stream.end()
+
+    def list_flowing_streams(self) -> list[HttpStream]:
+        """The logs, execs, attachments, forwarded ports and proxied requests that are under way."""
+        return [stream for stream in self.http_streams if stream.node_user and stream.is_flowing]
 
     def is_cut(self, user: str) -> bool:
         return user in self._cut_users
@@ -111,14 +129,11 @@ class SimulatedLinks:
         self._outage_timers.clear()
 
     def cut_watches(self, who: str, resource: str, *, silent: bool) -> bool:
-        """End the watches of matching users and resources. False: there was none."""
-        matching = [
-            open_watch
-            for open_watch in self._open_watches
-            if open_watch.call.is_from(who) and fnmatchcase(open_watch.call.requests[0].target.resource, resource)
-        ]
+        """End the matching watches, or for a subresource, the matching streams. False: there was none."""
+        candidates = self.list_flowing_streams() if "/" in resource else self._open_watches
+        matching = [watch for watch in candidates if matches_call(watch.call, who, "*", resource)]
         for watch in matching:
-            del self._open_watches[watch]
+            self.unregister_watch(watch)
             watch.silence()
             if not silent:
                 watch.end()
@@ -133,6 +148,10 @@ class SimulatedLinks:
         """
         active = self.faults.add(fault)
         active.has_matched = self.cut_watches(fault.who, "*", silent=False)
+        for stream in self.http_streams:
+            if active.matches(stream.call):
+                active.has_matched = True
+                stream.end()
         for call_later in (self.clock.call_later, asyncio.get_running_loop().call_later):
             self._outage_timers.append(call_later(fault.seconds, lambda: self.faults.end(active)))
 
@@ -188,16 +207,18 @@ class SimulatedLinks:
         self.counts["request refused" if isinstance(fault, Refuse) else "request timed out"] += 1
         return fault
 
-    async def raise_if_rejected(self, call: ClientCall) -> None:
-        """Raise ``StatusError`` if a fault answers ``call`` in place of the server."""
+    async def apply_stream_faults(self, call: ClientCall) -> None:
+        """Apply the faults of both directions before a watch or a stream begins. Raises ``TransportError``, and
+        ``StatusError`` if a fault answers in place of the server."""
+        await self.apply_request_faults(call)
+        await self.apply_response_faults(call)
         verdict = self.take_rejecting_fault(call) if self.faults else None
         if verdict is not None:
             await self._sleep_if_timeout(call, verdict)
             raise error_for_fault(verdict)
 
     async def call_with_faults(self, call: ClientCall, send: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """Let the server perform ``call``, with the faults of the response. Raises as ``raise_if_rejected`` and
-        ``apply_response_faults``."""
+        """Let the server perform ``call``, with the faults of the response. Raises as ``apply_stream_faults``."""
         verdict = self.take_rejecting_fault(call) if self.faults else None
         if not is_request_still_applied(verdict):
             assert verdict is not None, "only a fault keeps a request from the server"

@@ -6,6 +6,8 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from msgspec.structs import replace
+
 from actors import Clock
 from actors.log import Log
 from orchestrator.health import BackgroundWork
@@ -21,7 +23,7 @@ from orchestrator.kubelet.probes.manager import ProbeManager
 from orchestrator.kubelet.probes.restoring import restore_probe_results
 from orchestrator.kubelet.probes.schedule import has_probes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.runtime.runtime import RunState, Runtime, RuntimePod
 from orchestrator.kubelet.state_file import STATE_WRITING
 from orchestrator.kubelet.status.container_status import PULL_ERROR_SECONDS
 from orchestrator.kubelet.status.phase import is_terminal, must_stop_sidecars
@@ -37,6 +39,8 @@ RETRY_SECONDS = 5.0
 """The delay before a pod is observed again after the runtime failed to report its state."""
 SLOW_SYNC_SECONDS = 1.0
 """While a sync waits, as for a pull, the pod's due probes run and its status is published at this interval."""
+MAX_OOM_KILLS = 1024
+"""The most injected kills that a node remembers, which is more than its containers."""
 
 POD_SYNC = BackgroundWork(
     "pod-sync",
@@ -52,7 +56,17 @@ class PodWorker:
     """Brings pods to their specified state. There is one per kubelet, which never syncs a pod twice at the same
     time."""
 
-    __slots__ = ("_archive", "_clock", "_executor", "_probes", "_runtime", "_spawn", "_writer", "terminations")
+    __slots__ = (
+        "_archive",
+        "_clock",
+        "_executor",
+        "_oom_kills",
+        "_probes",
+        "_runtime",
+        "_spawn",
+        "_writer",
+        "terminations",
+    )
 
     def __init__(
         self,
@@ -73,6 +87,30 @@ class PodWorker:
         self._writer = writer
         self._clock = clock
         self.terminations = TerminationCounter()
+        self._oom_kills: tuple[str, ...] = ()
+        """The ids of the containers that an injected fault has killed for memory."""
+
+    async def kill_for_memory(self, pod_state: PodState, name: str) -> bool:
+        """Kill a running container, and report it as OOMKilled. Returns whether the container was killed."""
+        container = pod_state.observed.containers.get(name)
+        if container is None or container.state is not RunState.RUNNING or container.id in self._oom_kills:
+            return False
+        self._oom_kills = (container.id, *self._oom_kills[: MAX_OOM_KILLS - 1])
+        try:
+            await self._runtime.kill_container(container.id)
+        except RuntimeFailure:
+            self._oom_kills = tuple(killed for killed in self._oom_kills if killed != container.id)
+            return False
+        return True
+
+    def _mark_oom_kills(self, pod: RuntimePod) -> RuntimePod:
+        containers = (
+            replace(container, reason="OOMKilled")
+            if container.id in self._oom_kills and container.exit_code
+            else container
+            for container in pod.containers
+        )
+        return replace(pod, containers=tuple(containers))
 
     async def sync_pod(self, pod_state: PodState) -> None:
         """Do all that can be done for the pod now, set ``record.wake_at`` and mark the status for writing."""
@@ -138,6 +176,8 @@ class PodWorker:
         pod, observed, now = pod_state.pod(), pod_state.observed, self._clock.time()
         before = observed.containers
         runtime_pod = await self._runtime.observe(pod_state.uid)
+        if self._oom_kills and runtime_pod is not None:
+            runtime_pod = self._mark_oom_kills(runtime_pod)
         if self._runtime.does_io:
             POD_SYNC.report_success(subject=pod_state.title)
         is_first = observed.lost_containers is None

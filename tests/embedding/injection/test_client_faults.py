@@ -1,9 +1,7 @@
 """The faults at one write, watch or list of an HTTPS client, and the warning for a fault that matches nothing."""
 
 import asyncio
-import base64
 import json
-import ssl
 
 import aiohttp
 import pytest
@@ -21,18 +19,6 @@ async def served():
     async with Cluster(nodes=0, serve=True) as cluster:
         await cluster.apply({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "a"}, "data": {"x": "0"}})
         yield cluster
-
-
-@pytest.fixture
-async def http(served, tmp_path):
-    config = json.loads(served.kubeconfig())
-    server, user = config["clusters"][0]["cluster"], config["users"][0]["user"]
-    context = ssl.create_default_context(cadata=base64.b64decode(server["certificate-authority-data"]).decode())
-    (tmp_path / "pem").write_bytes(b"".join(base64.b64decode(data) for data in user.values()))
-    context.load_cert_chain(tmp_path / "pem")
-    connector = aiohttp.TCPConnector(ssl=context)
-    async with aiohttp.ClientSession(server["server"], connector=connector, headers={"User-Agent": "mine"}) as session:
-        yield session
 
 
 async def patch_data(http, metadata=None, **data):

@@ -18,8 +18,9 @@ from orchestrator.embedding.blocking import BlockingCluster, BlockingFaults
 from orchestrator.embedding.errors import NoSuchNode
 from orchestrator.embedding.faults import Compact, Drop
 from orchestrator.embedding.injection.active_faults import ClientCall
-from orchestrator.embedding.injection.injector import OUT_OF_SERVICE, Faults
+from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.injection.links import SimulatedLinks
+from orchestrator.embedding.injection.node_taint import OUT_OF_SERVICE
 from tests.embedding.manifests import POD, WEB
 
 VERBS = sorted(name for name, member in vars(Faults).items() if inspect.iscoroutinefunction(member) and name[0] != "_")
