@@ -54,4 +54,6 @@ def _describe_parser(command: str, parser: argparse.ArgumentParser) -> Iterator[
             is_required = action.required and action.nargs not in ("*", argparse.REMAINDER)
             for flag in action.option_strings or [f"${positionals.index(action) + 1}"]:
                 yield f"flag {command} {flag}{' required' if is_required else ''}"
+                if type(action.default) in (int, float, str) and action.default not in ("", argparse.SUPPRESS):
+                    yield f"default {command} {flag} {action.default!r}"
                 yield from (f"choice {command} {flag} {choice}" for choice in action.choices or ())

@@ -35,6 +35,7 @@ PUBLIC_MODULES = (
 IMPORT = re.compile(rf"from (?:{'|'.join(PACKAGES)})[\w.]* import (?:\([^)]*\)|\w+(?:, \w+)*)")
 DOTTED_PATH = re.compile(rf"(?<![\w./-])(?:{'|'.join(PACKAGES)})(?:\.\w+)+")
 MISSING = object()
+LITERAL_TYPES = (bool, int, float, str, type(None))
 
 
 def describe_python_names(mentions: str, released_paths: set[str]) -> Iterator[str]:
@@ -113,6 +114,8 @@ def _describe_arguments(path: str, function: Any) -> Iterator[str]:
         elif not parameter.name.startswith("_"):
             name = "_" if parameter.kind is parameter.POSITIONAL_ONLY else parameter.name
             required = " required" if parameter.default is parameter.empty else ""
+            if type(parameter.default) in LITERAL_TYPES and parameter.kind is not parameter.POSITIONAL_ONLY:
+                yield f"default {path} {name} {parameter.default!r}"
             if parameter.kind is parameter.KEYWORD_ONLY:
                 yield f"argument {path} {name}{required}"
             else:
