@@ -101,6 +101,7 @@ nav:
   - Comparison: comparison.md
   - Development:
       - development/documentation.md
+      - development/recipes.md
       - development/add-a-controller.md
       - development/kubernetes-releases.md
       - development/simulations.md

@@ -10,7 +10,8 @@ import pytest
 from orchestrator.apiserver.writes.write import Write
 
 ROOT = Path(__file__).parents[1]
-PAGES = ["ARCHITECTURE.md", "docs/reference/glossary.md", "docs/designs/0001-interfaces.md"]
+RECIPES = "docs/development/recipes.md"
+PAGES = ["ARCHITECTURE.md", RECIPES, "docs/reference/glossary.md", "docs/designs/0001-interfaces.md"]
 MAX_MODULES_PER_FOLDER = 25
 
 
@@ -47,7 +48,7 @@ def test_each_identifier_occurs_in_the_source(page):
 
 
 def test_the_documented_members_of_write_exist():
-    members = [re.match(r"write\.(\w+)", span) for span in read_code_spans("ARCHITECTURE.md")]
+    members = [re.match(r"write\.(\w+)", span) for span in read_code_spans(RECIPES)]
     names = {match[1] for match in members if match} - {"py"}
     assert "forbidden" in names
     assert [name for name in names if not hasattr(Write, name)] == []

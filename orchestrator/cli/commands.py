@@ -16,6 +16,7 @@ class Command(NamedTuple):
     group: str
 
 
+TESTING_GROUP = "tests, simulations and benchmarks"
 CLUSTER_GROUP = "the cluster on this machine"
 OBJECTS_GROUP = "objects of any cluster"
 FIRST_COMMANDS = ("up", "status", "apply", "get", "describe", "logs", "exec", "why", "ui", "down")
@@ -39,6 +40,12 @@ FOREIGN_COMMANDS = {
 """Commands of kind, k3d and minikube, with what to use instead."""
 
 COMMANDS: tuple[Command, ...] = (
+    Command("test", "test", "run a command with a cluster of its own", TESTING_GROUP),
+    Command("explore", "explore", "find the bugs of an operator by injecting faults", TESTING_GROUP),
+    Command("simulate", "simulate", "play a trace of pods, or test seeded clusters, in virtual time", TESTING_GROUP),
+    Command("bench", "bench", "measure a workload, or compare two configurations", TESTING_GROUP),
+    Command("advance", "verb.advance", "let time pass in a cluster under test", TESTING_GROUP),
+    Command("fault", "verb.fault", "make parts of a cluster under test fail", TESTING_GROUP),
     Command("up", "up", "start a cluster, and create it if it is new", CLUSTER_GROUP),
     Command("down", "down", "stop a cluster, and keep its data", CLUSTER_GROUP),
     Command("list", "clusters.listing", "list the clusters of this machine", CLUSTER_GROUP),
@@ -57,13 +64,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("version", "version", "print the versions of the command and the server", CLUSTER_GROUP),
     Command("completion", "completion", "print the completion script for bash, zsh or fish", CLUSTER_GROUP),
     Command("store", "store", "manage the store: serve, check, repair, snapshots, members", CLUSTER_GROUP),
-    Command("test", "test", "run a command with a cluster of its own", CLUSTER_GROUP),
-    Command("explore", "explore", "find the bugs of an operator by injecting faults", CLUSTER_GROUP),
-    Command("advance", "verb.advance", "let time pass in a cluster under test", CLUSTER_GROUP),
-    Command("fault", "verb.fault", "make parts of a cluster under test fail", CLUSTER_GROUP),
-    Command("simulate", "simulate", "play a trace of pods, or test seeded clusters, in virtual time", CLUSTER_GROUP),
     Command("controller", "controller", "run your own controllers against any cluster", CLUSTER_GROUP),
-    Command("bench", "bench", "measure a workload, or compare two configurations", CLUSTER_GROUP),
 )
 
 VERBS: tuple[Command, ...] = (
