@@ -54,8 +54,8 @@ coverage: $(DEV) ## measure the coverage of the unit tests, with an HTML report 
 
 ##@ Simulations and benchmarks
 
-explore-%: $(DEV) ## run an explorer: actors, cluster, nodes, powercut, store; SEEDS=N FIRST=N
-	@$(BIN)/python -m tests.$*.explore --seeds $(or $(SEEDS),1000) --first $(or $(FIRST),0) $(ARGS)
+explore-%: $(DEV) ## run an explorer: actors, cluster, powercut, remoting, store; SEEDS=N FIRST=N
+	@$(BIN)/python -m tests.$(*:nodes=remoting).explore --seeds $(or $(SEEDS),1000) --first $(or $(FIRST),0) $(ARGS)
 
 mutants: $(DEV) ## check that the explorers find each planted bug, or your own: PATCH=file
 	@$(BIN)/python -m tests.mutants $(if $(PATCH),--patch "$(PATCH)") $(ARGS)

@@ -31,7 +31,7 @@ LIMITS = {
     "powercut": 2000,
     "store": 5000,
     "cluster": 1000,
-    "nodes": 500,
+    "remoting": 500,
     "differential": 300,
     "operations": 20,
 }

@@ -13,7 +13,22 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - run: make check
+
   ci:
+    needs: check
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -25,11 +40,11 @@ jobs:
           python-version: | # The last version is the default.
             3.14
             3.11
-      - run: .ci/run
+      - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
-          name: logs
+          name: logs-${{ matrix.shard }}
           path: .cache/steps/ci
           include-hidden-files: true
 

@@ -9,7 +9,20 @@ permissions:
   contents: read
 
 jobs:
+  vulnerabilities:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+      - run: pipx run pip-audit --no-deps --disable-pip --requirement requirements.lock
+      - run: npm audit --omit dev
+        working-directory: orchestrator/ui/web
+
   full:
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [1, 2, 3, 4]
     runs-on: ubuntu-24.04
     timeout-minutes: 360 # The limit of GitHub's runners.
     steps:
@@ -24,10 +37,10 @@ jobs:
           go-version: "1.26"
           cache: false
       - uses: mamba-org/setup-micromamba@v2
-      - run: .ci/run --full
+      - run: .ci/run --full --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:
-          name: logs
+          name: logs-${{ matrix.shard }}
           path: .cache/steps/full
           include-hidden-files: true

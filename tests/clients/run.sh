@@ -4,7 +4,11 @@ cd "$(dirname "$0")" || exit 1
 failed=0
 
 test_with() { # TOOL FOLDER COMMAND
-    command -v "$1" >/dev/null || { echo "$2: skipped, because $1 is not installed"; return; }
+    if ! command -v "$1" >/dev/null; then
+        echo "$2: not run, because $1 is not installed"
+        [ "${CI:-}" != true ] || failed=1
+        return
+    fi
     if (cd "$2" && podium test -- sh -c "$3"); then echo "$2: passed"; else failed=1; echo "$2: failed"; fi
 }
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import io
 import os
+import shutil
 import subprocess
 import sys
 import tarfile
@@ -50,6 +51,11 @@ def skip_unavailable(reason: str) -> None:
     if os.environ.get("CI") == "true":
         pytest.fail(reason)
     pytest.skip(reason)
+
+
+def needs_program(name: str, find=shutil.which) -> pytest.MarkDecorator:
+    """A mark that skips a test without the program. Where everything must run, the test runs and fails."""
+    return pytest.mark.skipif(os.environ.get("CI") != "true" and not find(name), reason=f"{name} is not installed")
 
 
 def _install_from_wheel(name: str, path: Path) -> None:

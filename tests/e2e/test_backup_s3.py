@@ -10,6 +10,7 @@ import pytest
 
 from orchestrator.cluster.host.ports import find_free_ports
 from tests.cli.backup.test_command import SECRET, create_keys, original, podium, read_keys  # noqa: F401
+from tests.e2e.binaries import skip_unavailable
 from tests.polling import block_until
 
 boto3 = pytest.importorskip("boto3")
@@ -24,7 +25,7 @@ PORT_FLAGS = [f"-{server}.port{suffix}" for server in ("master", "volume", "file
 def endpoint():
     """Start a server with the bucket ``backups``. The AWS SDK sees only this server and its credentials."""
     if shutil.which("weed") is None:
-        pytest.skip("needs SeaweedFS, such as the package seaweedfs of conda-forge")
+        skip_unavailable("needs SeaweedFS, such as the package seaweedfs of conda-forge")
     ports = dict(zip(PORT_FLAGS, find_free_ports(len(PORT_FLAGS)), strict=True))
     url = f"http://127.0.0.1:{ports['-s3.port']}"
     with tempfile.TemporaryDirectory() as folder, pytest.MonkeyPatch.context() as patch:

@@ -1,11 +1,11 @@
 """The commands in docs/guides/switch.md for users of envtest, as they are written there."""
 
 import re
-import shutil
 from pathlib import Path
 
 import pytest
 
+from tests.e2e.binaries import needs_program
 from tests.e2e.test_coming_from import ROOT, run_documented_commands
 
 pytestmark = pytest.mark.e2e
@@ -14,7 +14,7 @@ BUILD_SECONDS = 1200
 
 
 @pytest.mark.timeout(BUILD_SECONDS + 60)
-@pytest.mark.skipif(not shutil.which("go"), reason="no Go toolchain")
+@needs_program("go")
 def test_the_commands_for_users_of_envtest_work(tmp_path: Path) -> None:
     output = run_documented_commands("envtest", ROOT / "tests/clients/go", tmp_path, BUILD_SECONDS)
     assert re.match(r"ok\s+example.com/client-test\s+[\d.]+s", output)

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.e2e.binaries import needs_program
 from tests.e2e.images import IMAGE, require_docker
 
 pytestmark = pytest.mark.e2e
@@ -69,7 +70,7 @@ def test_the_cluster_is_deleted_after_sigkill(run_script, tmp_path):
     assert_nothing_is_left(tmp_path)
 
 
-@pytest.mark.skipif(shutil.which("tilt") is None, reason="Tilt is not installed")
+@needs_program("tilt")
 def test_tilt_builds_deploys_and_rebuilds_the_example(run_script, tmp_path):
     example = shutil.copytree(ROOT / "examples/devloop", tmp_path / "devloop")
     (example / "Dockerfile").write_text((example / "Dockerfile").read_text().replace("busybox:1.37", IMAGE))

@@ -49,6 +49,19 @@ def test_a_failing_step_fails_the_run_and_its_log_is_printed(run):
     assert output.endswith("\n1 passed, 1 failed\n")
 
 
+def test_a_failing_gate_keeps_the_other_steps_from_running(run):
+    status, output = run(counting_step("long"), Step("lint", "full", "false", is_gate=True))
+    assert status == 1
+    assert re.search(r"long +not run .*lint failed", output)
+    assert not Path("runs.out").exists()
+
+
+def test_the_shards_together_run_each_step_once(run):
+    for shard in ("1/2", "2/2"):
+        run(*map(counting_step, "abc"), arguments=["--restart", "--shard", shard])
+    assert read_runs() == ["a", "c", "b"]
+
+
 def test_a_hanging_step_fails_and_its_process_group_is_killed(run):
     status, output = run(Step("hang", "ci", "trap '' INT; flock lock.out sleep 6000 & wait", timeout_seconds=1))
     assert status == 1

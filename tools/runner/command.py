@@ -24,6 +24,9 @@ def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
         steps = [step for step in table if any(_matches_name(step, name) for name in options.names)]
     else:
         steps = [step for step in table if step.suite == options.suite]
+    if options.shard:
+        number, count = options.shard
+        steps = steps[number - 1 :: count]
     if options.list:
         for step in steps:
             print(f"{step.name:<24} {step.suite:<5} {step.command}")
@@ -45,11 +48,19 @@ def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> argpars
     parser.add_argument("names", nargs="*", help="run only these steps, of either suite; `slow` selects all `slow-*`")
     parser.add_argument("--list", action="store_true", help="print the steps without running them")
     parser.add_argument("--restart", action="store_true", help="also run the steps that passed on this working tree")
+    parser.add_argument("--shard", type=_parse_shard, metavar="N/COUNT", help="run one machine's share of the steps")
     options = parser.parse_intermixed_args(arguments)
     for name in options.names:
         if not any(_matches_name(step, name) for step in table):
             parser.error(f"no step is named {name!r}; --list prints the steps")
     return options
+
+
+def _parse_shard(text: str) -> tuple[int, int]:
+    number, _, count = text.partition("/")
+    if not (number.isdecimal() and count.isdecimal() and 1 <= int(number) <= int(count)):
+        raise argparse.ArgumentTypeError(f"expected a value such as 2/4, found {text!r}")
+    return int(number), int(count)
 
 
 def _matches_name(step: Step, name: str) -> bool:
@@ -71,5 +82,10 @@ def _run_pending_steps(executor: Executor, steps: Sequence[Step], *, restart: bo
         save_results(state_path, tree_hash, results)
         print(format_row(step.name, result), flush=True)
 
-    executor.run_steps(pending, record_result)
+    gates, others = [step for step in pending if step.is_gate], [step for step in pending if not step.is_gate]
+    executor.run_steps(gates, record_result)
+    if failed_gates := ", ".join(step.name for step in gates if results[step.name].outcome == "failed"):
+        results.update({step.name: Result("not run", reason=f"{failed_gates} failed") for step in others})
+    else:
+        executor.run_steps(others, record_result)
     return {step.name: results[step.name] for step in steps}

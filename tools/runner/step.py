@@ -26,6 +26,8 @@ class Step:
     serial: bool = False
     """Serial steps run one after another: they change the machine's network or Docker, or cannot share the machine."""
     timeout_seconds: float | None = None
+    is_gate: bool = False
+    """Gates run first. If a gate fails, the other steps do not run."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ To move a step to the other suite, change its second column. Steps start in the 
 from __future__ import annotations
 
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from pathlib import PurePath
 
 from tools.runner.step import Step, Suite
@@ -52,12 +53,19 @@ def build_python_step(version: str, suite: Suite) -> Step:
     return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
 
 
+def build_search_step(name: str, module: str, count: int, *options: str, serial: bool = False) -> Step:
+    """Build a step that runs ``count`` seeds which no earlier day has run. Its log begins with the command."""
+    first_seed = datetime.now(UTC).toordinal() * count
+    command = " ".join([f"python -m tests.{module} --first {first_seed} --seeds {count}", *options])
+    return Step(name, "full", f"set -x; {command}", serial)
+
+
 STEPS = [
+    Step("check", "ci", "make check", is_gate=True),
+    Step("counts", "ci", "python -m bench.counts", is_gate=True),
+    Step("docs", "ci", "python -m tools.docs build", is_gate=True),
     Step("unit", "ci", PYTEST),
     Step("newest-dependencies", "ci", "python3.14 tools/test_dependency_versions.py newest"),
-    Step("check", "ci", "make check"),
-    Step("counts", "ci", "python -m bench.counts"),
-    Step("docs", "ci", "python -m tools.docs build"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
     *split_tests(
         "e2e",
@@ -72,7 +80,7 @@ STEPS = [
         Part("host-changes", "full", "e2e/hosts/test_changes.py"),
         Part("shutdown", "full", "e2e/test_down.py"),
         Part("interruptions", "full", "e2e/test_interruptions.py e2e/test_restart_webhook.py"),
-        Part("scenarios", "full", "e2e/test_seven_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
+        Part("scenarios", "full", "e2e/test_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
         Part("batch", "full", "e2e/test_same_batch.py"),
         Part("overviews", "full", "e2e/test_ui_overviews.py"),
         Part("recorded-pods", "full", "differential/pods"),
@@ -123,25 +131,25 @@ STEPS = [
         Part("manual-types", "full", "docs/test_types.py"),
         Part("search", "full", "testing/explore/test_search.py"),
     ),
-    # Explorers: the full suite continues with the seeds after those of CI.
+    # Explorers: CI runs fixed seeds, and the full suite derives its seeds from the date.
     Step("explore-cluster", "ci", "python -m tests.cluster.explore --seeds 60"),
     Step("explore-store", "ci", "python -m tests.store.explore --seeds 1000"),
     Step("explore-actors", "ci", "python -m tests.actors.explore --seeds 300"),
-    Step("explore-nodes", "ci", "python -m tests.nodes.explore --seeds 100"),
+    Step("explore-remoting", "ci", "python -m tests.remoting.explore --seeds 100"),
     Step("explore-powercut", "ci", "python -m tests.powercut.explore --seeds 1000"),
     Step("explore-fuzz", "ci", "python -m tests.powercut.fuzz --seeds 4000"),
     Step("explore-kills", "ci", "python -m tests.powercut.kill --kills 30"),
     Step("explore-members", "ci", "python -m tests.store.members --runs 3"),
     Step("explore-repeat", "ci", "python -m tests.actors.repeat --runs 2 --jobs 1"),
     Step("more-differential", "full", "python -m tests.differential.explore --first 60"),
-    Step("more-cluster", "full", "python -m tests.cluster.explore --first 60 --seeds 240"),
-    Step("more-store", "full", "python -m tests.store.explore --first 1000 --seeds 3000"),
-    Step("more-actors", "full", "python -m tests.actors.explore --first 300 --seeds 1700"),
-    Step("more-nodes", "full", "python -m tests.nodes.explore --first 100 --seeds 400"),
-    Step("more-restarts", "full", "python -m tests.actors.restarts.explore --seeds 500"),
-    Step("operations", "full", "python -m tests.operations.explore --first 3 --seeds 5 --jobs 2", serial=True),
-    Step("more-powercut", "full", "python -m tests.powercut.explore --first 1000 --seeds 9000"),
-    Step("more-fuzz", "full", "python -m tests.powercut.fuzz --first 4000 --seeds 26000"),
+    build_search_step("more-cluster", "cluster.explore", 240),
+    build_search_step("more-store", "store.explore", 3000),
+    build_search_step("more-actors", "actors.explore", 1700),
+    build_search_step("more-remoting", "remoting.explore", 400),
+    build_search_step("more-restarts", "actors.restarts.explore", 500),
+    build_search_step("operations", "operations.explore", 5, "--jobs 2", serial=True),
+    build_search_step("more-powercut", "powercut.explore", 9000),
+    build_search_step("more-fuzz", "powercut.fuzz", 26000),
     Step("more-kills", "full", "python -m tests.powercut.kill --seed 1 --kills 100"),
     Step("more-members", "full", "python -m tests.store.members --runs 10", serial=True),
     Step("more-repeat", "full", "python -m tests.actors.repeat --first 2 --runs 5 --jobs 1"),
@@ -149,11 +157,11 @@ STEPS = [
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),
     Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
     Step("mutants-actors", "ci", f"{MUTANTS} actors --only late_reply_delivered stop_order"),
-    Step("mutants-nodes", "ci", f"{MUTANTS} nodes --only answers_are_mixed_up dialled_once"),
+    Step("mutants-remoting", "ci", f"{MUTANTS} remoting --only answers_are_mixed_up dialled_once"),
     Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
     *(
         Step(f"all-mutants-{explorer}", "full", f"{MUTANTS} {explorer}")
-        for explorer in ("cluster", "store", "actors", "nodes", "powercut", "differential", "operations")
+        for explorer in ("cluster", "store", "actors", "remoting", "powercut", "differential", "operations")
     ),
     # Other versions of runtimes, tools and Python.
     *split_tests(

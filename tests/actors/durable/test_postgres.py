@@ -16,6 +16,7 @@ from actors.errors import LeaseLost
 from tests.actors.durable import postgres
 from tests.actors.durable.conformance import CONFORMANCE_CHECKS
 from tests.actors.durable.test_claims import Add, Purse, Where
+from tests.e2e.binaries import needs_program
 
 pytest.importorskip("asyncpg")
 from actors.durable.postgres import PostgresSession, PostgresStore
@@ -23,7 +24,7 @@ from actors.durable.postgres import PostgresSession, PostgresStore
 pytestmark = [
     pytest.mark.real_loop,
     pytest.mark.slow,
-    pytest.mark.skipif(postgres.find_binary("initdb") is None, reason="no PostgreSQL here"),
+    needs_program("initdb", postgres.find_binary),
 ]
 SECRET = Secret(b"a secret of the tests")
 LEASE_SECONDS = 300.0

@@ -14,6 +14,7 @@ from tests.actors.durable import postgres
 from tests.actors.durable.test_postgres import url  # noqa: F401
 from tests.actors.encoding.test_mixed_versions import CURRENT_TREE, trees  # noqa: F401
 from tests.actors.restarts.accounts import KEYS, Account, ListEntries, check_entries
+from tests.e2e.binaries import needs_program
 from tests.polling import wait_until
 
 pytest.importorskip("asyncpg")
@@ -22,7 +23,7 @@ from actors.durable.postgres import PostgresStore
 pytestmark = [
     pytest.mark.real_loop,
     pytest.mark.slow,
-    pytest.mark.skipif(postgres.find_binary("initdb") is None, reason="no PostgreSQL here"),
+    needs_program("initdb", postgres.find_binary),
 ]
 RESTARTS = 20
 NUMBERS = 1_000_000

@@ -2,7 +2,6 @@
 
 import io
 import os
-import shutil
 import socket
 import stat
 import subprocess
@@ -15,6 +14,7 @@ from orchestrator.cli.backup.errors import BackupError
 from orchestrator.cli.backup.manifest import MANIFEST_FILE, Manifest
 from orchestrator.cli.backup.packing import CHUNK_BYTES, compress_archive, pack_bytes, pack_volume
 from orchestrator.cli.backup.unpacking import unpack_archive
+from tests.e2e.binaries import needs_program
 
 MANIFEST = Manifest(version="1", created=0.0, volumes=True)
 OWNER = (4711, 70000) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
@@ -86,7 +86,7 @@ def test_extended_attributes_are_kept(volume, tmp_path):
     assert os.getxattr(tmp_path / "out/claims/v/empty", "user.binary") == b"\xff\0"
 
 
-@pytest.mark.skipif(not shutil.which("tar"), reason="needs tar")
+@needs_program("tar")
 def test_tar_reads_an_archive(volume, tmp_path):
     archive = build_archive(pack_volume("claims/v", volume))
     subprocess.run(["tar", "-xzpf", "-", "-C", tmp_path], input=archive, check=True, capture_output=True)

@@ -2,7 +2,6 @@
 
 import asyncio
 import os
-import shutil
 import socket
 import subprocess
 from ipaddress import IPv4Network
@@ -19,6 +18,7 @@ from orchestrator.machine_network.usage import Usage, is_local_address, read_use
 from orchestrator.network.proxy.addresses import RoutedAddresses
 from orchestrator.network.routes.kernel import KernelRoutes
 from orchestrator.network.routes.plan import Machine
+from tests.e2e.binaries import needs_program
 from tests.e2e.machines import require_namespaces
 from tests.leak_guard import refuse_stray_packets
 
@@ -86,7 +86,7 @@ def test_a_cluster_that_stops_leaves_shared_addresses_to_the_others():
         assert is_local_address("10.96.0.1") is remains
 
 
-@pytest.mark.skipif(shutil.which("nft") is None, reason="needs nft")
+@needs_program("nft")
 @pytest.mark.parametrize(
     ("rules", "blocks"),
     [
@@ -106,7 +106,7 @@ def test_a_firewall_is_reported_if_it_refuses_by_default_and_does_not_admit_pods
     assert bool(list(find_blocking_chains("pd0", IPv4Network("10.240.0.0/20")))) is blocks
 
 
-@pytest.mark.skipif(shutil.which("nft") is None, reason="needs nft")
+@needs_program("nft")
 def test_the_leak_guard_refuses_missing_cluster_ips_and_leaves_nothing():
     run_script("ip address add 192.168.1.2/24 dev eth0; ip route add default via 192.168.1.1")
     with refuse_stray_packets(), pytest.raises(ConnectionRefusedError):

@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import sys
 
 import pytest
 
+from tests.e2e.binaries import needs_program
+
 pytestmark = [
     pytest.mark.slow,
-    pytest.mark.skipif(os.geteuid() != 0 or shutil.which("nft") is None, reason="needs root and nft"),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+    needs_program("nft"),
 ]
 
 

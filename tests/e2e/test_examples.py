@@ -1,4 +1,4 @@
-"""The examples of the seven things, applied as they are shipped."""
+"""The example manifests, applied as they are shipped."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Deterministic exploration of remoting: ``python -m tests.nodes.explore --seeds N [--first K]``.
+"""Deterministic exploration of remoting: ``python -m tests.remoting.explore --seeds N [--first K]``.
 
 Runs the seeds in order and prints ``N passed, 0 failed``. At the first seed that breaks a guarantee it prints the
 reason and the command that replays the seed, and exits with status 1.
@@ -13,7 +13,7 @@ import sys
 
 import structlog
 
-from tests.nodes.exploration import explore
+from tests.remoting.exploration import explore
 
 PROGRESS_INTERVAL = 500
 RUN_SECONDS = 15.0
@@ -37,7 +37,7 @@ def main() -> int:
             explore(seed)
         except (AssertionError, SeedTimeout) as violation:
             print(f"seed {seed}: {violation}")
-            print(f"replay: python -m tests.nodes.explore --first {seed} --seeds 1")
+            print(f"replay: python -m tests.remoting.explore --first {seed} --seeds 1")
             return 1
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0.0)

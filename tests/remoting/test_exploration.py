@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.nodes.exploration import explore
+from tests.remoting.exploration import explore
 
 
 @pytest.mark.parametrize("seed", range(3))
