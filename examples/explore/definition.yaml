@@ -16,6 +16,7 @@ spec:
         properties:
           spec:
             type: object
+            required: [version]
             properties:
               version: {type: string}
               plugins: {type: object, additionalProperties: {type: boolean}}

@@ -89,9 +89,9 @@ def run(options: argparse.Namespace) -> int:
     print(f"running without faults; each step ends after {scenario.patience:g} s of silence", file=sys.stderr)
     is_complete, report = asyncio.run(_run_until_signal(search)), search.report
     if not is_complete:
-        report.notes.append("the search was interrupted")
+        report.cut_by = "a signal"
     write_files(report, options.output)
-    if report.outcomes or report.notes:
+    if report.trials or report.notes or report.cut_by or report.baseline:
         print(report.format_text())
         print(f"report: {options.output / 'report.html'}")
     if report.problem and is_complete:
@@ -126,7 +126,7 @@ class Progress:
             if report.good_runs:
                 print(report.format_start(), flush=True)
         for first, *_ in report.findings:
-            if (key := (first.differences[0].subject, first.differences[0].field)) not in self._shown_findings:
+            if (key := first.outcome.differences[0].key) not in self._shown_findings:
                 self._shown_findings.add(key)
                 print(f"found: {first.headline}", file=sys.stderr, flush=True)
         if now - self._last_time >= PROGRESS_SECONDS:

@@ -2,10 +2,11 @@
 
 In reading order:
 
-- ``scenario`` (what the user gives), ``search`` (the good runs, then the plans), ``report`` and ``page`` (the results)
-- the setup: ``sources`` (manifests, kustomizations and charts), ``installation``, ``deployment/``, and ``errors``
-- pure: ``records`` (what a run is told and reports), ``masking`` (objects in a comparable form), ``reference`` (what
-  the good runs agree on, and the comparison with it), ``plans``, ``upgrade`` (why pods were replaced)
-- ``worker`` (a process for each run), ``run`` (a scenario in a ``testbed``) with ``observation`` (of the store and the
-  operator's requests), ``processes`` (the operator and its isolation) and ``clock`` (skips the cluster's waits)
+- Input: ``scenario`` (what the user gives), ``sources`` (manifests, kustomizations and charts), ``installation``,
+  ``deployment/`` and ``errors``
+- ``search`` makes the good runs, which have no fault, and then one run for each of the ``plans``. ``planning`` derives
+  the plans, with ``optional_fields``.
+- A ``pool`` sends each run to a ``worker``, where ``playing/`` makes the run in a ``testbed`` with its ``processes``.
+- ``oracles/`` judge the ``records`` of a run.
+- Output: ``report`` (text), ``formats`` (JSON and JUnit) and ``page`` (HTML and logs)
 """

@@ -8,8 +8,10 @@ from html import escape
 from itertools import zip_longest
 from pathlib import Path
 
+from orchestrator.testing.explore.formats import format_json, format_junit
+from orchestrator.testing.explore.plans import NO_FAULT
 from orchestrator.testing.explore.records import RunResult
-from orchestrator.testing.explore.report import Outcome, Report
+from orchestrator.testing.explore.report import Report, Trial
 
 STYLE = """
 :root { color-scheme: light dark; font: 15px/1.4 system-ui, sans-serif }
@@ -19,44 +21,50 @@ table { width: 100%; border-collapse: collapse; table-layout: fixed }
 th, td { text-align: left; vertical-align: top; padding: 2px 8px; border-bottom: 1px solid #8884 }
 .differs { background: #fa03 } .fault { background: #f004; font-weight: bold }
 """
-EFFECT_TEXTS = {"withhold": "then the crash", "lose": "response lost", "reject": "rejected"}
+EFFECT_TEXTS = {
+    "withhold": "then the crash",
+    "lose": "response lost",
+    "reject": "rejected",
+    "delay": "response delayed",
+}
 
 
 def write_files(report: Report, folder: Path) -> None:
-    """Write the report, and the operator's output and writes in each plan that has failed or is inconclusive."""
+    """Write the report, and the operator's output and writes without faults and in each plan that has not passed."""
     files = {
-        "report.json": report.format_json(),
-        "junit.xml": report.format_junit(),
+        "report.json": format_json(report),
+        "junit.xml": format_junit(report),
         "report.html": format_page(report),
     }
-    for outcome in report.outcomes:
-        if outcome.run is not None:
-            lines = [outcome.plan.description, "", *_list_writes(outcome.run), "", outcome.run.output]
-            files[f"{outcome.plan.id}.log"] = "\n".join(lines)
+    for plan, run in [(NO_FAULT, report.baseline), *((trial.plan, trial.run) for trial in report.trials)]:
+        if run is not None:
+            refusals = [refusal.describe() for refusal in sorted(run.refusals)]
+            files[f"{plan.id}.log"] = "\n".join([plan.description, "", *_list_writes(run), *refusals, "", run.output])
     folder.mkdir(parents=True, exist_ok=True)
     for name, text in files.items():
         (folder / name).write_text(text, encoding="utf-8", errors="backslashreplace")
 
 
 def format_page(report: Report) -> str:
-    overview = "\n".join(filter(None, (report.format_summary(), report.problem, *report.notes)))
+    overview = "\n".join(filter(None, (report.format_cut(), report.format_summary(), report.problem, *report.notes)))
+    baseline = "\n".join([*report.assumptions, report.format_start(), *report.baseline_notes])
     plans = "".join(
-        f"<tr><td>{outcome.plan.id}<td>{escape(outcome.plan.description)}<td>{outcome.verdict} {escape(outcome.reason)}"
-        for outcome in report.outcomes
+        f"<tr><td>{trial.plan.id}<td>{escape(trial.plan.description)}<td>{trial.verdict} {escape(trial.headline)}"
+        for trial in report.trials
     )
     varying = escape("\n".join(report.varying))
     return f"""<!doctype html>
 <html lang="en"><meta charset="utf-8"><title>podium explore</title><style>{STYLE}</style>
 <h1>podium explore</h1><pre>{escape(overview)}</pre>
-{"".join(_format_finding(report, finding) for finding in report.findings)}
-<h2>Search</h2>
+{"".join(_format_finding(report, finding) for finding in report.findings + report.noted)}
+<h2>Search</h2><pre>{escape(baseline)}</pre>
 <details><summary>All plans</summary><table>{plans}</table></details>
-<details><summary>Fields that vary without a fault, and are ignored</summary><pre>{varying}</pre></details>
+<details><summary>Values that vary without a fault, and are ignored</summary><pre>{varying}</pre></details>
 </html>
 """
 
 
-def _format_finding(report: Report, finding: list[Outcome]) -> str:
+def _format_finding(report: Report, finding: list[Trial]) -> str:
     run = finding[0].run
     assert run is not None
     good = _list_writes(report.good_runs[0], len(run.steps)) if report.good_runs else []

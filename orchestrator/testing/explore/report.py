@@ -1,52 +1,51 @@
-"""The result of a search, as text, JSON and JUnit XML."""
+"""The result of a search, and its text for the console."""
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from enum import StrEnum
-from xml.etree import ElementTree
 
-from orchestrator.testing.explore.records import NO_FAULT, Difference, Perturbation, Plan, RunResult
+from orchestrator.testing.explore.plans import NO_FAULT, UPGRADE, MissedSteps, Plan
+from orchestrator.testing.explore.records import Outcome, Rank, RunResult, Verdict
 
 MAX_SHOWN_LINES = 4
 MISSED_STEP_NOTE = "this may be intended, if the operator refuses to skip a state"
-
-
-class Verdict(StrEnum):
-    PASSED = "passed"
-    FAILED = "failed"
-    NOT_TRIGGERED = "not triggered"
-    INCONCLUSIVE = "inconclusive"
-    SKIPPED = "skipped"
-    NOT_RUN = "not run"
+INTERRUPTIONS = {"crash", "rejected", "lost", "read", "restart"}
+"""These kinds of plan all make the operator repeat its work, so one bug often fails several."""
+SYMPTOMS = (Rank.OPERATOR, Rank.BOOKKEEPING, Rank.TIME)
+"""Many causes lead to the same exit, failed step or status."""
 
 
 @dataclass
-class Outcome:
-    """What became of a plan. ``run`` is kept if it has failed or is inconclusive."""
+class Trial:
+    """What became of a plan. ``run`` is kept unless it has passed."""
 
     plan: Plan
-    verdict: Verdict = Verdict.NOT_RUN
-    reason: str = ""
-    differences: list[Difference] = field(default_factory=list)
+    outcome: Outcome = field(default_factory=lambda: Outcome(Verdict.NOT_RUN))
     run: RunResult | None = None
     cpu_seconds: float = 0.0
 
     @property
-    def headline(self) -> str:
-        assert self.run is not None
-        step = len(self.run.steps) - 1
-        moment = "upgrade" if self.plan.perturbation is Perturbation.UPGRADE else f"step {step}" if step else "start"
-        return f"{moment}: {self.differences[0].text}"
+    def verdict(self) -> Verdict:
+        return self.outcome.verdict
 
-    def has_same_cause(self, other: Outcome) -> bool:
-        """Whether the main differences are in one object, and in the same field or after the same kind of write."""
-        mine, theirs = self.differences[0], other.differences[0]
-        writes = {write and (write.verb, write.path) for write in (self.plan.write, other.plan.write)}
-        return mine.subject == theirs.subject and (mine.field == theirs.field or (len(writes) == 1 and any(writes)))
+    @property
+    def headline(self) -> str:
+        if not self.outcome.differences:
+            return self.outcome.reason
+        moment = f"step {self.outcome.step}" if self.outcome.step else "start"
+        return f"{'upgrade' if self.plan is UPGRADE else moment}: {self.outcome.differences[0].text}"
+
+    def has_same_cause(self, other: Trial) -> bool:
+        """Whether related faults have led to the same main difference."""
+        mine, theirs = self.outcome.differences[0], other.outcome.differences[0]
+        kinds = {self.plan.kind, other.plan.kind}
+        if mine.key != theirs.key or (len(kinds) > 1 and not kinds <= INTERRUPTIONS):
+            return False
+        if kinds == {"omitted"}:
+            return False  # Each field needs its own correction.
+        return self.plan.target == other.plan.target or mine.is_note or mine.rank not in SYMPTOMS
 
 
 @dataclass
@@ -54,116 +53,126 @@ class Report:
     """``format_repeat`` gives the command that repeats the plan with an id, or the whole search for ""."""
 
     format_repeat: Callable[[str], str]
+    assumptions: list[str] = field(default_factory=list)
     good_runs: list[RunResult] = field(default_factory=list)
+    baseline: RunResult | None = None
+    """A run without faults: the first good run, or the run that went wrong."""
+    baseline_notes: list[str] = field(default_factory=list)
     varying: list[str] = field(default_factory=list)
-    outcomes: list[Outcome] = field(default_factory=list)
+    trials: list[Trial] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
+    """Remarks about the search, not about the operator."""
+    cut_by: str = ""
+    """What has ended the search early."""
     error: str = ""
     seconds: float = 0.0
 
     @property
-    def findings(self) -> list[list[Outcome]]:
-        """The failed plans, grouped by their cause."""
-        groups: list[list[Outcome]] = []
-        for outcome in (outcome for outcome in self.outcomes if outcome.differences):
-            if group := next((group for group in groups if any(map(outcome.has_same_cause, group))), None):
-                group.append(outcome)
-            else:
-                groups.append([outcome])
-        return groups
+    def findings(self) -> list[list[Trial]]:
+        return self._group_by_cause(Verdict.FAILED)
+
+    @property
+    def noted(self) -> list[list[Trial]]:
+        return self._group_by_cause(Verdict.NOTED)
 
     @property
     def counts(self) -> Counter[Verdict]:
-        return Counter(outcome.verdict for outcome in self.outcomes)
+        return Counter(trial.verdict for trial in self.trials)
 
     @property
     def problem(self) -> str:
         """Why the search says nothing about the operator; "" if it does."""
-        has_verdict = self.counts[Verdict.PASSED] or self.counts[Verdict.FAILED]
-        return self.error or ("" if has_verdict else "no plan has both triggered and come to a result")
+        if self.error or self.counts.keys() & {Verdict.PASSED, Verdict.FAILED, Verdict.NOTED}:
+            return self.error
+        return self.format_cut() or "no plan has both triggered and come to a result"
 
     def format_start(self) -> str:
         writes = len(self.good_runs[0].writes) if self.good_runs else 0
         runs = f"{_count(len(self.good_runs), 'good run')}: {_count(writes, 'write')}"
-        lines = [f"{runs}, {_count(len(self.varying), 'varying field')} ignored; {_count(len(self.outcomes), 'plan')}"]
-        return "\n".join([*lines, *_abridge([f"  ignored: {name}" for name in self.varying])])
+        totals = f"{runs}, {_count(len(self.varying), 'varying value')} ignored; {_count(len(self.trials), 'plan')}"
+        return "\n".join(
+            [totals, *self.describe_baseline(), *_abridge([f"  ignored: {name}" for name in self.varying])]
+        )
+
+    def describe_baseline(self) -> Iterator[str]:
+        """What the operator did in each step without faults."""
+        run = self.baseline or RunResult()
+        for step in range(1, len(run.steps)):
+            titles: dict[str, dict[str, None]] = {"creates": {}, "changes": {}, "deletes": {}}
+            for write in run.writes:
+                if write.step == step:
+                    titles[write.action][write.title] = None
+            parts = [f"{action} {', '.join(names)}" for action, names in titles.items() if names]
+            yield f"  step {step}: the operator {'; '.join(parts) or 'writes nothing'}"
+
+    def format_cut(self) -> str:
+        if not self.cut_by:
+            return ""
+        if not self.trials:
+            return f"no plan ran: {self.cut_by} ended the search during the runs without faults"
+        plans = f"{self.counts[Verdict.NOT_RUN]} of {_count(len(self.trials), 'plan')}"
+        return f"{plans} did not run: {self.cut_by} ended the search"
 
     def format_summary(self) -> str:
         counts = self.counts
         parts = {verdict: f"{counts[verdict]} {verdict}" for verdict in Verdict}
         parts[Verdict.FAILED] += f" ({_count(len(self.findings), 'finding')})"
-        optional = (Verdict.SKIPPED, Verdict.NOT_RUN)
+        optional = (Verdict.NOT_RUN, Verdict.NOTED, Verdict.SKIPPED)
         return ", ".join(text for verdict, text in parts.items() if counts[verdict] or verdict not in optional)
 
-    def format_finding(self, finding: list[Outcome]) -> str:
+    def format_finding(self, finding: list[Trial]) -> str:
+        """Also formats a group of noted plans."""
         first, *others = finding
-        details = [f"  and {difference.text}" for difference in first.differences[1:]]
-        is_upgrade = first.plan.perturbation is Perturbation.UPGRADE
-        lines = [f"FAIL {first.headline}", *(details if is_upgrade else _abridge(details))]
-        lines.append(f"  when {first.plan.description}")
-        lines += _abridge([f"  also when {outcome.plan.description}" for outcome in others])
-        if all(outcome.plan.last_step > outcome.plan.step for outcome in finding):
-            lines.append(f"  {MISSED_STEP_NOTE}")
-        return "\n".join([*lines, f"  repeat: {self._format_repeat(first.plan)}"])
+        details = [f"  and {difference.text}" for difference in first.outcome.differences[1:]]
+        details = details if first.plan is UPGRADE else _abridge(details)
+        cause = f"  when {first.plan.description}"
+        further = _abridge([f"  also when {trial.plan.description}" for trial in others])
+        if first.verdict is Verdict.NOTED:
+            return "\n".join([f"NOTE {first.headline}", *details, f"{cause} (--only {first.plan.id})", *further])
+        if all(_skips_a_state(trial.plan) for trial in finding):
+            further.append(f"  {MISSED_STEP_NOTE}")
+        repeat = f"  repeat: {self.format_command(first.plan)}"
+        return "\n".join([f"FAIL {first.headline}", *details, cause, *further, repeat])
 
     def format_text(self) -> str:
         undecided = [
-            f"{outcome.verdict}: {outcome.plan.id}: {outcome.reason.splitlines()[0]}"
-            for outcome in self.outcomes
-            if outcome.verdict in (Verdict.INCONCLUSIVE, Verdict.SKIPPED)
+            f"{verdict}: {trial.plan.id}: {_shorten_reason(trial.outcome.reason)}"
+            for verdict in (Verdict.INCONCLUSIVE, Verdict.SKIPPED)
+            for trial in self.trials
+            if trial.verdict is verdict
         ]
-        findings = map(self.format_finding, self.findings)
-        return "\n".join([*findings, *_abridge(undecided), *self.notes, self.format_summary()])
-
-    def format_json(self) -> str:
-        findings = [
-            {
-                "summary": finding[0].headline,
-                "differences": [
-                    {"object": entry.subject, "field": entry.field, "text": entry.text}
-                    for entry in finding[0].differences
-                ],
-                "plans": [outcome.plan.id for outcome in finding],
-                "repeat": self._format_repeat(finding[0].plan),
-            }
-            for finding in self.findings
+        lines = [
+            self.format_cut(),
+            *map(self.format_finding, self.findings),
+            *(f"NOTE without faults: {note}" for note in self.baseline_notes),
+            *map(self.format_finding, self.noted),
+            *_abridge(undecided),
+            *self.notes,
+            self.format_summary(),
         ]
-        plans = [
-            {
-                "id": outcome.plan.id,
-                "description": outcome.plan.description,
-                "verdict": outcome.verdict,
-                "reason": outcome.headline if outcome.differences else outcome.reason,
-                "cpuSeconds": round(outcome.cpu_seconds, 2),
-            }
-            for outcome in self.outcomes
-        ]
-        document = {"error": self.problem, "notes": self.notes, "seconds": round(self.seconds, 1)}
-        return json.dumps(document | {"findings": findings, "varying": self.varying, "plans": plans}, indent=2) + "\n"
+        return "\n".join(filter(None, lines))
 
-    def format_junit(self) -> str:
-        """A plan without a verdict is a skipped test."""
-        suite = ElementTree.Element("testsuite", name="podium explore", time=f"{self.seconds:.1f}")
-        for name, tag, message, text in self._list_test_cases():
-            case = ElementTree.SubElement(suite, "testcase", classname="explore", name=_escape_controls(name))
-            if tag:
-                ElementTree.SubElement(case, tag, message=_escape_controls(message)).text = _escape_controls(text)
-        for name, tag in (("tests", "."), ("failures", "failure"), ("errors", "error"), ("skipped", "skipped")):
-            suite.set(name, str(len(suite.findall(f"testcase/{tag}"))))
-        return ElementTree.tostring(suite, encoding="unicode") + "\n"
-
-    def _list_test_cases(self) -> Iterator[tuple[str, str, str, str]]:
-        if self.problem:
-            yield "search", "error", self.problem.splitlines()[0], self.problem
-        for outcome in self.outcomes:
-            name = f"{outcome.plan.id}: {outcome.plan.description}"
-            if outcome.verdict is Verdict.FAILED:
-                yield name, "failure", outcome.headline, self.format_finding([outcome])
-            else:
-                yield name, "" if outcome.verdict is Verdict.PASSED else "skipped", outcome.verdict, outcome.reason
-
-    def _format_repeat(self, plan: Plan) -> str:
+    def format_command(self, plan: Plan) -> str:
         return self.format_repeat("" if plan is NO_FAULT else plan.id)
+
+    def _group_by_cause(self, verdict: Verdict) -> list[list[Trial]]:
+        groups: list[list[Trial]] = []
+        for trial in (trial for trial in self.trials if trial.verdict is verdict):
+            if group := next((group for group in groups if trial.has_same_cause(group[0])), None):
+                group.append(trial)
+            else:
+                groups.append([trial])
+        return groups
+
+
+def _skips_a_state(plan: Plan) -> bool:
+    return isinstance(plan.fault, MissedSteps) and plan.fault.last_step > plan.step
+
+
+def _shorten_reason(reason: str) -> str:
+    """Of a process's output, only the last line is kept."""
+    first, *output = reason.splitlines()
+    return f"{first} {output[-1].strip()}" if output else first
 
 
 def _abridge(lines: list[str]) -> list[str]:
@@ -172,9 +181,4 @@ def _abridge(lines: list[str]) -> list[str]:
 
 
 def _count(number: int, noun: str) -> str:
-    return f"{number} {noun}{'s' * (number != 1)}"
-
-
-def _escape_controls(text: str) -> str:
-    """XML cannot contain most control characters, such as those of coloured output."""
-    return "".join(char if char.isprintable() or char in "\n\t" else repr(char)[1:-1] for char in text)
+    return f"1 {noun}" if number == 1 else f"{number} {noun}s"

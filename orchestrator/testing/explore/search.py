@@ -4,21 +4,21 @@ from __future__ import annotations
 
 import asyncio
 import os
-import sys
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from fnmatch import fnmatchcase
-from typing import TypeVar
 
 import msgspec
 
-from orchestrator.testing.explore.plans import UPGRADE, build_plans
-from orchestrator.testing.explore.records import NO_FAULT, Difference, Plan, RunResult
-from orchestrator.testing.explore.reference import Reference, learn_reference
-from orchestrator.testing.explore.report import Outcome, Report, Verdict
-from orchestrator.testing.explore.run import RunRequest
+from orchestrator.testing.explore.oracles import baseline
+from orchestrator.testing.explore.oracles.reference import Reference, learn_reference
+from orchestrator.testing.explore.planning import build_plans, order_plans
+from orchestrator.testing.explore.plans import NO_FAULT, UPGRADE, Plan
+from orchestrator.testing.explore.playing.run import RunRequest
+from orchestrator.testing.explore.pool import WorkerPool
+from orchestrator.testing.explore.records import Outcome, RunResult, Verdict, judge_differences
+from orchestrator.testing.explore.report import Report, Trial
 from orchestrator.testing.explore.scenario import ExploreError, Scenario
 
 JOBS_PER_CORE = 3
@@ -28,8 +28,6 @@ REPEAT_PATIENCES = 2.5
 """A failing plan is repeated with more patience. By default that outlasts a retry after one minute, as kopf's."""
 REVISION_OFFSETS = ((0, 5), (11, 18))
 """Two good runs wait for the whole patience. Two more end each step as early as the plans will."""
-MAX_LINE_BYTES = 2**30
-T = TypeVar("T")
 
 
 class Search:
@@ -47,12 +45,13 @@ class Search:
         budget: float = 0.0,
         on_progress: Callable[[Report], None] = lambda report: None,
     ) -> None:
-        self.report = Report(scenario.format_command)
+        if jobs:  # An operator that cannot run twice at once needs the option in a repetition too.
+            scenario = msgspec.structs.replace(scenario, options=[*scenario.options, "--jobs", str(jobs)])
+        self.report = Report(scenario.format_command, scenario.notes)
         self._scenario = scenario
         self._only, self._jobs, self._budget = only, jobs, budget
         self._on_progress = on_progress
-        self._workers: list[asyncio.subprocess.Process] = []
-        self._idle_workers: list[asyncio.subprocess.Process] = []
+        self._pool = WorkerPool(scenario)
         self._reference: Reference | None = None
 
     async def run(self) -> None:
@@ -62,15 +61,15 @@ class Search:
             async with asyncio.timeout(self._budget or None):
                 await self._search()
         except* TimeoutError:
-            report.notes.append(f"the budget of {self._budget:g} s has ended the search; raise it to run more plans")
+            report.cut_by = f"the budget of {self._budget:g} s"
         except* ExploreError as errors:
             report.error = str(errors.exceptions[0])
         finally:
             report.seconds = time.monotonic() - start_time
-            await self._stop_workers()
+            await self._pool.stop()
 
     async def _search(self) -> None:
-        if not await self._start_worker() and not self._jobs:
+        if not await self._pool.start_worker() and not self._jobs:
             self._jobs = 1
             self.report.notes.append("without network namespaces, one plan runs at a time; --jobs overrides that")
         self._jobs = self._jobs or min(JOBS_PER_CORE * len(os.sched_getaffinity(0)), MAX_DEFAULT_JOBS)
@@ -84,9 +83,9 @@ class Search:
             if not any(fnmatchcase(plan.id, pattern) for plan in plans):
                 raise ExploreError(f"no plan matches {pattern}: the operator or the steps may have changed")
         chosen = [plan for plan in plans if any(fnmatchcase(plan.id, pattern) for pattern in self._only or "*")]
-        self.report.outcomes = [Outcome(plan) for plan in chosen]
+        self.report.trials = [Trial(plan) for plan in chosen]
         self._on_progress(self.report)
-        waiting = deque(self.report.outcomes)
+        waiting = deque(self.report.trials)
         async with asyncio.TaskGroup() as group:
             for _ in range(self._jobs):
                 group.create_task(self._work_off(waiting))
@@ -98,112 +97,80 @@ class Search:
             async with asyncio.TaskGroup() as group:
                 tasks = [group.create_task(self._make_good_run(offset)) for offset in offsets]
             runs = [task.result() for task in tasks]
-            if failed := [run for run in runs if run.differences]:
-                if len(failed) < len(runs) and failed[0].differences[0].subject != "rbac":
-                    raise ExploreError(f"the good runs disagree: only in one, {failed[0].differences[0].text}")
-                report.outcomes = [Outcome(NO_FAULT, Verdict.FAILED, run=failed[0], differences=failed[0].differences)]
+            if failed := [run for run in runs if run.outcome.verdict is Verdict.FAILED]:
+                report.baseline, main = failed[0], failed[0].outcome.differences[0]
+                if len(failed) < len(runs) and main.subject != "rbac":
+                    raise ExploreError(f"the good runs disagree: only in one, {main.text}")
+                report.trials = [Trial(NO_FAULT, failed[0].outcome, failed[0])]
                 report.notes.append("no plans were made, because the run without faults fails")
                 return False
             report.good_runs += runs
+            report.baseline = report.good_runs[0]
+            baseline.check_achievement(report.baseline)
             self._reference = learn_reference(report.good_runs)
             report.varying = sorted(f"{title}:{path}" for title, path in self._reference.varying)
+            report.baseline_notes = baseline.list_notes(report.baseline, self._reference)
         return True
 
     async def _make_good_run(self, offset: int) -> RunResult:
         run = await self._make_run(RunRequest(NO_FAULT, self._scenario.patience, self._reference, offset))
-        if run.problem:
-            raise ExploreError(run.problem)
+        if run.outcome.verdict is Verdict.INCONCLUSIVE:
+            self.report.baseline = run
+            raise ExploreError(run.outcome.reason)
         return run
 
     def _build_plans(self) -> list[Plan]:
         """A plan that is named exactly is found even if its write has not recurred in all of today's good runs."""
         assert self._reference is not None
         arguments = (self._scenario.steps, self.report.good_runs, self._reference)
-        plans = build_plans(*arguments, rare=False)
+        plans = order_plans(build_plans(*arguments, rare=False))
         missing = set(self._only) - {plan.id for plan in plans}
         return plans + [plan for plan in build_plans(*arguments, rare=True) if plan.id in missing]
 
-    async def _work_off(self, waiting: deque[Outcome]) -> None:
+    async def _work_off(self, waiting: deque[Trial]) -> None:
         while waiting:
             await self._try_plan(waiting.popleft())
             self._on_progress(self.report)
 
-    async def _try_plan(self, outcome: Outcome) -> None:
-        plan, patience = outcome.plan, self._scenario.patience
+    async def _try_plan(self, trial: Trial) -> None:
+        plan, patience = trial.plan, self._scenario.patience
         reference = None if plan is UPGRADE else self._reference
         first = await self._make_run(RunRequest(plan, patience, reference))
-        outcome.cpu_seconds = first.cpu_seconds
-        if plan is UPGRADE and first.problem:
-            raise ExploreError(f"in the upgrade, {first.problem}")
-        outcome.verdict, outcome.reason = _judge_run(first)
-        if outcome.verdict is not Verdict.FAILED:
-            outcome.run = first if outcome.verdict is Verdict.INCONCLUSIVE else None
+        if plan is UPGRADE and first.outcome.verdict is Verdict.INCONCLUSIVE:
+            raise ExploreError(f"in the upgrade, {first.outcome.reason}")
+        is_confirmed = first.outcome.verdict is not Verdict.FAILED or self._is_known(Trial(plan, first.outcome))
+        trial.outcome, trial.cpu_seconds = first.outcome, first.cpu_seconds
+        if first.outcome.verdict is not Verdict.PASSED:
+            trial.run = first
+        if is_confirmed:
             return
-        outcome.run, differences = first, first.differences
-        if not any(_identify(finding[0].differences) == _identify(differences) for finding in self.report.findings):
-            outcome.verdict, outcome.reason = Verdict.INCONCLUSIVE, f"it failed only once: {differences[0].text}"
-            second = await self._make_run(
-                RunRequest(plan, patience * (REPEAT_PATIENCES if reference else 1), reference)
-            )
-            outcome.cpu_seconds += second.cpu_seconds
-            verdict, _ = _judge_run(second)
-            if verdict is Verdict.PASSED and reference and second.longest_silence > patience:
-                outcome.verdict, outcome.reason = verdict, f"it recovered after {second.longest_silence:.0f} s"
-            repeated = _identify(second.differences) if verdict is Verdict.FAILED else set()
-            differences = [entry for entry in differences if (entry.subject, entry.field) in repeated]
-        if differences:
-            outcome.verdict, outcome.reason, outcome.differences = Verdict.FAILED, "", differences
+        trial.outcome = Outcome(Verdict.INCONCLUSIVE, f"it failed only once: {first.outcome.differences[0].text}")
+        second = await self._make_run(RunRequest(plan, patience * (REPEAT_PATIENCES if reference else 1), reference))
+        trial.outcome = _judge_repetition(first.outcome, second, patience) or trial.outcome
+        trial.cpu_seconds += second.cpu_seconds
 
-    # Workers
+    def _is_known(self, trial: Trial) -> bool:
+        """Whether another plan has already shown the same failure twice."""
+        return any(
+            trial.has_same_cause(known) and _list_keys(trial.outcome) == _list_keys(known.outcome)
+            for known, *_ in self.report.findings
+        )
 
     async def _make_run(self, request: RunRequest) -> RunResult:
         async with self._slots:
-            while not self._idle_workers:
-                await self._start_worker()
-            worker = self._idle_workers.pop()
-            result = await _ask_worker(worker, request, RunResult)
-            self._idle_workers.append(worker)
-            return result
-
-    async def _start_worker(self) -> bool:
-        """Returns whether its runs have their own network. In its own session, it does not get the user's Ctrl-C."""
-        command, pipe = (sys.executable, "-P", "-m", f"{__package__}.worker"), asyncio.subprocess.PIPE
-        worker = await asyncio.create_subprocess_exec(
-            *command, stdin=pipe, stdout=pipe, limit=MAX_LINE_BYTES, start_new_session=True
-        )
-        self._workers.append(worker)
-        is_isolated = await _ask_worker(worker, self._scenario, bool)
-        self._idle_workers.append(worker)
-        return is_isolated
-
-    async def _stop_workers(self) -> None:
-        for worker in self._workers:
-            assert worker.stdin is not None
-            worker.stdin.close()
-        for worker in self._workers:
-            with suppress(ConnectionError):
-                await worker.communicate()
+            return await self._pool.make_run(request)
 
 
-async def _ask_worker(worker: asyncio.subprocess.Process, message: object, reply_type: type[T]) -> T:
-    assert worker.stdin is not None
-    assert worker.stdout is not None
-    worker.stdin.write(msgspec.json.encode(message) + b"\n")
-    line = await worker.stdout.readline()
-    if not line.endswith(b"\n"):
-        raise ExploreError(f"a worker process has ended with {await worker.wait()}")
-    return msgspec.json.decode(line, type=reply_type)
+def _judge_repetition(failure: Outcome, repetition: RunResult, patience: float) -> Outcome | None:
+    """None if the repetition neither confirms the failure nor explains it."""
+    outcome = repetition.outcome
+    pause = max((record.longest_pause for record in repetition.steps), default=0.0)
+    if outcome.verdict in (Verdict.PASSED, Verdict.NOTED) and pause > patience:
+        return msgspec.structs.replace(outcome, reason=f"it recovered after {pause:.0f} s")
+    keys = _list_keys(outcome)
+    confirmed = judge_differences(failure.step, (entry for entry in failure.differences if entry.key in keys))
+    return confirmed if confirmed.verdict is outcome.verdict is Verdict.FAILED else None
 
 
-def _judge_run(run: RunResult) -> tuple[Verdict, str]:
-    if run.problem:
-        return Verdict.SKIPPED if run.is_skipped else Verdict.INCONCLUSIVE, run.problem
-    if run.is_triggered:
-        return Verdict.FAILED if run.differences else Verdict.PASSED, ""
-    if run.differences:
-        return Verdict.INCONCLUSIVE, f"even before the fault, {run.differences[0].text}"
-    return Verdict.NOT_TRIGGERED, "the operator did not make the request"
-
-
-def _identify(differences: Sequence[Difference]) -> set[tuple[str, str]]:
-    return {(difference.subject, difference.field) for difference in differences}
+def _list_keys(outcome: Outcome) -> set[tuple[str, str]]:
+    return {difference.key for difference in outcome.differences}

@@ -17,15 +17,16 @@ from orchestrator.cluster.early_listener import ADMIN_GROUPS, open_early_listene
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.kind_names import UnknownKind, kind_of_object
 from orchestrator.embedding.verbs import get_runtime
-from orchestrator.kubelet.runtime.behaviour import read_rule
+from orchestrator.kubelet.runtime.behaviour import DEFAULT_RULES, JOB_LABEL, Behaviour, Rule, read_rule
 from orchestrator.pki import certificates
 from orchestrator.private_files import write_private_file
 from orchestrator.testing.explore import processes
-from orchestrator.testing.explore.clock import SkippingClock
 from orchestrator.testing.explore.deployment.pod import OperatorPod, adopt_pod, list_pods
 from orchestrator.testing.explore.deployment.webhooks import ADMISSION_KINDS, HTTPS_PORT
 from orchestrator.testing.explore.installation import get_group
-from orchestrator.testing.explore.observation import Journal, build_server_type
+from orchestrator.testing.explore.playing.clock import SkippingClock
+from orchestrator.testing.explore.playing.observation import Journal
+from orchestrator.testing.explore.playing.server import build_server_type
 from orchestrator.testing.explore.scenario import ExploreError, Scenario, Step
 
 POLL_SECONDS = 0.05
@@ -36,6 +37,11 @@ MAX_LISTEN_SECONDS = 180.0
 WEBHOOK_FAILURE = re.compile("failed calling webhook|conversion webhook for")
 NODES = 3
 OPERATOR_USER = "podium-operator"
+JOB_RULES = (
+    *(rule for rule in DEFAULT_RULES if rule.label != JOB_LABEL),
+    Rule(Behaviour(start_seconds=10), label=JOB_LABEL),
+)
+"""A Job that ended at once could be gone, by its TTL, before the operator has looked at it."""
 
 
 class Testbed:
@@ -66,7 +72,7 @@ class Testbed:
             kubeconfig["contexts"][0]["context"]["namespace"] = stand_in.namespace
         write_private_file(self._folder / "operator.kubeconfig", json.dumps(kubeconfig).encode())
         write_private_file(self._folder / "admin.kubeconfig", listener.kubeconfig.encode())
-        rules = [read_rule(rule) for rule in self._scenario.behaviours]
+        rules = [*map(read_rule, self._scenario.behaviours), *JOB_RULES]
         self.cluster = Cluster(NODES, serve=listener, clock=clock, behaviours=rules, normal_events=False)
         get_runtime(self.cluster).http_server_type = build_server_type(journal, self.user)
         await self.cluster.__aenter__()

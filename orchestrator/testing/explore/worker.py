@@ -26,9 +26,9 @@ from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.kubelet.runtime.process.shim_tree import adopt_orphans, children_of, kill_tree
 from orchestrator.testing.companion import log_errors_only
+from orchestrator.testing.explore.playing.run import Run, RunRequest
 from orchestrator.testing.explore.processes import enter_network_namespace
 from orchestrator.testing.explore.records import RunResult
-from orchestrator.testing.explore.run import Run, RunRequest
 from orchestrator.testing.explore.scenario import Scenario
 
 
@@ -45,7 +45,7 @@ def serve_runs() -> None:
         request, cpu_before = msgspec.json.decode(line, type=RunRequest), _measure_children()
         with tempfile.TemporaryDirectory(prefix="podium-explore-", ignore_cleanup_errors=True) as folder:
             encoded = _call_in_child(partial(_play_run, scenario, request, Path(folder), is_isolated))
-        result = msgspec.json.decode(encoded, type=RunResult) if encoded else RunResult(problem="the cluster failed")
+        result = msgspec.json.decode(encoded, type=RunResult) if encoded else RunResult()
         result.cpu_seconds = _measure_children() - cpu_before
         _send_line(result)
 

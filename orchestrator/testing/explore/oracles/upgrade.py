@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
-from orchestrator.testing.explore.masking import Masker, flatten_fields
-from orchestrator.testing.explore.records import Difference
-from orchestrator.testing.explore.reference import RANK_FIELD, show_value
+from orchestrator.testing.explore.oracles.masking import Masker, flatten_fields
+from orchestrator.testing.explore.oracles.objects import show_value
+from orchestrator.testing.explore.records import Difference, Rank
 
 ObjectsByUid = Mapping[str, Object]
 
@@ -34,7 +34,7 @@ def list_replaced_pods(before: ObjectsByUid, after: ObjectsByUid, masker: Masker
             }
         for path, cause in (causes or {"replaced": f"the operator deletes it or {title}"}).items():
             text = f"pod/{pod['metadata']['name']} is replaced, because {cause}"
-            yield Difference(RANK_FIELD, masker.format_title(pod), path, text)
+            yield Difference(Rank.FIELD, masker.format_title(pod), path, text)
 
 
 def _find_workload(obj: Object, objects: ObjectsByUid) -> Object:
@@ -49,4 +49,4 @@ def _flatten_template(obj: Object, prefix: str, masker: Masker) -> dict[str, str
     """A template is not masked, because a new time in an annotation is a usual cause."""
     if prefix:
         return dict(flatten_fields(obj["spec"]["template"], prefix))
-    return {path: value for path, value in masker.mask_object(obj).items() if path.startswith("spec.")}
+    return {path: value for path, value in masker.mask_object(obj).fields.items() if path.startswith("spec.")}

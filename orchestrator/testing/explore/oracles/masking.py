@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import base64
 import json
+import os
 import re
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.testing.explore.records import Fields
+from orchestrator.testing.explore.records import ObjectState
 
 UID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 TIME = re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(?:\.\d+)?(?:Z| ?[+-]\d\d:?\d\d(?: [A-Z]+)?)?(?: m=\S+)?")
@@ -20,9 +21,9 @@ PLACEHOLDERS = (
     (re.compile(r"(?<![\w-])node-\d\b"), "<node>"),
     (re.compile(r"(?<=kube-api-access-)\w{5}"), "*"),
 )
-DROPPED_FIELD = re.compile(
-    r"(?i:resource-?version|generation|nodeport)$|^(managedFields|containerID|deployment\.kubernetes\.io/revision)$"
-)
+DROPPED_FIELD = re.compile(r"(?i:resource-?version)$|^(managedFields|containerID|deployment\.kubernetes\.io/revision)$")
+RELATIVE_FIELD = re.compile(r"(?i:generation|nodeport)(\.|$)")
+"""Only the relations of these fields are compared, and not even their presence."""
 HASH_LABELS = ("pod-template-hash", "controller-revision-hash")
 SUFFIX_LENGTH = 5
 MAX_PREFIX_LENGTH = 58
@@ -49,8 +50,7 @@ class Masker:
         self._titles_by_uid[metadata.get("uid", "")] = self.format_title(obj)
 
     def format_title(self, obj: Object) -> str:
-        metadata = obj["metadata"]
-        return self.mask_text(format_title(obj["kind"], metadata["name"], metadata.get("namespace", "")))
+        return self.mask_text(format_object_title(obj))
 
     def mask_text(self, text: str) -> str:
         for name, stable_name in reversed(self._stable_names.items()):  # A name may contain an earlier one.
@@ -59,22 +59,44 @@ class Masker:
             text = pattern.sub(placeholder, text)
         return UID.sub(lambda match: f"<uid of {self._titles_by_uid.get(match[0], 'something')}>", text)
 
-    def mask_object(self, obj: Object) -> Fields:
-        fields = flatten_fields(_simplify_object(obj))
-        return {self.mask_text(path): self.mask_text(value) for path, value in fields}
+    def mask_object(self, obj: Object, ignore: Sequence[str] = ()) -> ObjectState:
+        state = ObjectState(self.format_title(obj), {})
+        for real_path, value in flatten_fields(_simplify_object(obj)):
+            path = self.mask_text(real_path)
+            if is_ignored(ignore, state.title, path):
+                continue
+            if not RELATIVE_FIELD.search(path):
+                state.fields[path] = self.mask_text(value)
+            if state.fields.get(path) != value:
+                state.unmasked[path] = value
+        return state
+
+
+def format_object_title(obj: Object) -> str:
+    return format_title(obj["kind"], obj["metadata"]["name"], obj["metadata"].get("namespace", ""))
 
 
 def format_title(kind: str, name: str, namespace: str) -> str:
-    return f"{kind.lower()}/{name}" + f" in {namespace}" * (namespace not in ("", "default"))
+    title = f"{kind.lower()}/{name}"
+    return title if namespace in ("", "default") else f"{title} in {namespace}"
+
+
+def find_common_prefix(text: str, other: str) -> str:
+    return os.path.commonprefix([text, other])  # noqa: RUF071 (these are not paths)
+
+
+def is_bookkeeping(path: str) -> bool:
+    return path.startswith(("status", "metadata"))
 
 
 def is_ignored(patterns: Sequence[str], subject: str, field: str) -> bool:
-    """A pattern is ``FIELD`` or ``OBJECT:FIELD``, and also covers the fields below."""
+    """A pattern is ``FIELD`` or ``OBJECT:FIELD``, and also covers the fields below. Both parts can contain colons."""
     for pattern in patterns:
-        subjects, _, fields = pattern.rpartition(":")
-        is_subject = any(fnmatchcase(name, subjects or "*") for name in (subject, subject.partition(" ")[0]))
-        if is_subject and (fnmatchcase(field, fields) or fnmatchcase(field, f"{fields}.*")):
-            return True
+        readings = [(pattern[: colon.start()], pattern[colon.end() :]) for colon in re.finditer(":", pattern)]
+        for subjects, fields in [("", pattern), *readings]:
+            is_subject = any(fnmatchcase(name, subjects or "*") for name in (subject, subject.partition(" ")[0]))
+            if is_subject and (field == fields or fnmatchcase(field, fields) or fnmatchcase(field, f"{fields}.*")):
+                return True
     return False
 
 
