@@ -15,6 +15,8 @@ MAX_LOG_BYTES = 10 * 1024 * 1024
 """The size at which a kubelet rotates a log. Beyond this size, the oldest lines are dropped."""
 PREFIX_BYTES = 40
 """The space that the time and the stream of a line take in a kubelet's log file."""
+LINE_SECONDS = 2e-6
+"""The least time between two lines. Dagster takes lines with one timestamp for one message."""
 
 TimedLine = tuple[float, str]
 
@@ -45,6 +47,8 @@ class SimulatedLog:
         if self.exit_code is not None:
             return
         for line in str(text).split("\n"):
+            if self.lines:
+                time = max(time, self.lines[-1][0] + LINE_SECONDS)
             self.lines.append((time, ErrorLine(line) if stderr else line))
             self.line_count += 1
             self._size += PREFIX_BYTES + len(line)

@@ -145,7 +145,7 @@ async def test_a_log_drops_its_oldest_lines_beyond_the_size_of_a_real_log():
     log = SimulatedLog()
     for letter in "abc":
         log.write(1.0, letter * (MAX_LOG_BYTES // 3))
-    assert await read_log(log, timestamps=True, limit_bytes=32) == b"1970-01-01T00:00:01.000000000Z b"
+    assert await read_log(log, timestamps=True, limit_bytes=32) == b"1970-01-01T00:00:01.000002000Z b"
 
 
 async def test_an_attached_client_gets_the_later_lines_and_the_exit_code():
