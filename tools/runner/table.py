@@ -60,6 +60,14 @@ def build_search_step(name: str, module: str, count: int, *options: str, serial:
     return Step(name, "full", f"set -x; {command}", serial)
 
 
+def build_launcher_step(framework: str) -> Step:
+    """Build the step that runs a framework's example. The frameworks need different versions of the client."""
+    venv, folder = f".cache/launchers/{framework}", "examples/launchers"
+    install = f"python -m venv {venv} && {venv}/bin/pip install -q -e . -r {folder}/requirements-{framework}.txt"
+    run_tests = f'AIRFLOW_HOME="$PWD/{venv}/home" {venv}/bin/{PYTEST} {folder}/test_{framework}.py'
+    return Step(f"launchers-{framework}", "full", f"{install} && {run_tests}")
+
+
 STEPS = [
     Step("check", "ci", "make check", is_gate=True),
     Step("counts", "ci", "python -m bench.counts", is_gate=True),
@@ -179,6 +187,8 @@ STEPS = [
     Step("engines", "full", "python -m tests.engines", serial=True),
     Step("vm", "full", f"{PYTEST} -m vm tests/engines/test_vm.py", serial=True),
     Step("clients", "full", "sh tests/clients/run.sh"),
+    build_launcher_step("airflow"),
+    build_launcher_step("dagster"),
     Step("postgres", "full", f"{PYTEST} -m '' tests/actors/durable/test_postgres.py"),
     # Long runs. `make prove-NAME` runs some of them with many more seeds.
     *split_tests(
