@@ -109,7 +109,9 @@ async def test_a_volume_hides_the_script_of_a_command_only_if_it_has_that_script
     if has_script:
         write_atomically(Path(mount.source), {"run.sh": PayloadFile(b"exit 4", 0o644)})
     await machine.start_pod()
-    container_id = await run_container(machine.kit, "sh", f"{machine.home}/run.sh", name="script", mounts=(mount,))
+    container_id = await run_container(
+        machine.kit, "sh", "-c", f"sh {machine.home}/run.sh", name="script", mounts=(mount,)
+    )
     assert (await wait_for_state(machine.kit, container_id, RunState.EXITED)).exit_code == (4 if has_script else 3)
     assert len(machine.kit.runtime.list_container_warnings(container_id)) == (0 if has_script else 1)
 

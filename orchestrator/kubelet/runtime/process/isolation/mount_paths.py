@@ -35,8 +35,8 @@ class _NotMountable(Exception):
 
 
 def describe_misplaced_volumes(volumes: Sequence[Mount], reason: str) -> str:
-    paths = ", ".join(f"{volume.target} is at $PODIUM_ROOT{volume.target}" for volume in volumes)
-    return f"The volume for {paths}, because {reason}"
+    paths = " and the ".join(f"volume for {volume.target} is at $PODIUM_ROOT{volume.target}" for volume in volumes)
+    return f"The {paths}, because {reason}"
 
 
 class MountPathPlanner:

@@ -7,8 +7,7 @@ directories, cannot change them, and does not run as a user of the machine if th
 from __future__ import annotations
 
 import os
-import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -20,7 +19,11 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation import landlock
 from orchestrator.kubelet.runtime.process.isolation.kernel_support import KernelSupport
 from orchestrator.kubelet.runtime.process.isolation.mount_paths import MountPathPlanner, describe_misplaced_volumes
-from orchestrator.kubelet.runtime.process.isolation.program_files import find_code_files, find_program_files
+from orchestrator.kubelet.runtime.process.isolation.program_files import (
+    find_code_files,
+    find_named_paths,
+    find_program_files,
+)
 from orchestrator.kubelet.runtime.process.isolation.view import (
     TEMPORARY_FOLDERS,
     TERMINATION_LOG,
@@ -34,7 +37,6 @@ from orchestrator.kubelet.runtime.runtime import ContainerConfig, Mount, PidName
 FIRST_MAPPED_ID = 0x7000_0000
 """The machine's ID for root in a strictly confined container. It lies above the usual ranges of ``/etc/subuid``."""
 MAPPED_IDS = 65536
-ABSOLUTE_PATH = re.compile(r"/[\w./@+-]+")
 
 
 class IsolationPolicy(msgspec.Struct, frozen=True):
@@ -81,7 +83,7 @@ class IsolationPolicy(msgspec.Struct, frozen=True):
             return {"landlock": plan, "warnings": warnings}
         own_ids = (container.user, container.group, *container.supplemental_groups)
         id_map = format_id_map(own_ids) if strict and self.kernel.root else ""
-        planner = _create_planner(view, (program, container.command or program), dict(container.env))
+        planner = _create_planner(view, container, program)
         steps = planner.plan([*volumes, *_list_message_mounts(view, container.termination_message_path)])
         if strict:
             steps.append(("seal", "/", {}))
@@ -119,10 +121,11 @@ def _is_generated_hosts_file(mount: Mount) -> bool:
     return (Path(mount.source).name, Path(mount.target)) == (POD_HOSTS_FILE, HOSTS_PATH)
 
 
-def _create_planner(view: ContainerView, commands: Sequence[Sequence[str]], env: Mapping[str, str]) -> MountPathPlanner:
-    program_paths = {path for argv in commands for path in find_code_files(argv, env.get("PATH", os.defpath))}
-    texts = [*env.values(), *(word for argv in commands for word in argv)]
-    named_paths = {Path(os.path.normpath(path)) for text in texts for path in (text, *ABSOLUTE_PATH.findall(text))}
+def _create_planner(view: ContainerView, container: ContainerConfig, program: Sequence[str]) -> MountPathPlanner:
+    env, command = dict(container.env), container.command or program
+    program_paths = {path for argv in (program, command) for path in find_code_files(argv, env.get("PATH", os.defpath))}
+    program_paths |= {path for path in map(Path, program) if path.is_absolute() and os.path.isfile(path)}
+    named_paths = find_named_paths([*program, *command, *env.values()])
     return MountPathPlanner(view, plan_mounts(view), program_paths=program_paths, named_paths=named_paths)
 
 

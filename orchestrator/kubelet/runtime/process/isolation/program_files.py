@@ -6,6 +6,7 @@ Blocking. Only the administrator's ``images`` make files visible, never the comm
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from shutil import which
@@ -16,6 +17,7 @@ ENVIRONMENT_MARKERS = ("pyvenv.cfg", "conda-meta", "shims")
 """The entries that mark a directory as a virtual environment or a version manager, which is needed as a whole."""
 SCRIPT_SUFFIXES = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".php")
 """The suffixes of scripts that import modules from their own directory."""
+ABSOLUTE_PATH = re.compile(r"(?<![\w.}])/[\w./@+-]+")
 MAX_INDIRECTIONS = 8
 """The longest chain of symbolic links and interpreters that is followed."""
 
@@ -34,10 +36,16 @@ def find_program_files(argv: Sequence[str], private_folders: Collection[Path]) -
     return {path for path in paths if os.path.exists(path) and not is_private(path)}
 
 
+def find_named_paths(texts: Sequence[str]) -> set[Path]:
+    """The absolute paths in arguments or variables, also within options and shell commands."""
+    words = (word for text in texts for word in (text, *ABSOLUTE_PATH.findall(text)))
+    return {Path(os.path.normpath(word)) for word in words if word.startswith("/") and "\0" not in word}
+
+
 def find_code_files(argv: Sequence[str], search_path: str) -> set[Path]:
     """The executable of ``argv`` with its installation, and the scripts among the arguments, but no data files."""
     paths = set(_find_executable_files(which(argv[0], path=search_path) or "", (), MAX_INDIRECTIONS))
-    paths |= {Path(word) for word in argv if word.startswith("/") and word.endswith((*SCRIPT_SUFFIXES, ".sh", ".jar"))}
+    paths |= {path for path in find_named_paths(argv) if path.suffix in (*SCRIPT_SUFFIXES, ".sh", ".jar")}
     return {path for path in paths if os.path.exists(path)}
 
 
