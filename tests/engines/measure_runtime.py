@@ -22,8 +22,8 @@ POD_UID = "aaaaaaaa-0000-4000-8000-000000000001"
 HOLD_MEMORY = "busybox dd if=/dev/zero bs={}M count=1 | sleep 100000"
 """dd keeps its buffer, because nothing reads the pipe."""
 EXCEED_LIMIT = "busybox dd if=/dev/zero of=/dev/null bs=64M count=1"
-OOM_SCRIPTS = {"docker": f"sleep 1; exec {EXCEED_LIMIT}", "cri": f"sleep 1; {EXCEED_LIMIT}; sleep 100000"}
-"""With CRI, the OOM kill of a child process must end the container. Docker has no setting for that."""
+OOM_SCRIPT = f"sleep 1; {EXCEED_LIMIT}; sleep 100000"
+"""The OOM kill of a child process must end the container."""
 
 
 def create_runtime(name, directory):
@@ -90,7 +90,7 @@ async def measure_runtime(name, image, directory):
     try:
         await runtime.create_sandbox(SandboxConfig(POD_UID, "default", "measured", 0))
         results = await measure_running_container(runtime, image)
-        return results | await measure_oom_kill(runtime, image, OOM_SCRIPTS[name])
+        return results | await measure_oom_kill(runtime, image, OOM_SCRIPT)
     finally:
         await runtime.remove_pod(POD_UID)
         await runtime.close()

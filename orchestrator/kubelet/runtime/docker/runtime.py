@@ -36,6 +36,7 @@ from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 from orchestrator.kubelet.runtime.docker.localhost import open_localhost
 from orchestrator.kubelet.runtime.docker.logs.reader import ResponseCloser, fetch_cri_lines, read_log
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
+from orchestrator.kubelet.runtime.docker.oom_group import enable_group_kill
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
@@ -240,6 +241,8 @@ class DockerRuntime:
                         self._handle_engine_event(json.loads(line))
 
     def _handle_engine_event(self, event: dict[str, Any]) -> None:
+        if event.get("Action") == "oom" and self._has_cgroup_v2:
+            self._tasks.start(self._finish_oom_kill(event["Actor"]["ID"]), "docker oom kill")
         if str(event.get("Action")) in STATE_CHANGE_EVENTS:
             self._inspect_cache.invalidate(event["Actor"]["ID"])
             self._notify_pod_changed(event["Actor"]["Attributes"].get(POD_UID, ""))
@@ -480,7 +483,20 @@ class DockerRuntime:
             if not state.get("ExitCode") and not parsing.has_failed_to_start(state):
                 raise
             return failure.message
+        if self._has_cgroup_v2:
+            with contextlib.suppress(RuntimeFailure):
+                state = (await self._inspect_container(container_id))["State"]
+                await asyncio.to_thread(enable_group_kill, container_id, state["Pid"])
         return None
+
+    @property
+    def _has_cgroup_v2(self) -> bool:
+        return self._info.get("CgroupVersion") == "2"
+
+    async def _finish_oom_kill(self, container_id: str) -> None:
+        """Kill the rest of a container whose ``memory.oom.group`` could not be set, or was reset by systemd."""
+        with contextlib.suppress(RuntimeFailure):
+            await self.kill_container(container_id)
 
     async def stop_container(self, container_id: str) -> None:
         async with self._engine.stops.hold_slot():
