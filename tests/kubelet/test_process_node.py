@@ -132,9 +132,9 @@ async def test_volumes_that_could_not_be_removed_are_removed_later(
     client, _ = node
     refusals, remove_tree = [], shutil.rmtree
 
-    def refuse_volumes(folder, *arguments):
+    def refuse_volumes(folder, *arguments, **options):
         if folder.parent != tmp_path / "volumes":
-            return remove_tree(folder, *arguments)
+            return remove_tree(folder, *arguments, **options)
         refusals.append(folder)
         raise PermissionError("not now")
 

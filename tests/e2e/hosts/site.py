@@ -55,7 +55,7 @@ def build_api_check():
         context.wrap_bio(ssl.MemoryBIO(), hello, server_hostname="kubernetes").do_handshake()
     send = f"echo {base64.b64encode(hello.read()).decode()} | busybox base64 -d"
     receive = "busybox timeout 5 busybox grep -q kubernetes.default"
-    return f"busybox nc -w 3 $KUBERNETES_SERVICE_HOST 443 -e busybox sh -c '{send}; {receive}'"
+    return f"busybox nc -w 3 $KUBERNETES_SERVICE_HOST $KUBERNETES_SERVICE_PORT -e busybox sh -c '{send}; {receive}'"
 
 
 def build_greeter(name, port):
