@@ -13,6 +13,7 @@ from typing import Any
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.client.kinds import SERVICEACCOUNTS
 from orchestrator.cluster.early_listener import ADMIN_GROUPS, open_early_listener
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.kind_names import UnknownKind, kind_of_object
@@ -35,6 +36,8 @@ LISTEN_SECONDS = 30.0
 """How long an operator may be idle before it serves its webhooks."""
 MAX_LISTEN_SECONDS = 180.0
 WEBHOOK_FAILURE = re.compile("failed calling webhook|conversion webhook for")
+TOKEN_SECONDS = 30 * 86400
+"""The cluster's clock can skip hours."""
 NODES = 3
 OPERATOR_USER = "podium-operator"
 JOB_RULES = (
@@ -51,7 +54,9 @@ class Testbed:
 
     def __init__(self, scenario: Scenario, folder: Path) -> None:
         self._scenario, self._folder = scenario, folder
-        self.user, self._groups = _identify_operator(scenario.service_account)
+        namespace, _, self._account = scenario.service_account.rpartition("/")
+        self._namespace = namespace or "default"
+        self.user = f"system:serviceaccount:{self._namespace}:{self._account}" if self._account else OPERATOR_USER
         self._pod: OperatorPod | None = None
         self._operator: subprocess.Popen[bytes] | None = None
         self._is_set_up = False
@@ -63,14 +68,7 @@ class Testbed:
         # Some clients in a pod ignore the environment, and connect to https://kubernetes.default.svc.
         listener = open_early_listener(self._folder, HTTPS_PORT if stand_in and HTTPS_PORT not in stand_in.ports else 0)
         self._api_port = listener.listener.getsockname()[1]
-        authority = certificates.CertKeyPair.load(self._folder / "pki", "ca")
-        assert authority is not None
-        client = certificates.make_client_cert(authority, datetime.datetime.now(datetime.UTC), self.user, self._groups)
-        server = json.loads(listener.kubeconfig)["clusters"][0]["cluster"]["server"]
-        kubeconfig = certificates.build_kubeconfig(server, authority, client)
-        if stand_in:
-            kubeconfig["contexts"][0]["context"]["namespace"] = stand_in.namespace
-        write_private_file(self._folder / "operator.kubeconfig", json.dumps(kubeconfig).encode())
+        self._server = json.loads(listener.kubeconfig)["clusters"][0]["cluster"]["server"]
         write_private_file(self._folder / "admin.kubeconfig", listener.kubeconfig.encode())
         rules = [*map(read_rule, self._scenario.behaviours), *JOB_RULES]
         self.cluster = Cluster(NODES, serve=listener, clock=clock, behaviours=rules, normal_events=False)
@@ -116,11 +114,34 @@ class Testbed:
 
     async def finish_setup(self) -> None:
         self._is_set_up = True
-        namespace, _, name = self._scenario.service_account.rpartition("/")
-        if name and await self.cluster.find("serviceaccount", name, namespace=namespace) is None:
-            raise ExploreError(f"the setup has no ServiceAccount {name} in the namespace {namespace or 'default'}")
+        write_private_file(self._folder / "operator.kubeconfig", json.dumps(await self._build_kubeconfig()).encode())
         if self._scenario.stand_in:
             self._pod = await adopt_pod(self.cluster, self._scenario.stand_in, self._folder)
+
+    async def _build_kubeconfig(self) -> Object:
+        authority = certificates.CertKeyPair.load(self._folder / "pki", "ca")
+        assert authority is not None
+        client = certificates.make_client_cert(
+            authority, datetime.datetime.now(datetime.UTC), OPERATOR_USER, ADMIN_GROUPS
+        )
+        kubeconfig = certificates.build_kubeconfig(self._server, authority, client)
+        if self._account:  # The name of a ServiceAccount's user is often too long for a certificate.
+            kubeconfig["users"][0]["user"] = {"token": await self._request_token()}
+        if self._scenario.stand_in:
+            kubeconfig["contexts"][0]["context"]["namespace"] = self._namespace
+        return kubeconfig
+
+    async def _request_token(self) -> str:
+        name, namespace = self._account, self._namespace
+        if await self.cluster.find("serviceaccount", name, namespace=namespace) is None:
+            raise ExploreError(f"the setup has no ServiceAccount {name} in the namespace {namespace}")
+        request = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenRequest",
+            "spec": {"expirationSeconds": TOKEN_SECONDS},
+        }
+        response = await self.cluster.client.create_sub(SERVICEACCOUNTS, name, namespace, "token", request)
+        return str(response["status"]["token"])
 
     async def start_operator(self, command: list[str]) -> subprocess.Popen[bytes]:
         """With ``--deployment``, this returns when the operator serves its webhooks or has ended."""
@@ -166,14 +187,6 @@ class Testbed:
             return processes.start_process(command, self._scenario.folder, kubeconfig, log)
         except OSError as error:
             raise ExploreError(f"cannot run {command[0]}: {error.strerror}") from error
-
-
-def _identify_operator(service_account: str) -> tuple[str, tuple[str, ...]]:
-    if not service_account:
-        return OPERATOR_USER, ADMIN_GROUPS
-    namespace, _, name = service_account.rpartition("/")
-    group = f"system:serviceaccounts:{namespace or 'default'}"
-    return f"system:serviceaccount:{namespace or 'default'}:{name}", ("system:serviceaccounts", group)
 
 
 def locate_object(obj: dict[str, Any]) -> dict[str, Any]:

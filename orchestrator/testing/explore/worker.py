@@ -67,7 +67,7 @@ def _try_isolation() -> bool:
 
 
 def _play_run(scenario: Scenario, request: RunRequest, folder: Path, is_isolated: bool) -> RunResult:
-    if is_isolated or scenario.stand_in:
+    if is_isolated or scenario.stand_in:  # A stand-in adds an address, so it must fail without its own network.
         enter_network_namespace()
     return create_event_loop().run_until_complete(Run(scenario, request, folder).play())
 
@@ -78,8 +78,9 @@ def _call_in_child(function: Callable[[], object]) -> bytes:
     if os.fork() == 0:
         try:
             os.dup2(2, 1)
+            encoded = msgspec.json.encode(function())  # Once the pipe closes, no time is left for a traceback.
             with open(writer, "wb") as pipe:
-                pipe.write(msgspec.json.encode(function()))
+                pipe.write(encoded)
         except BaseException:
             traceback.print_exc()
         finally:

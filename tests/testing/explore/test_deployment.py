@@ -106,7 +106,7 @@ def test_a_namespaced_operator_and_its_samples_go_into_the_namespace_of_the_role
     for obj in installation.objects:
         obj["metadata"].pop("namespace", None)
     samples = load_step("samples.yaml", PROJECT)
-    assert adopt(installation, steps=[samples]).service_account == "ops/notes"
+    assert adopt(installation, steps=[samples]).namespace == "ops"
     assert set(map(format_key, samples.objects)) == {"ops/first", "ops/second"}
 
 

@@ -85,7 +85,9 @@ def adopt_deployment(
 def _choose_deployment(installation: Installation, name: str) -> Object:
     deployments = {format_key(obj): obj for obj in installation.select("Deployment")}
     if not deployments:
-        raise ExploreError("--deployment: no manifest, kustomization or chart of --setup has a Deployment")
+        commands = [step.source for step in installation.steps if step.action == "run"]
+        hint = "".join(f"; {command!r} is none of these, and counts as a shell command" for command in commands)
+        raise ExploreError(f"--deployment: no manifest, kustomization or chart of --setup has a Deployment{hint}")
     matches = [obj for key, obj in deployments.items() if name in ("", key, obj["metadata"]["name"])]
     if len(matches) != 1:
         found = f", found {name!r}" if name else ""

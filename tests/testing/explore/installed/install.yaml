@@ -25,7 +25,7 @@ spec:
   template:
     metadata: {labels: {app: notes}}
     spec:
-      serviceAccountName: notes
+      serviceAccountName: notes-operator-controller-manager-with-a-long-name
       nodeSelector: {pool: system}
       securityContext: {runAsUser: 1234, fsGroup: 1234}
       containers:
@@ -68,13 +68,13 @@ spec:
 ---
 apiVersion: v1
 kind: ServiceAccount
-metadata: {name: notes, namespace: ops}
+metadata: {name: notes-operator-controller-manager-with-a-long-name, namespace: ops}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
 metadata: {name: notes}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: cluster-admin}
-subjects: [{kind: ServiceAccount, name: notes, namespace: ops}]
+subjects: [{kind: ServiceAccount, name: notes-operator-controller-manager-with-a-long-name, namespace: ops}]
 ---
 apiVersion: cert-manager.io/v1
 kind: Certificate
