@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from orchestrator.kubelet.runtime.process.isolation.mount_paths import MountPathPlanner
-from orchestrator.kubelet.runtime.process.isolation.policy import ABSOLUTE_PATH
+from orchestrator.kubelet.runtime.process.isolation.program_files import ABSOLUTE_PATH
 from orchestrator.kubelet.runtime.process.isolation.view import ROOT, ContainerView, Step, plan_bind
 from orchestrator.kubelet.runtime.runtime import Mount
 from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points
