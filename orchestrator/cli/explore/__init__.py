@@ -71,8 +71,9 @@ def parse_seconds(text: str) -> float:
 def run(options: argparse.Namespace) -> int:
     if sys.platform != "linux":
         raise CommandError("podium explore: this command needs Linux", code=2)
+    from orchestrator.testing.explore.errors import ExploreError
     from orchestrator.testing.explore.page import write_files
-    from orchestrator.testing.explore.scenario import ExploreError, load_scenario
+    from orchestrator.testing.explore.scenario import load_scenario
     from orchestrator.testing.explore.search import Search
 
     if options.jobs < 0:

@@ -20,8 +20,7 @@ class Installation:
         self.notes: list[str] = []
         for step in steps:
             step.objects.sort(key=lambda obj: obj["kind"] not in FIRST_KINDS)
-            if namespace := find_release_namespace(step.source):
-                self.assign_namespace(step.objects, namespace)
+        self.assign_release_namespaces(steps)
 
     @property
     def objects(self) -> list[Object]:
@@ -37,6 +36,12 @@ class Installation:
         for obj in unassigned:
             obj["metadata"]["namespace"] = namespace
         return bool(unassigned)
+
+    def assign_release_namespaces(self, steps: Iterable[Step]) -> None:
+        """Unlike ``helm install``, ``helm template`` leaves out the namespace unless a template names it."""
+        for step in steps:
+            if namespace := find_release_namespace(step.source):
+                self.assign_namespace(step.objects, namespace)
 
     def add_missing_namespaces(self) -> None:
         known = set(INITIAL_NAMESPACES)

@@ -97,6 +97,7 @@ def load_scenario(
 
 def _complete_setup(scenario: Scenario, deployment: bool | str) -> Scenario:
     installation = Installation(scenario.setup)
+    installation.assign_release_namespaces(scenario.steps)
     if deployment:
         from orchestrator.testing.explore.deployment.view import list_used_paths  # Linux only
 

@@ -24,11 +24,13 @@ from orchestrator.private_files import write_private_file
 from orchestrator.testing.explore import processes
 from orchestrator.testing.explore.deployment.pod import OperatorPod, adopt_pod, list_pods
 from orchestrator.testing.explore.deployment.webhooks import ADMISSION_KINDS, HTTPS_PORT
+from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.installation import get_group
 from orchestrator.testing.explore.playing.clock import SkippingClock
 from orchestrator.testing.explore.playing.observation import Journal
 from orchestrator.testing.explore.playing.server import build_server_type
-from orchestrator.testing.explore.scenario import ExploreError, Scenario, Step
+from orchestrator.testing.explore.scenario import Scenario
+from orchestrator.testing.explore.sources import Step
 
 POLL_SECONDS = 0.05
 POD_POLLS = 100

@@ -54,12 +54,17 @@ def search(project, *prefix):
 
 @pytest.mark.slow
 def test_an_ordinary_users_command_gets_the_files_and_webhook_calls_of_the_pod_and_survives_crashes(project):
+    manifest, mounts = project / "install.yaml", "          volumeMounts:\n"
+    inside = f"            - {{name: settings, mountPath: '{project}/settings'}}\n"
+    manifest.write_text(manifest.read_text().replace(mounts, mounts + inside))
     result = search(project, *AS_ORDINARY_USER)
     assert result.returncode == 0, result.stdout + result.stderr
     report = json.loads((project / "podium-explore/report.json").read_text())
     assert [plan["verdict"] for plan in report["plans"]] == ["passed", "passed"]
     assert "note: the webhooks' Service ops/webhooks leads to the command's port 9443" in result.stdout
-    assert not any(map(os.path.lexists, ("/tmp/podium-notes", "/etc/podium-notes", "/podium-notes.txt")))
+    assert not any(
+        map(os.path.lexists, ("/tmp/podium-notes", "/etc/podium-notes", "/podium-notes.txt", project / "settings"))
+    )
 
 
 @pytest.mark.slow

@@ -11,7 +11,6 @@ from orchestrator.kubelet.runtime.process.isolation.mount_paths import MountPath
 from orchestrator.kubelet.runtime.process.isolation.program_files import ABSOLUTE_PATH
 from orchestrator.kubelet.runtime.process.isolation.view import ROOT, ContainerView, Step, plan_bind
 from orchestrator.kubelet.runtime.runtime import Mount
-from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points
 from orchestrator.testing.explore.errors import ExploreError
 
 
@@ -44,21 +43,21 @@ def plan_view(mounts: Sequence[Mount], used_paths: set[Path], folder: Path) -> l
         else plan_bind(path, path, optional=True)
         for path in ROOT.iterdir()
     ]
-    mounts = [*mounts, *_list_uncovering_mounts(mounts, used_paths)]
-    create_nested_mount_points(mounts, os.devnull)
+    covering = {mount: _plan_covering_volume(mount, used_paths) for mount in mounts}
+    machine += sorted((step for steps in covering.values() for step in steps), key=lambda step: step[1])
     planner = MountPathPlanner(view, machine, program_paths=set(), named_paths=used_paths)
-    steps = planner.plan(mounts)
+    steps = planner.plan([mount for mount in mounts if not covering[mount]])
     if {mount.source for mount in mounts} - {arguments.get("source") for _, _, arguments in steps}:
         raise ExploreError(f"a volume of the Deployment cannot be at its mountPath: {'; '.join(planner.warnings)}")
     return steps
 
 
-def _list_uncovering_mounts(mounts: Sequence[Mount], used_paths: set[Path]) -> list[Mount]:
-    """Keep what the command uses below a volume, such as its kubeconfig below an ``emptyDir`` at /tmp."""
-    targets = {Path(mount.target).resolve() for mount in mounts}
-    entries = {
-        target / path.relative_to(target).parts[0]
-        for path in used_paths
-        for target in targets.intersection(path.parents)
-    }
-    return [Mount(str(entry), str(entry)) for entry in sorted(entries - targets) if os.path.exists(entry)]
+def _plan_covering_volume(mount: Mount, used_paths: set[Path]) -> list[Step]:
+    """The steps for a volume that would hide used paths, as an ``emptyDir`` at /tmp hides the kubeconfig; else none.
+
+    The planner must take these paths for the machine's, so that it creates no mount point in them.
+    """
+    target = Path(mount.target).resolve()
+    names = {path.relative_to(target).parts[0] for path in used_paths if target in path.parents}
+    kept = [target / name for name in names if not os.path.islink(Path(mount.source, name))]  # Generated files win.
+    return [plan_bind(mount.source, target), *(plan_bind(path, path, optional=True) for path in kept)] if kept else []

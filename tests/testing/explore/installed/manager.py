@@ -55,7 +55,7 @@ def check_surroundings():
     assert socket.gethostname() == os.environ["POD_NAME"]
     assert (ACCOUNT / "namespace").read_text() == "ops"
     assert json.loads(Path(os.environ["KUBECONFIG"]).read_text())["contexts"][0]["context"]["namespace"] == "ops"
-    assert Path("/podium-notes.txt").read_text() == "hello"
+    assert Path("/podium-notes.txt").read_text() == Path("settings/GREETING").read_text() == "hello"
     assert not Path("/podium-notes-host").exists()
     assert Path("/usr/bin/env").exists()
     send_request("/api/v1/namespaces/ops/configmaps/settings", {"data": {"added": "later"}})
