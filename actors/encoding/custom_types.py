@@ -8,6 +8,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar, get_origin
 
 T = TypeVar("T")
+SCALAR_TYPES = frozenset((type(None), bool, int, float, str, bytes))
 
 _encoders: dict[type, Callable[[Any], Any]] = {}
 _decoders: dict[type, Callable[[Any], Any]] = {}
@@ -41,16 +42,16 @@ def encode_custom_value(value: Any) -> Any:
     if registered is not None:
         return _encoders[registered](value)
     if is_pydantic_model(type(value)):
-        from actors.encoding.pydantic_models import dump_model  # pydantic is optional
+        import actors.encoding.pydantic_models as models  # pydantic is optional
 
-        return dump_model(value, tuple(_encoders))
+        return models.dump_model(value, tuple(_encoders))
     hint = "; an await is missing" if isinstance(value, Coroutine) else ""
     raise TypeError(f"expected a type that msgspec can encode or a Ref, found {type(value).__qualname__}{hint}")
 
 
 def decode_custom_value(annotation: Any, data: Any) -> Any:
     """Convert ``data`` to a value of the annotated type. msgspec rejects a result of any other type."""
-    cls = get_origin(annotation) or annotation
+    cls = annotation if type(data) is annotation else get_origin(annotation) or annotation
     if type(data) is cls and cls not in _decoders:  # A supplement has restored the value.
         return data
     if cls in _decoders:

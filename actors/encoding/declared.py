@@ -29,7 +29,9 @@ class DeclaredClasses:
 
     def __contains__(self, cls: type) -> bool:
         name = format_class_name(cls)
-        if self._by_name.get(name) is not cls and cls not in self._undeclared:
+        if self._by_name.get(name) is cls:
+            return True
+        if cls not in self._undeclared:
             self._refresh()
             if self._by_name.get(name) is not cls:
                 self._undeclared.add(cls)

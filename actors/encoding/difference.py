@@ -9,7 +9,7 @@ from itertools import islice
 from numbers import Number
 from typing import Any, NamedTuple
 
-from actors.encoding.custom_types import Address, is_pydantic_model, list_record_fields
+from actors.encoding.custom_types import SCALAR_TYPES, Address, is_pydantic_model, list_record_fields
 from actors.log import warn_once
 
 MAX_COMPARED_TYPES = 1000
@@ -46,6 +46,8 @@ class Comparison:
 
     def find_difference(self, value: Any, decoded: Any) -> Difference | None:
         """Describe the first difference."""
+        if type(value) in SCALAR_TYPES and type(decoded) is type(value) and value == decoded:
+            return None
         are_times = isinstance(value, datetime | time) and type(decoded) is type(value)
         if are_times and self._for_warning and _describe_zone(value) != _describe_zone(decoded):
             return Difference("", f"the time zone {value.tzinfo} would be read back as {decoded.tzinfo}")

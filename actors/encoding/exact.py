@@ -114,11 +114,13 @@ class ExactWriter:
     def write(self, value: Any) -> Any:
         """Raises ``Inexact``."""
         cls: type = type(value)
-        if cls in _SCALARS or (cls is int and -(2**63) <= value < 2**64) or isinstance(value, Address):
+        if cls in _SCALARS or (cls is int and -(2**63) <= value < 2**64):
             return value
         tag = _TAGS.get(cls)
         if tag is not None and not (cls is ZoneInfo and value.key is None):
             return [tag, *map(self.write, FORMS[tag].split(value))]
+        if isinstance(value, Address):
+            return value
         if isinstance(value, tzinfo):
             return self._write_fixed_offset(value)
         registered = find_registered_base(cls)
@@ -141,14 +143,16 @@ class ExactWriter:
 
     def write_model(self, model: Any, plain: Any = msgspec.UNSET) -> ModelData:
         """``plain`` is the decoded plain form of a model that is not inside another model."""
-        from actors.encoding.pydantic_models import has_undeclared_attributes  # pydantic is optional
+        import actors.encoding.pydantic_models as models  # pydantic is optional
 
         cls: type = type(model)
         name, signatures = self._name_class(cls), compute_field_signatures(cls)
         values = {key: value for key, value in vars(model).items() if key in signatures}
-        groups = (values, model.__pydantic_extra__ or {}, model.__pydantic_private__ or {})
-        written = [self._write_attributes(group) if group else {} for group in groups]
-        complete = list(map(len, written)) == list(map(len, groups)) and not has_undeclared_attributes(model)
+        written, complete = [], not models.has_undeclared_attributes(model)
+        for group in (values, model.__pydantic_extra__, model.__pydantic_private__):
+            written.append(self._write_attributes(group) if group else {})
+            if group and len(written[-1]) < len(group):
+                complete = False
         self.complete &= complete
         scalars = plain if isinstance(plain, dict) else {}
         fields = {
@@ -289,28 +293,28 @@ def _create_record(cls: Any, attributes: dict[str, Any]) -> Any:
 
 def _create_or_validate_model(cls: Any, data: ModelData, values: dict[str, Any], private: set[str], plain: Any) -> Any:
     """Validate a model if it is incomplete or its class has changed. A migrating class clears ``values``."""
-    from actors.encoding.pydantic_models import converts_input, create_model, load_model  # pydantic is optional
+    import actors.encoding.pydantic_models as models  # pydantic is optional
 
     fields = cls.__pydantic_fields__
     if data.complete and len(values) == len(data.fields) == len(fields):
-        return create_model(cls, values, private)
+        return models.create_model(cls, values, private)
     lacks_values = any(
         name not in values and (field.is_required() or name in data.fields or not data.complete)
         for name, field in fields.items()
     )
-    migrates = data.complete and converts_input(cls)
+    migrates = data.complete and models.converts_input(cls)
     if plain is msgspec.UNSET:
         if lacks_values or migrates:
             raise Inexact(f"{data.name} has changed")
-        return create_model(cls, values, private)
+        return models.create_model(cls, values, private)
     is_map = isinstance(plain, dict) and not cls.__pydantic_root_model__
     excluded = {name: value for name, value in values.items() if fields[name].exclude}
     try:
-        model = load_model(cls, {**excluded, **plain} if is_map else plain)
+        model = models.load_model(cls, {**excluded, **plain} if is_map else plain)
     except ValueError:
         if lacks_values:
             raise
-        return create_model(cls, values, private)
+        return models.create_model(cls, values, private)
     if migrates:
         values.clear()
     return model

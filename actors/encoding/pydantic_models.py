@@ -159,7 +159,7 @@ def _convert_values(value: Any, registered_types: tuple[type, ...]) -> Any:
             for key, item in value.items()
         }
     if isinstance(value, (list, tuple, set, frozenset, deque)):
-        return [_convert_values(item, registered_types) for item in value]
+        return [item if type(item) in _SCALARS else _convert_values(item, registered_types) for item in value]
     if isinstance(value, _TEXT_TYPES):
         return str(value)
     if hasattr(value, "get_secret_value"):

@@ -9,6 +9,8 @@ The plain form is what msgspec writes. Earlier releases read only that form, so 
 
 from __future__ import annotations
 
+import struct
+
 import msgspec
 
 WRAPPED = 2
@@ -22,6 +24,8 @@ _FIXED_MAP, _MAP_16 = 0x80, 0xDE
 _encode = msgspec.msgpack.encode
 _ENCODED_KEY = _encode(KEY)
 _BIN_32 = b"\xc6"
+_RECORD_HEAD = struct.Struct(f">BH{len(_ENCODED_KEY)}scI")
+"""The map's marker and number of entries, the key, and the supplement's marker and size."""
 _decode_map = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
 _decode_unset = msgspec.msgpack.Decoder(list).decode
 
@@ -49,17 +53,17 @@ def split_extension(data: bytes) -> tuple[bytes, bytes]:
 def add_to_record(plain: bytes, supplement: bytes) -> bytes:
     """Add the supplement to a struct or dataclass that is encoded as a map."""
     count, start = (int.from_bytes(plain[1:3]), 3) if plain[0] == _MAP_16 else (plain[0] - _FIXED_MAP, 1)
-    entry = (_ENCODED_KEY, _BIN_32, len(supplement).to_bytes(4), supplement)
-    return b"".join((bytes([_MAP_16]), (count + 1).to_bytes(2), *entry, plain[start:]))
+    return _RECORD_HEAD.pack(_MAP_16, count + 1, _ENCODED_KEY, _BIN_32, len(supplement)) + supplement + plain[start:]
 
 
 def split_record(body: bytes) -> tuple[bytes, bytes]:
     """The inverse of ``add_to_record``. The supplement is empty if there is none."""
-    if body[3 : 3 + len(_ENCODED_KEY)] != _ENCODED_KEY or body[0] != _MAP_16:
+    start = _RECORD_HEAD.size
+    if body[3 : 3 + len(_ENCODED_KEY)] != _ENCODED_KEY or body[0] != _MAP_16 or len(body) < start:
         return body, b""
-    start = 3 + len(_ENCODED_KEY) + len(_BIN_32) + 4
-    end, count = start + int.from_bytes(body[start - 4 : start]), max(0, int.from_bytes(body[1:3]) - 1)
-    head = bytes([_FIXED_MAP + count]) if count < 16 else bytes([_MAP_16]) + count.to_bytes(2)
+    _, entries, _, _, size = _RECORD_HEAD.unpack_from(body)
+    end, count = start + size, max(0, entries - 1)
+    head = (_FIXED_MAP + count).to_bytes() if count < 16 else _MAP_16.to_bytes() + count.to_bytes(2)
     return head + body[end:], body[start:end]
 
 

@@ -9,17 +9,17 @@ from __future__ import annotations
 
 import dataclasses
 import zlib
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from datetime import UTC, datetime, time
 from functools import cached_property, lru_cache
-from itertools import chain
 from typing import Any, NamedTuple
 
 import msgspec
 
 from actors.encoding import supplement as placement
 from actors.encoding.custom_types import (
+    SCALAR_TYPES,
     decode_custom_value,
     decode_stored_value,
     find_registered_base,
@@ -110,10 +110,9 @@ class TypedCodec:
         plain, supplement = self.encode_parts(value)
         if not supplement:
             return plain
-        if is_pydantic_model(type(value)):
-            return placement.add_to_model(plain, supplement)
-        if _ignores_unknown_keys(type(value)):
-            return placement.add_to_record(plain, supplement)
+        cls: type = type(value)
+        if (add_supplement := _choose_placement(cls)) is not None:
+            return add_supplement(plain, supplement)
         self.check(value, plain, b"")
         return plain
 
@@ -140,11 +139,12 @@ class TypedCodec:
 
     def _list_corrections(self, writer: ExactWriter, value: Any, plain: bytes) -> list[Any]:
         tree = msgspec.to_builtins(value, builtin_types=_KEPT_TYPES, enc_hook=_Custom)
-        parts = list(_iter_lossy_parts(tree, ()))
+        parts: dict[Position, Any] = {}
+        _collect_lossy_parts(tree, (), parts)
         if not parts:
             return []
-        corrections, plain_parts = [], _find_parts(self._formats.decode_untyped(plain), [part[0] for part in parts])
-        for position, part in parts:
+        corrections, plain_parts = [], _find_parts(self._formats.decode_untyped(plain), parts)
+        for position, part in parts.items():
             data = plain_parts[position]
             try:
                 exact = writer.write(part) if isinstance(part, _TIME_TYPES) else writer.write_model(part, data)
@@ -159,7 +159,7 @@ class TypedCodec:
         if not supplement:
             return b""
         corrections = {tuple(position): exact for position, _, exact in self._formats.decode_untyped(supplement)}
-        parts = _find_parts(self._formats.decode_untyped(plain), list(corrections))
+        parts = _find_parts(self._formats.decode_untyped(plain), corrections)
         encode = self._formats.encode
         return encode([(position, zlib.crc32(encode(data)), corrections[position]) for position, data in parts.items()])
 
@@ -202,9 +202,11 @@ class TypedCodec:
     def decode_parts(self, plain: bytes, supplement: bytes) -> Any:
         """Raises ``msgspec.MsgspecError`` if the plain form does not fit the annotation."""
         if supplement:
-            with suppress(msgspec.MsgspecError, ValueError, TypeError):  # The plain decoder names the cause.
+            try:
                 tree = self._apply_corrections(self._formats.decode_untyped(plain), supplement)
                 return msgspec.convert(tree, self._annotation, dec_hook=decode_custom_value)
+            except (msgspec.MsgspecError, ValueError, TypeError):
+                pass  # The plain decoder names the cause.
         return self.get_plain_decoder()(plain)
 
     def decode_stored(self, plain: bytes, supplement: bytes) -> Any:
@@ -225,7 +227,7 @@ class TypedCodec:
     def _apply_corrections(self, tree: Any, supplement: bytes) -> Any:
         corrections = {tuple(position): rest for position, *rest in self._formats.decode_untyped(supplement)}
         reader, replacements = ExactReader(self._declared), {}
-        for position, data in _find_parts(tree, list(corrections)).items():
+        for position, data in _find_parts(tree, corrections).items():
             checksum, exact = corrections[position]
             if zlib.crc32(self._formats.encode(data)) == checksum:
                 try:
@@ -252,6 +254,14 @@ def _loses_zone(value: datetime | time) -> bool:
     return bool(value.fold) or (value.tzinfo is not None and value.tzinfo is not UTC)
 
 
+@lru_cache(maxsize=4096)
+def _choose_placement(cls: type) -> Callable[[bytes, bytes], bytes] | None:
+    """The function that adds a supplement to an encoded instance of ``cls``; None if there is no place for one."""
+    if is_pydantic_model(cls):
+        return placement.add_to_model
+    return placement.add_to_record if _ignores_unknown_keys(cls) else None
+
+
 def _ignores_unknown_keys(cls: Any) -> bool:
     config = getattr(cls, "__struct_config__", None)
     if config is None:
@@ -261,37 +271,37 @@ def _ignores_unknown_keys(cls: Any) -> bool:
 
 def _list_children(node: Any) -> list[Any] | tuple[Any, ...]:
     if isinstance(node, dict):
-        return list(chain.from_iterable(node.items()))
+        children: list[Any] = []
+        for entry in node.items():
+            children += entry
+        return children
     return node if isinstance(node, (list, tuple)) else ()
 
 
-def _iter_lossy_parts(node: Any, position: Position) -> Iterator[tuple[Position, Any]]:
-    if isinstance(node, _Custom):
+def _collect_lossy_parts(node: Any, position: Position, parts: dict[Position, Any]) -> None:
+    if type(node) is _Custom:
         if is_pydantic_model(type(node.value)) and find_registered_base(type(node.value)) is None:
-            yield position, node.value
+            parts[position] = node.value
     elif isinstance(node, _TIME_TYPES):
         if _loses_zone(node):
-            yield position, node
+            parts[position] = node
     else:
         for index, child in enumerate(_list_children(node)):
-            if not isinstance(child, (str, int, float)):
-                yield from _iter_lossy_parts(child, (*position, index))
+            if type(child) not in SCALAR_TYPES:
+                _collect_lossy_parts(child, (*position, index), parts)
 
 
-def _find_parts(tree: Any, positions: list[Position]) -> dict[Position, Any]:
+def _find_parts(tree: Any, positions: Iterable[Position]) -> dict[Position, Any]:
     """The data at those of ``positions`` that exist."""
-    if positions == [()]:
-        return {(): tree}
-    children: dict[Position, Any] = {}
+    children_by_id: dict[int, Any] = {}
     parts = {}
     for position in positions:
         node = tree
         try:
-            for depth, index in enumerate(position):
-                parent = position[:depth]
-                if parent not in children:
-                    children[parent] = _list_children(node)
-                node = children[parent][index]
+            for index in position:
+                if (node_id := id(node)) not in children_by_id:
+                    children_by_id[node_id] = _list_children(node)
+                node = children_by_id[node_id][index]
         except IndexError:
             continue
         parts[position] = node
@@ -301,10 +311,13 @@ def _find_parts(tree: Any, positions: list[Position]) -> dict[Position, Any]:
 def _replace_parts(node: Any, replacements: dict[Position, Any]) -> Any:
     if () in replacements:
         return replacements[()]
+    children = list(_list_children(node))
     by_child: dict[int, dict[Position, Any]] = {}
     for position, value in replacements.items():
-        by_child.setdefault(position[0], {})[position[1:]] = value
-    children = list(_list_children(node))
+        if len(position) == 1:
+            children[position[0]] = value
+        else:
+            by_child.setdefault(position[0], {})[position[1:]] = value
     for index, inner in by_child.items():
         children[index] = _replace_parts(children[index], inner)
     return dict(zip(children[::2], children[1::2], strict=True)) if isinstance(node, dict) else type(node)(children)
