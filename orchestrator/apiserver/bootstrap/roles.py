@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from functools import lru_cache
 from typing import Any
 
 import orjson
@@ -27,12 +28,19 @@ METRICS_READER: Object = {
 def build_roles_and_bindings(features: Features | None = None) -> list[Object]:
     """Aggregated roles have their complete rules, so that they work without the aggregation controller."""
     features = features or Features()
-    defaults = orjson.loads(read_generated_file("default_roles.json", features.minor))
-    objects = [_build_rbac_object(**facts) for facts in (*select_gated_items(defaults, features.gates), METRICS_READER)]
+    objects: list[Object] = orjson.loads(_encode_roles_and_bindings(features.minor, features.gates))
+    return objects
+
+
+@lru_cache(maxsize=1)
+def _encode_roles_and_bindings(minor: int, gates: frozenset[str]) -> bytes:
+    """The result is JSON, so that the clusters of a process share no object."""
+    defaults = orjson.loads(read_generated_file("default_roles.json", minor))
+    objects = [_build_rbac_object(**facts) for facts in (*select_gated_items(defaults, gates), METRICS_READER)]
     for obj in objects:
         if "aggregationRule" in obj:
             obj["rules"] = list(_iter_aggregated_rules(obj, objects))
-    return objects
+    return orjson.dumps(objects)
 
 
 def _build_rbac_object(name: str, namespace: str = "", labels: Object | None = None, **fields: Any) -> Object:

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from importlib.metadata import entry_points
+import os
+import sys
+from collections.abc import Callable, Hashable, Mapping
+from functools import lru_cache
+from importlib.metadata import EntryPoint, entry_points
 from typing import Any
 
 ENTRY_POINTS = "podium.scheduler.plugins"
@@ -14,5 +17,19 @@ PluginLoaders = Mapping[str, Callable[[], Any]]
 
 def find_installed_plugins() -> PluginLoaders:
     """All installed plugins, sorted by name. The entry point must have the name of its plugin."""
-    entries = sorted(entry_points(group=ENTRY_POINTS), key=lambda entry: entry.name)
-    return {entry.name: entry.load for entry in entries}
+    import_state = (*map(id, sys.meta_path), *map(_read_path_version, sys.path))
+    return {entry.name: entry.load for entry in _scan_distributions(import_state)}
+
+
+@lru_cache(maxsize=1)
+def _scan_distributions(import_state: Hashable) -> list[EntryPoint]:
+    """A scan reads a file of every distribution, so it is repeated only when ``import_state`` changes."""
+    return sorted(entry_points(group=ENTRY_POINTS), key=lambda entry: entry.name)
+
+
+def _read_path_version(path: str) -> Hashable:
+    """A value that changes when a distribution is installed in ``path`` or removed from it."""
+    try:
+        return os.path.abspath(path), os.stat(path or ".").st_mtime_ns
+    except OSError:
+        return None

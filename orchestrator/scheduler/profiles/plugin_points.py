@@ -88,8 +88,10 @@ class Plugins(msgspec.Struct, frozen=True, rename="camel", forbid_unknown_fields
                 raise ConfigurationError(f"{path}.{point}", f"expected {needed}, which no other plugin replaces")
 
     def _iter_plugin_sets(self) -> Iterator[tuple[str, PluginSet]]:
-        for field in msgspec.structs.fields(self):
-            yield field.encode_name, getattr(self, field.name)
+        return zip(_POINT_NAMES, msgspec.structs.astuple(self), strict=True)
+
+
+_POINT_NAMES = [field.encode_name for field in msgspec.structs.fields(Plugins)]
 
 
 def _validate_plugin(path: str, point: str, side: str, name: str, known: set[str]) -> None:
