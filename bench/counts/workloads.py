@@ -50,7 +50,7 @@ def run_deterministically(program: Any) -> None:
 
 def import_daemon(measured: Measured) -> None:
     with measured():
-        for module in ("orchestrator.daemon.process", "orchestrator.embedding.daemon"):
+        for module in ("orchestrator.daemon.process", "orchestrator.embedding.daemon", "orchestrator.ui.routes"):
             import_module(module)
 
 

@@ -11,7 +11,8 @@ import socket
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
-from typing import Any
+from importlib import import_module
+from typing import TYPE_CHECKING, Any
 
 from actors import Actor, ActorError, ChildSpec, Ref, System
 from orchestrator.api.usage import Usage, UsageProvider
@@ -19,7 +20,6 @@ from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.config import ServerConfig, ServerIdentity
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.frontend_messages import ServerRequest
-from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.client.client import Client
 from orchestrator.client.informers import Informers, SpawnInformer
@@ -37,14 +37,12 @@ from orchestrator.cluster.degradation import Degradation, DegradationsByName, fl
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
 from orchestrator.cluster.incarnation.record import list_missing_nodes, read_identity
 from orchestrator.cluster.keys import Pki
-from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
 from orchestrator.cluster.membership import get_kubelet_ref
 from orchestrator.cluster.metrics import MeasureNow
 from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, format_worker_node_name
-from orchestrator.cluster.profiling.route import build_profile_route
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
 from orchestrator.health import list_lasting_failures
@@ -55,7 +53,9 @@ from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
 from orchestrator.pki.tls import TransientCertificate
 from orchestrator.store.local_access import KeyReader, LocalAccess
-from orchestrator.ui.routes import list_ui_routes
+
+if TYPE_CHECKING:
+    from orchestrator.apiserver.http.server import HttpServer
 
 MEASURE_SECONDS = 15.0
 """How long a request for resource usage waits for the stats of all nodes."""
@@ -67,6 +67,12 @@ INGRESS_USER = "system:serviceaccount:kube-system:ingress-controller"
 INGRESS_CERTIFICATE = CertificateSpec("ingress", "server", "kube-apiserver", hosts=("localhost", "127.0.0.1"))
 
 ActorFactory = Callable[[], Actor]
+
+
+def create_http_server(*args: Any, **options: Any) -> HttpServer:
+    from orchestrator.apiserver.http.server import HttpServer  # imported late: only a port needs aiohttp
+
+    return HttpServer(*args, **options)
 
 
 class ComponentFactory:
@@ -86,7 +92,7 @@ class ComponentFactory:
         spawn_informer: SpawnInformer,
         pki: Pki | None = None,
         founding_authority: str = "",
-        make_http_server: Callable[..., HttpServer] = HttpServer,
+        make_http_server: Callable[..., HttpServer] = create_http_server,
     ) -> None:
         self._system = system
         self._config = config
@@ -97,6 +103,8 @@ class ComponentFactory:
         self._make_http_server = make_http_server
         self.network = ClusterNetwork(config)
         self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
+        if self.nodes.runtime != "simulated":
+            import_module("aiohttp")  # Otherwise the import would count towards the timeout of the first HTTP probe.
         self.nodes.update_shared_config(machine_addresses=self.network.list_exposed_addresses())
         if self.network.contained is not None and self.nodes.runtime == "docker":
             self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
@@ -310,6 +318,11 @@ class ComponentFactory:
     def _create_http_server_factory(self) -> ActorFactory | None:
         if self._config.listen is None:
             return None
+        # Imported late: only a port needs aiohttp.
+        from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
+        from orchestrator.cluster.profiling.route import build_profile_route
+        from orchestrator.ui.routes import list_ui_routes
+
         host, port = self._config.listen
         return lambda: self._make_http_server(
             self._find_api_server(),

@@ -39,7 +39,6 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import BUILT_IN_LABEL, find_newest_default
 from orchestrator.apimachinery.status_error import is_admission_refusal
 from orchestrator.apiserver.frontend_messages import ServerRequest
-from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.client.client import Client
 from orchestrator.client.election import LeaderElector
@@ -50,7 +49,7 @@ from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventWriter
 from orchestrator.cluster import membership, renewal
 from orchestrator.cluster.addons import AddonFactory, AddonStarter
-from orchestrator.cluster.components import ComponentFactory
+from orchestrator.cluster.components import ComponentFactory, create_http_server
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.cluster.disk_policy import build_disk_policy
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
@@ -80,6 +79,7 @@ from orchestrator.store.store import Store
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.admission.plugins import Plugin
+    from orchestrator.apiserver.http.server import HttpServer
     from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
     from orchestrator.controllers.framework.controller import Controller
     from orchestrator.store.etcd_backend.rollback import RollbackRecord
@@ -526,7 +526,7 @@ class ClusterRuntime:
     # Components and their specifications
 
     def make_http_server(self, *args: Any, **options: Any) -> HttpServer:
-        return HttpServer(*args, **options)
+        return create_http_server(*args, **options)
 
     def _build_component_spec(self, part: str, name: str) -> ChildSpec:
         """A component, or the actor that represents it here while it runs in a worker process."""

@@ -19,6 +19,8 @@ Called by applications, by tests and by ``orchestrator.testing``. Next: ``orches
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.cluster.host.gc_thresholds import EMBEDDED
+
 if TYPE_CHECKING:
     from orchestrator.embedding.cluster import Cluster
     from orchestrator.embedding.fields import Fields
@@ -34,4 +36,8 @@ _MODULES = {"Cluster": "cluster", "Fields": "fields", "Unmet": "unmet", "Virtual
 def __getattr__(name: str) -> Any:
     if name not in _MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+    EMBEDDED.raise_thresholds()  # Imports create many objects and little garbage.
+    try:
+        return getattr(import_module(f"{__name__}.{_MODULES[name]}"), name)
+    finally:
+        EMBEDDED.restore_thresholds()

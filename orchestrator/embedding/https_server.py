@@ -28,6 +28,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest, Identity, Request, Response, Target, Verb
 from orchestrator.embedding.faults import Outage
 from orchestrator.embedding.injection.active_faults import ClientCall
+from orchestrator.embedding.injection.control_routes import ADVANCE_PATH
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.injection.http_streams import SESSION_SUBRESOURCES, HttpStream, abort_connection
 from orchestrator.embedding.injection.links import SimulatedLinks
@@ -38,7 +39,6 @@ from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
 from orchestrator.embedding.virtual_time.pace import TimePacer
 from orchestrator.store.protocol import Changes, WatchFrame
 
-ADVANCE_PATH = "/podium/v1/advance"
 STREAMING_SUBRESOURCES = (*SESSION_SUBRESOURCES, "proxy")
 """Streaming subresources, whose requests do not go through ``ask``."""
 DECODED_REQUEST: ContextVar[Request | None] = ContextVar("decoded", default=None)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import cached_property
 from inspect import getattr_static
 from types import SimpleNamespace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from actors.deprecation.members import (
     DeprecatedAttribute,
@@ -19,8 +19,11 @@ from actors.deprecation.members import (
 from orchestrator.client.client import Client
 from orchestrator.client.protocol import Identity
 from orchestrator.embedding.faults import Fault
-from orchestrator.embedding.https_server import EmbeddedServer
+from orchestrator.embedding.injection.faulty_cluster import DEFAULT_SERVER_TYPE
 from orchestrator.embedding.runtime import EmbeddedRuntime
+
+if TYPE_CHECKING:
+    from orchestrator.embedding.https_server import EmbeddedServer
 
 OLDER_NAMES = {"make_http_server": "make_door", "http_server_type": "door_type"}
 """The members that were released under two names. An override of either name replaces both."""
@@ -70,8 +73,8 @@ class ReleasedMembers(HasDeprecatedMembers):
     inject = DeprecatedMember(_inject, "do")
     make_http_server = DeprecatedMember(_make_http_server)
     make_door = DeprecatedMember(_make_http_server)
-    http_server_type = DeprecatedMember(EmbeddedRuntime.http_server_type)
-    door_type = DeprecatedMember(EmbeddedRuntime.http_server_type)
+    http_server_type = DeprecatedMember(DEFAULT_SERVER_TYPE)
+    door_type = DeprecatedMember(DEFAULT_SERVER_TYPE)
     plugins = DeprecatedMember(EmbeddedRuntime.plugins)
     retention = DeprecatedMember(EmbeddedRuntime.retention)
 

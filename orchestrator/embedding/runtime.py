@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
-from typing import Any, Never
+from typing import TYPE_CHECKING, Any, Never
 
 from actors import Clock, Ref
 from actors.log import Log
@@ -20,7 +20,6 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.embedding.blocked_loop import BlockedLoopGuard
 from orchestrator.embedding.goal import find_condition
-from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
@@ -29,6 +28,9 @@ from orchestrator.embedding.virtual_time.idle import QUIET_SECONDS, RECOVERY_SEC
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
+
+if TYPE_CHECKING:
+    from orchestrator.embedding.https_server import EmbeddedServer
 
 VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
 """The store's retention settings in virtual time. Checks are rare, because the virtual clock stops at each timer."""

@@ -12,7 +12,8 @@ from orchestrator import Cluster
 from tests.embedding.manifests import WEB
 
 LOGGING_PROGRAM = """
-import asyncio, logging, sys
+import asyncio, gc, logging, sys
+thresholds = gc.get_threshold()
 from orchestrator import Cluster
 from tests.embedding.manifests import WEB
 
@@ -31,6 +32,8 @@ async def main():
 logging.basicConfig(level=logging.INFO, format="%(name)s: %(message)s")
 asyncio.run(main())
 assert "structlog" not in sys.modules
+assert "aiohttp" not in sys.modules
+assert gc.get_threshold() == thresholds
 """
 
 

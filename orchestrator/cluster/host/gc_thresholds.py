@@ -28,7 +28,7 @@ class EmbeddedMemoryPolicy:
     def raise_thresholds(self) -> None:
         """Make the collector run less often.
 
-        Called when a cluster in virtual time starts or a test session imports modules.
+        Called when a cluster in virtual time starts, and for a test session or the import of ``Cluster``.
         """
         self._active_users += 1
         if self._active_users == 1 and gc.get_threshold() in CPYTHON_THRESHOLDS:

@@ -18,9 +18,9 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
-from orchestrator.embedding.https_server import ADVANCE_PATH
 from orchestrator.embedding.injection.injector import Faults
 
+ADVANCE_PATH = "/podium/v1/advance"
 FAULTS_PATH = "/podium/v1/faults"
 NEEDS_VIRTUAL_TIME_MESSAGE = (
     "this cluster needs virtual time for that; `podium test --virtual -- COMMAND` runs one that has it"

@@ -6,7 +6,7 @@ import asyncio
 import socket
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
-from typing import TYPE_CHECKING, Any, assert_never
+from typing import TYPE_CHECKING, Any, assert_never, cast
 
 import msgspec
 
@@ -54,7 +54,6 @@ from orchestrator.embedding.faults import (
     TimeOut,
     describe,
 )
-from orchestrator.embedding.https_server import EmbeddedServer
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.injection.disk import SimulatedDisk
 from orchestrator.embedding.injection.fault_validation import validate_fault
@@ -68,6 +67,7 @@ from orchestrator.kubelet.runtime.runtime import MachineInfo
 from orchestrator.store import protocol
 
 if TYPE_CHECKING:
+    from orchestrator.embedding.https_server import EmbeddedServer
     from orchestrator.embedding.injection.pod_faults import ArmedPodFault
 
 FAULT_ACTOR_PATH = "faults"
@@ -90,10 +90,22 @@ class PoweredOffKubelet(Actor):
             raise Refused("no-power", f"{self.context.path} has no power")
 
 
+class _DefaultServerType:
+    """A class attribute that imports ``EmbeddedServer`` on first use: a cluster without a port needs no aiohttp."""
+
+    def __get__(self, instance: object, owner: type | None = None) -> type[EmbeddedServer]:
+        from orchestrator.embedding.https_server import EmbeddedServer
+
+        return EmbeddedServer
+
+
+DEFAULT_SERVER_TYPE = cast("type[EmbeddedServer]", _DefaultServerType())
+
+
 class FaultyCluster(ClusterRuntime):
     """The composition root with ``inject(fault)``."""
 
-    http_server_type = EmbeddedServer
+    http_server_type = DEFAULT_SERVER_TYPE
 
     def __init__(
         self,

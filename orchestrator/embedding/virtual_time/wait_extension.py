@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+from typing import TYPE_CHECKING
 
-from orchestrator.embedding.https_server import EmbeddedServer
+if TYPE_CHECKING:
+    from orchestrator.embedding.https_server import EmbeddedServer
 
 REACTION_SECONDS = 5.0
 """Real time that a ``wait`` continues after its virtual timeout while a connected client makes no request."""

@@ -15,6 +15,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 from orchestrator.testing.envtest.defaults import EnvtestDefaults
@@ -71,6 +72,7 @@ def _preload_modules() -> None:
     from orchestrator.testing.envtest.etcd import warm_up_caches
 
     warm_up_caches()
+    import_module("orchestrator.ui.routes")  # Only a server with a port imports these routes.
     gc.collect()
     gc.freeze()  # Otherwise the garbage collector would write to the pages that the forked children share.
 
