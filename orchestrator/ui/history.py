@@ -14,13 +14,14 @@ from aiohttp import web
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339_micro
-from orchestrator.apiserver.frontend_messages import PastChange, PastVersion, ReadHistory, ReadTimeline
+from orchestrator.apiserver.frontend_messages import PastChange, ReadHistory, ReadTimeline
 from orchestrator.apiserver.http.audit import audit_additional_read, audit_as_read
 from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.query import parse_boolean, parse_integer
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.protocol import Target
 from orchestrator.ui.responses import json_response
+from orchestrator.ui.versions import encode_version
 
 HISTORY = "/podium/v1/history"
 TIMELINE = "/podium/v1/timeline"
@@ -73,22 +74,6 @@ def parse_object_path(request: web.BaseRequest) -> Target:
     if parsed is None or parsed.is_malformed or not parsed.target.name or parsed.target.subresource:
         raise errors.bad_request("path: expected the path of an object, such as /api/v1/namespaces/default/pods/web")
     return parsed.target
-
-
-def encode_version(past_version: PastVersion) -> Object:
-    """A version as JSON. ``time``, ``cause`` and ``deleted`` are omitted if they are unknown or false."""
-    version = {
-        "revision": past_version.revision,
-        "by": past_version.by,
-        "object": past_version.object,
-        "created": past_version.created,
-    }
-    optional = {
-        "time": past_version.at and rfc3339_micro(past_version.at),
-        "cause": past_version.cause,
-        "deleted": past_version.deleted,
-    }
-    return version | {name: value for name, value in optional.items() if value}
 
 
 def _encode_change(change: PastChange) -> Object:

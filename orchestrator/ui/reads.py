@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from aiohttp import web
-
 from actors import LoopClock, Ref
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.reason import EXPLAINING_MANAGER
@@ -29,8 +27,8 @@ from orchestrator.diagnostics.search import (
     ReadVersions,
     Subject,
 )
-from orchestrator.ui.history import encode_version, parse_object_path
 from orchestrator.ui.log_tail import LogReader
+from orchestrator.ui.versions import encode_version
 
 REQUEST_SECONDS = 30.0
 MAX_OBJECTS = 5000
@@ -96,9 +94,8 @@ async def send_read(api: Ref[ServerRequest], identity: Identity, request: Reques
     return response
 
 
-def parse_subject(request: web.BaseRequest, kinds: ResourceCatalog) -> Subject:
-    """The object whose path is in the query. Raises BadRequest or NotFound."""
-    target = parse_object_path(request)
+def resolve_subject(target: Target, kinds: ResourceCatalog) -> Subject:
+    """The object at ``target``, with its kind. Raises NotFound."""
     return _to_subject(target, resolve_resource(kinds, Request(Verb.GET, target)).kind)
 
 

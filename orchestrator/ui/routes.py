@@ -15,7 +15,7 @@ from orchestrator.apiserver.http.identity import read_credential
 from orchestrator.apiserver.http.limits.bodies import read_body
 from orchestrator.apiserver.http.routing import ANY_METHOD, READ_METHODS, Access, Exchange, Route
 from orchestrator.http.limits.web_server import log_refused_login
-from orchestrator.ui.history import HISTORY, TIMELINE, serve_history, serve_timeline
+from orchestrator.ui.history import HISTORY, TIMELINE, parse_object_path, serve_history, serve_timeline
 from orchestrator.ui.pages import CACHE_FOREVER, ROOT, SECURITY_HEADERS, load_static_file
 from orchestrator.ui.responses import json_response
 
@@ -96,10 +96,10 @@ async def _close_session(exchange: Exchange) -> web.Response:
 async def serve_why(exchange: Exchange) -> web.Response:
     """Serve the root cause of an object's state."""
     from orchestrator.ui.log_tail import read_log_tail
-    from orchestrator.ui.reads import parse_subject
+    from orchestrator.ui.reads import resolve_subject
     from orchestrator.ui.reasons import build_why_response
 
-    subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
+    subject = resolve_subject(parse_object_path(exchange.request), await exchange.server.definitions.refresh_catalog())
     server = exchange.server
     now = server.actor.context.clock.time()
     cause = await build_why_response(
@@ -116,10 +116,10 @@ async def serve_why(exchange: Exchange) -> web.Response:
 
 async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> web.Response:
     """Serve the chain of writes that led to an object's state."""
-    from orchestrator.ui.reads import parse_subject
+    from orchestrator.ui.reads import resolve_subject
     from orchestrator.ui.reasons import build_chain_response
 
-    subject = parse_subject(exchange.request, await exchange.server.definitions.refresh_catalog())
+    subject = resolve_subject(parse_object_path(exchange.request), await exchange.server.definitions.refresh_catalog())
     server = exchange.server
     now = server.actor.context.clock.time()
     chain = await build_chain_response(server.api, exchange.user, subject, replay, offloader=server.offloader, now=now)

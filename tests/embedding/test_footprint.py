@@ -23,6 +23,7 @@ async def main():
         await cluster.wait("deployment/web", "Available")
         await cluster.power_off("node-1")
         await cluster.advance(minutes=10)
+        await cluster.why("deployment/web")
         await cluster.delete("deployment/web")
         for pod in await cluster.list("pods"):
             await cluster.delete(f"pod/{pod.metadata.name}", grace_seconds=0)
@@ -32,7 +33,7 @@ async def main():
 logging.basicConfig(level=logging.INFO, format="%(name)s: %(message)s")
 asyncio.run(main())
 assert "structlog" not in sys.modules
-assert "aiohttp" not in sys.modules
+assert "aiohttp" not in sys.modules  # A late import fails in tests that have replaced socket.socket.
 assert gc.get_threshold() == thresholds
 """
 

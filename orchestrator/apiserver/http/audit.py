@@ -7,10 +7,10 @@ import ipaddress
 from collections.abc import Awaitable, Mapping
 from contextvars import ContextVar
 from functools import partial
+from typing import TYPE_CHECKING
 
 import msgspec
 import orjson
-from aiohttp import web
 
 from actors import Ref
 from orchestrator.apimachinery.encoded import Object
@@ -22,6 +22,9 @@ from orchestrator.apiserver.http.paths import parse_resource_path
 from orchestrator.apiserver.http.verbs import derive_verb
 from orchestrator.client.protocol import ApiRequest, Identity, Request, RequestOrigin, Target, Verb
 from orchestrator.http.headers import get_upgrade_protocol
+
+if TYPE_CHECKING:
+    from aiohttp import web
 
 CURRENT: ContextVar[RequestAuditState | None] = ContextVar("visit", default=None)
 """The audit state of the request that the running task handles."""
@@ -100,8 +103,8 @@ async def await_and_audit(
     try:
         response = await pending_response
         code = response.status
-        if code >= 400 and isinstance(response, web.Response) and isinstance(response.body, bytes):
-            body = gzip.decompress(response.body) if "Content-Encoding" in response.headers else response.body
+        if code >= 400 and isinstance(sent := getattr(response, "body", None), bytes):
+            body = gzip.decompress(sent) if "Content-Encoding" in response.headers else sent
             status = orjson.loads(body) if response.content_type == JSON else None
     finally:
         audit_state.report_complete(api, code, status)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from aiohttp import web
+from typing import TYPE_CHECKING
 
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.authorization.authorizer import COLLECTIONS, add_field_selector, attributes_of_target
@@ -10,6 +10,9 @@ from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.client.protocol import Verb
+
+if TYPE_CHECKING:
+    from aiohttp import web
 
 OPTIONS_OF = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions", "DELETE": "DeleteOptions"}
 """The options that a query of each HTTP method has; "ListOptions" for others."""
