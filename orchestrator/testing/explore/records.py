@@ -166,6 +166,8 @@ class RunResult(msgspec.Struct):
     watches: set[str] = set()
     cached_lists: set[str] = set()
     """The resources that the operator has listed with ``resourceVersion=0``."""
+    is_polling: bool = False
+    """Whether the operator still made requests at the end of a step."""
     optional_fields: list[OptionalField] = []
     output: str = ""
     cpu_seconds: float = 0.0

@@ -70,6 +70,9 @@ def reconcile_secrets(shop):
 
 
 def reconcile_settings(shop):
+    while "loop" in BUGS and "theme" not in shop["spec"]:
+        shop = call("GET", f"{SHOPS}/shop")
+        time.sleep(0.05)
     theme = shop["spec"]["theme"] if "optional" in BUGS else shop["spec"].get("theme", "plain")
     settings = build_child(shop, "settings", data={"theme": theme, **shop["spec"].get("settings", {})})
     call("POST", CONFIG_MAPS, settings) or call(
@@ -104,7 +107,7 @@ def reconcile_job(shop):
 
 
 def reconcile(shop):
-    if "deletionTimestamp" in shop["metadata"]:
+    if "deletionTimestamp" in shop["metadata"] and "stuck" not in BUGS:
         call("PATCH", f"{SHOPS}/shop", {"metadata": {"finalizers": None}}, no_retry="finalizer")
         return
     call("PATCH", f"{SHOPS}/shop", {"metadata": {"finalizers": ["example.com/shop"]}})

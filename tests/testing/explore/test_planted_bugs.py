@@ -101,3 +101,16 @@ def test_the_corrected_operator_passes_the_same_plans(tmp_path):
 def test_a_job_with_a_ttl_of_zero_causes_no_finding(tmp_path):
     report = search(tmp_path, "job", steps=["create.yaml", "true"], only=["crash-*", "lost-*", "rejected-*"])
     assert report.format_text() == "6 passed, 0 failed (0 findings), 0 not triggered, 0 inconclusive"
+
+
+@pytest.mark.prove
+@pytest.mark.parametrize(
+    ("bug", "headline"),
+    [
+        ("loop", "step 1: the operator does not stop making requests"),
+        ("stuck", "step 2: shop/shop stays after its deletion, for the finalizer example.com/shop"),
+    ],
+)
+def test_a_single_sample_shows_a_loop_and_a_stuck_finalizer(tmp_path, bug, headline):
+    report = search(tmp_path, bug, steps=["create.yaml"], only=["omitted-*"])
+    assert [finding[0].headline for finding in report.findings] == [headline]

@@ -37,6 +37,8 @@ def list_stuck_deletions(record: StepRecord) -> Iterator[Difference]:
 
 def list_notes(run: RunResult, reference: Reference) -> list[str]:
     notes = [*_list_errors(run), *_list_leftovers(reference)]
+    for step, record in enumerate(run.steps):
+        notes += (f"in step {step}, {difference.text}" for difference in list_stuck_deletions(record))
     if not _has_done_work(run):
         notes.append("the operator changes only status and metadata; if it should do more, see no-fault.log")
     return list(dict.fromkeys(notes))

@@ -47,6 +47,7 @@ class Reference(msgspec.Struct):
     made_by_operator: set[str] = set()
     refusals: set[Refusal] = set()
     logged_crashes: set[str] = set()
+    is_polling: bool = False
     steps: list[Expectation] = []
 
     def generalize(self, text: str) -> str:
@@ -93,6 +94,7 @@ def learn_reference(runs: Sequence[RunResult]) -> Reference:
     for run in runs:
         created = (write.title for write in run.writes if write.action == "creates")
         reference.made_by_operator.update(map(reference.generalize, created))
+        reference.is_polling |= run.is_polling
         reference.refusals.update(run.refusals)
         reference.logged_crashes.update(find_logged_crashes(run.output))
     numbers = range(len(runs[0].steps))

@@ -31,6 +31,7 @@ RBAC_REFUSAL = re.compile(r"forbidden: User .* cannot |attempting to grant RBAC 
 MAX_EQUAL_READS = 2
 """So many equal reads in a step get a plan. Further reads mostly come from the same line of the operator."""
 MAX_REFUSALS = 100
+RECENT_SECONDS = 0.5
 
 
 class Journal:
@@ -51,6 +52,8 @@ class Journal:
         self.watches: set[str] = set()
         """The resources that the current process of the operator has begun to watch."""
         self.requests = 0
+        self.last_request_time = 0.0
+        """Leader election and Events do not count."""
         self.open_requests = 0
         self.missing_permissions: dict[str, float] = {}
         """The permissions that the operator lacks, each with the time of its first refusal."""
@@ -137,6 +140,8 @@ class Journal:
     def record_request(self, request: Request, resource_version: str | None) -> None:
         resource = f"{request.target.resource}.{request.target.group}"
         self.requests += 1
+        if resource not in UNRECORDED and request.target not in self.locks:
+            self.last_request_time = time.monotonic()
         if request.verb is Verb.LIST and resource_version == "0":
             self._result.cached_lists.add(resource)
         if request.verb is Verb.WATCH and resource not in self.watches:
@@ -192,6 +197,9 @@ class Journal:
                     snapshot.append(state)
         previous, self._record.objects = self._record.objects, snapshot
         return [state.fields for state in snapshot] != [state.fields for state in previous]
+
+    def has_recent_request(self) -> bool:
+        return time.monotonic() < self.last_request_time + RECENT_SECONDS
 
     def has_expiring_pod(self) -> bool:
         """Whether a pod of a Job with a TTL is about to start."""

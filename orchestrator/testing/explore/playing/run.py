@@ -93,6 +93,7 @@ class Run:
             await player.begin_step()
             if self._request.reference is None:
                 await player.settle(self._scenario.patience)
+                player.result.is_polling |= player.journal.has_recent_request()
             else:
                 await player.settle(BRIEF_SECONDS, player.compare_step)
             if step.action == "delete" or number == len(steps):  # Otherwise a later step may release the object.

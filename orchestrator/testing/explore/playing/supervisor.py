@@ -97,6 +97,12 @@ class Supervisor:
     async def wait_for_silence(self, seconds: float) -> None:
         await self.wait_until(lambda: self._silence.since_change >= seconds)
 
+    async def wait_for_pause(self) -> bool:
+        """Returns False if the operator makes requests without a pause for as long as a hot loop takes."""
+        deadline = time.monotonic() + max(self._scenario.patience, HOT_PERIODS)
+        await self.wait_until(lambda: not self._journal.has_recent_request() or time.monotonic() > deadline)
+        return not self._journal.has_recent_request()
+
     async def wait_until(self, is_done: Callable[[], bool]) -> None:
         """Also waits until the operator has started."""
         limit = max(MIN_STEP_LIMIT_SECONDS, STEP_LIMIT_PATIENCES * self._scenario.patience)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import assert_never
@@ -104,6 +105,7 @@ async def _play_omission(player: Player, field: OptionalField) -> None:
     player.journal.record_fault()
     try:
         await _settle_without_crash(player)
+        await _check_requests(player)
         if later_steps and later_steps[0].action == "delete":
             await player.begin_step()
             await _settle_without_crash(player)
@@ -114,23 +116,35 @@ async def _play_omission(player: Player, field: OptionalField) -> None:
 
 
 async def _settle_without_crash(player: Player) -> None:
-    reference, silence = player.reference, player.silence
-    seconds = reference.steps[player.journal.step].longest_pause + REACTION_SECONDS
-
-    def list_crashes() -> list[Difference]:
-        crashes = find_logged_crashes(player.testbed.read_output("operator"))
-        texts = [text for kind, text in crashes.items() if kind not in reference.logged_crashes]
-        return [Difference(Rank.OPERATOR, "operator", "crash", f"the operator crashes: {text}") for text in texts]
-
-    await player.supervisor.wait_until(lambda: silence.since_change >= seconds or bool(list_crashes()))
-    player.judge(list_crashes())
+    """An operator that records each crash in the sample never settles, so its output is also checked beforehand."""
+    seconds = player.reference.steps[player.journal.step].longest_pause + REACTION_SECONDS
+    deadline = time.monotonic() + seconds
+    await player.supervisor.wait_until(lambda: time.monotonic() > deadline)
+    player.judge(_list_new_crashes(player))
     await player.settle(seconds)
-    usual = {refusal.resource for refusal in reference.refusals}
-    player.judge(
+    player.judge(_list_new_crashes(player))
+
+
+def _list_new_crashes(player: Player) -> Iterator[Difference]:
+    for kind, text in find_logged_crashes(player.testbed.read_output("operator")).items():
+        if kind not in player.reference.logged_crashes:
+            yield Difference(Rank.OPERATOR, "operator", "crash", f"the operator crashes: {text}")
+
+
+async def _check_requests(player: Player) -> None:
+    """Judge the requests that change nothing, which no other oracle sees."""
+    reference = player.reference
+    usually_refused = {refusal.resource for refusal in reference.refusals}
+    differences = [
         Difference(Rank.OPERATOR, refusal.resource, "refused", refusal.describe(), is_note=True)
         for refusal in player.result.refusals
-        if refusal.resource not in usual
-    )
+        if refusal.resource not in usually_refused
+    ]
+    if not reference.is_polling and not await player.supervisor.wait_for_pause():
+        differences.append(
+            Difference(Rank.OPERATOR, "operator", "hot loop", "the operator does not stop making requests")
+        )
+    player.judge(differences)
 
 
 async def _play_upgrade(player: Player) -> None:
