@@ -28,7 +28,6 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.protocol import ApiRequest, Identity, Request, Response, Target, Verb
 from orchestrator.embedding.faults import Outage
 from orchestrator.embedding.injection.active_faults import ClientCall
-from orchestrator.embedding.injection.control_routes import ADVANCE_PATH
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.injection.http_streams import SESSION_SUBRESOURCES, HttpStream, abort_connection
 from orchestrator.embedding.injection.links import SimulatedLinks
@@ -36,7 +35,7 @@ from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
-from orchestrator.embedding.virtual_time.pace import TimePacer
+from orchestrator.embedding.virtual_time.pace import ADVANCE_PATH, TimePacer
 from orchestrator.store.protocol import Changes, WatchFrame
 
 STREAMING_SUBRESOURCES = (*SESSION_SUBRESOURCES, "proxy")

@@ -19,8 +19,8 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.injection.injector import Faults
+from orchestrator.embedding.virtual_time.pace import ADVANCE_PATH
 
-ADVANCE_PATH = "/podium/v1/advance"
 FAULTS_PATH = "/podium/v1/faults"
 NEEDS_VIRTUAL_TIME_MESSAGE = (
     "this cluster needs virtual time for that; `podium test --virtual -- COMMAND` runs one that has it"

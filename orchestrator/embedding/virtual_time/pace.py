@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Collection, Hashable
 from dataclasses import dataclass, field
 
+ADVANCE_PATH = "/podium/v1/advance"
+"""The route by which a client advances the time itself."""
 MIN_STEP_SECONDS = 0.01
 MAX_STEP_SECONDS = 36.0
 STEP_SHARE = 0.1
