@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import os
+import re
 import signal
 import socket
 import struct
@@ -21,6 +22,7 @@ from orchestrator.testing.isolation.environment import isolate_environment
 
 CLONE_NEWNET = 0x40000000
 SIOCSIFFLAGS, SIOCSIFADDR, SIOCSIFNETMASK, IFF_UP = 0x8914, 0x8916, 0x891C, 0x1
+TCP_LISTEN = "0A"
 MAX_OUTPUT_BYTES = 1024 * 1024
 LAST_LINES = 20
 
@@ -55,9 +57,13 @@ def add_local_address(address: str) -> None:
 
 
 def is_listening(address: str, port: int) -> bool:
-    with socket.socket() as probe:
-        probe.settimeout(1)
-        return probe.connect_ex((address, port)) == 0
+    """Reads the kernel's tables, because a trial connection would put a TLS error into the operator's log."""
+    host = f"{int.from_bytes(socket.inet_aton(address), sys.byteorder):08X}"
+    for table in filter(os.path.exists, ("/proc/self/net/tcp", "/proc/self/net/tcp6")):
+        for _, local, _, state, *_ in map(str.split, Path(table).read_text().splitlines()):
+            if state == TCP_LISTEN and re.fullmatch(f"(0+|.*{host}):{port:04X}", local):
+                return True
+    return False
 
 
 def build_environment(kubeconfig: Path) -> dict[str, str]:
