@@ -9,6 +9,6 @@ In reading order: ``runtime`` (the interface), ``errors``, and the implementatio
 - ``process/`` (processes of this machine) with ``images/`` (built-in programs)
 - ``docker/`` (a Docker engine), ``cri/`` (containerd and CRI-O)
 
-Shared by the implementations: ``deadlines``, ``exec``, ``image_name``, ``image_user``, ``oom_log``, ``pod_cgroup``,
-``pulling``.
+Shared by the implementations: ``deadlines``, ``exec``, ``image_name``, ``image_user``, ``oom_group``, ``oom_log``,
+``pod_cgroup``, ``pulling``.
 """

@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.kubelet.runtime.docker.oom_group import find_container_cgroup
+from orchestrator.kubelet.runtime.oom_group import find_container_cgroup
 
 
 @pytest.mark.parametrize(

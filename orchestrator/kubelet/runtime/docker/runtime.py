@@ -36,7 +36,6 @@ from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 from orchestrator.kubelet.runtime.docker.localhost import open_localhost
 from orchestrator.kubelet.runtime.docker.logs.reader import ResponseCloser, fetch_cri_lines, read_log
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
-from orchestrator.kubelet.runtime.docker.oom_group import enable_group_kill
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resolv_conf import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
@@ -48,6 +47,7 @@ from orchestrator.kubelet.runtime.docker.tool import apply_fs_group, is_local_co
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
+from orchestrator.kubelet.runtime.oom_group import enable_group_kill
 from orchestrator.kubelet.runtime.oom_log import KILLED_EXIT_CODE, was_oom_killed
 from orchestrator.kubelet.runtime.process.proc_stats import machine_usage
 from orchestrator.kubelet.runtime.runtime import (
