@@ -19,6 +19,8 @@ class ObjectState(msgspec.Struct, frozen=True):
     fields: Fields
     unmasked: Fields = {}
     """The real values of the fields that masking has changed or dropped."""
+    setup_change: str = ""
+    """An object of the setup is recorded only once it is "changed" or "deleted"."""
 
     @property
     def has_owner(self) -> bool:

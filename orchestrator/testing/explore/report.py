@@ -37,15 +37,14 @@ class Trial:
         moment = f"step {self.outcome.step}" if self.outcome.step else "start"
         return f"{'upgrade' if self.plan is UPGRADE else moment}: {self.outcome.differences[0].text}"
 
-    def has_same_cause(self, other: Trial) -> bool:
-        """Whether related faults have led to the same main difference."""
-        mine, theirs = self.outcome.differences[0], other.outcome.differences[0]
-        kinds = {self.plan.kind, other.plan.kind}
-        if mine.key != theirs.key or (len(kinds) > 1 and not kinds <= INTERRUPTIONS):
-            return False
-        if kinds == {"omitted"}:
-            return False  # Each field needs its own correction.
-        return self.plan.target == other.plan.target or mine.is_note or mine.rank not in SYMPTOMS
+    @property
+    def cause(self) -> tuple[str, ...]:
+        """Is equal for related faults that have led to the same main difference."""
+        plan, main = self.plan, self.outcome.differences[0]
+        if plan.kind == "omitted":
+            return (plan.id,)  # Each field needs its own correction.
+        family = "interruption" if plan.kind in INTERRUPTIONS else plan.kind
+        return family, *main.key, plan.target if main.rank in SYMPTOMS and not main.is_note else ""
 
 
 @dataclass
@@ -156,13 +155,11 @@ class Report:
         return self.format_repeat("" if plan is NO_FAULT else plan.id)
 
     def _group_by_cause(self, verdict: Verdict) -> list[list[Trial]]:
-        groups: list[list[Trial]] = []
-        for trial in (trial for trial in self.trials if trial.verdict is verdict):
-            if group := next((group for group in groups if trial.has_same_cause(group[0])), None):
-                group.append(trial)
-            else:
-                groups.append([trial])
-        return groups
+        groups: dict[tuple[str, ...], list[Trial]] = {}
+        for trial in self.trials:
+            if trial.verdict is verdict:
+                groups.setdefault(trial.cause, []).append(trial)
+        return list(groups.values())
 
 
 def _skips_a_state(plan: Plan) -> bool:

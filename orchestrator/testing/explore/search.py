@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import time
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 
@@ -16,6 +16,7 @@ from orchestrator.testing.explore.oracles.reference import Reference, learn_refe
 from orchestrator.testing.explore.planning import build_plans, order_plans
 from orchestrator.testing.explore.plans import NO_FAULT, UPGRADE, Plan
 from orchestrator.testing.explore.playing.run import RunRequest
+from orchestrator.testing.explore.playing.silence import REACTION_SECONDS
 from orchestrator.testing.explore.pool import WorkerPool
 from orchestrator.testing.explore.records import Outcome, RunResult, Verdict, judge_differences
 from orchestrator.testing.explore.report import Report, Trial
@@ -52,6 +53,7 @@ class Search:
         self._only, self._jobs, self._budget = only, jobs, budget
         self._on_progress = on_progress
         self._pool = WorkerPool(scenario)
+        self._repetition_locks: dict[tuple[str, ...], asyncio.Lock] = defaultdict(asyncio.Lock)
         self._reference: Reference | None = None
 
     async def run(self) -> None:
@@ -133,26 +135,38 @@ class Search:
             self._on_progress(self.report)
 
     async def _try_plan(self, trial: Trial) -> None:
-        plan, patience = trial.plan, self._scenario.patience
-        reference = None if plan is UPGRADE else self._reference
-        first = await self._make_run(RunRequest(plan, patience, reference))
-        if plan is UPGRADE and first.outcome.verdict is Verdict.INCONCLUSIVE:
-            raise ExploreError(f"in the upgrade, {first.outcome.reason}")
-        is_confirmed = first.outcome.verdict is not Verdict.FAILED or self._is_known(Trial(plan, first.outcome))
-        trial.outcome, trial.cpu_seconds = first.outcome, first.cpu_seconds
-        if first.outcome.verdict is not Verdict.PASSED:
-            trial.run = first
-        if is_confirmed:
-            return
-        trial.outcome = Outcome(Verdict.INCONCLUSIVE, f"it failed only once: {first.outcome.differences[0].text}")
-        second = await self._make_run(RunRequest(plan, patience * (REPEAT_PATIENCES if reference else 1), reference))
-        trial.outcome = _judge_repetition(first.outcome, second, patience) or trial.outcome
-        trial.cpu_seconds += second.cpu_seconds
+        request = RunRequest(trial.plan, self._scenario.patience, None if trial.plan is UPGRADE else self._reference)
+        run = await self._make_run(request)
+        if trial.plan is UPGRADE and run.outcome.verdict is Verdict.INCONCLUSIVE:
+            raise ExploreError(f"in the upgrade, {run.outcome.reason}")
+        trial.outcome, trial.cpu_seconds = run.outcome, run.cpu_seconds
+        if trial.verdict is not Verdict.PASSED:
+            trial.run = run
+        if trial.verdict is Verdict.FAILED:
+            await self._confirm_failure(trial, request)
+
+    async def _confirm_failure(self, trial: Trial, request: RunRequest) -> None:
+        """With slower steps, a timer of the operator that fires during the next step is not blamed on the fault."""
+        failure, cause, main = trial.outcome, trial.cause, trial.outcome.differences[0]
+        trial.outcome = Outcome(
+            Verdict.INCONCLUSIVE, f"it failed, and the search ended before its repetition: {main.text}"
+        )
+        async with self._repetition_locks[cause]:  # One repetition may confirm several plans.
+            if self._is_known(Trial(trial.plan, failure)):
+                trial.outcome = failure
+                return
+            patience = request.patience * REPEAT_PATIENCES if request.reference else request.patience
+            run = await self._make_run(
+                RunRequest(trial.plan, patience, request.reference, step_seconds=REACTION_SECONDS)
+            )
+            unconfirmed = Outcome(Verdict.INCONCLUSIVE, f"it failed only once: {main.text}")
+            trial.outcome = _judge_repetition(failure, run, request.patience) or unconfirmed
+            trial.cpu_seconds += run.cpu_seconds
 
     def _is_known(self, trial: Trial) -> bool:
         """Whether another plan has already shown the same failure twice."""
         return any(
-            trial.has_same_cause(known) and _list_keys(trial.outcome) == _list_keys(known.outcome)
+            trial.cause == known.cause and _list_keys(trial.outcome) == _list_keys(known.outcome)
             for known, *_ in self.report.findings
         )
 

@@ -132,6 +132,17 @@ def run_operator():
                 traceback.print_exc()
 
 
+def run_cached_operator():
+    """A correct operator that reads the shop from its cache, and restores its ConfigMap."""
+    events, is_due = [], threading.Event()
+    watch(SHOPS, lambda event: (events.append(event), is_due.set()))
+    watch(CONFIG_MAPS, lambda _: is_due.set())
+    while is_due.wait():
+        is_due.clear()
+        if events and events[-1]["type"] != "DELETED":
+            reconcile_settings(events[-1]["object"])
+
+
 def delete_sample():
     call("DELETE", f"{SHOPS}/shop")
     for _ in range(20):
@@ -142,4 +153,9 @@ def delete_sample():
 
 
 if __name__ == "__main__":
-    (delete_sample if "delete" in BUGS else run_operator)()
+    if "delete" in BUGS:
+        delete_sample()
+    elif "cached" in BUGS:
+        run_cached_operator()
+    else:
+        run_operator()

@@ -114,3 +114,9 @@ def test_a_job_with_a_ttl_of_zero_causes_no_finding(tmp_path):
 def test_a_single_sample_shows_a_loop_and_a_stuck_finalizer(tmp_path, bug, headline):
     report = search(tmp_path, bug, steps=["create.yaml"], only=["omitted-*"])
     assert [finding[0].headline for finding in report.findings] == [headline]
+
+
+@pytest.mark.prove
+def test_restoring_objects_until_the_deletion_of_their_owner_arrives_is_no_hot_loop(tmp_path):
+    report = search(tmp_path, "cached", steps=["create.yaml"], only=["slow-*"])
+    assert report.format_text() == "6 passed, 0 failed (0 findings), 0 not triggered, 0 inconclusive"

@@ -18,7 +18,7 @@ from orchestrator.testing.explore.scenario import ExploreError, Step
 
 
 def build_run(*objects, lifecycle=(), **fields):
-    created = [(title, Lifecycle.CREATED) for title, _ in objects]
+    created = [(title, Lifecycle.CREATED) for title, *_ in objects]
     states = [ObjectState(*obj) for obj in objects]
     return RunResult([StepRecord(), StepRecord(states, [*created, *lifecycle], {"pods."})], **fields)
 
@@ -265,3 +265,17 @@ def test_only_fields_without_requirement_and_default_are_omitted():
     expected = [(("free",), True), (("free", "c"), False), (("ports", 0, "name"), True)]
     assert [(field.path[1:], field.is_declared) for field in fields] == expected
     assert (omit_field(step, fields[2]).objects[0]["spec"]["ports"], sample["spec"]["ports"]) == ([{}], [{"name": "b"}])
+
+
+def test_a_needless_creation_during_a_deletion_is_noted_and_not_expected():
+    good, run = (build_history({"shop": {}, "map": {}}, {}) for _ in range(2))
+    good.steps[2].lifecycle = [("map/a", Lifecycle.CREATED)]
+    reference = learn_reference([good] * 2)
+    assert baseline.list_notes(good, reference) == ["the operator creates map/a again while step 2 removes it"]
+    assert not any(list_lacking_events(reference, run.steps))
+
+
+def test_an_untouched_object_of_the_setup_is_not_called_missing():
+    changed = build_run(("deployment/web", {"spec.replicas": "0"}, {}, "changed"))
+    assert list_texts([changed] * 2, build_run()) == ["deployment/web is not changed"]
+    assert list_texts([build_run()] * 2, changed) == ["deployment/web is changed, but not in the good runs"]

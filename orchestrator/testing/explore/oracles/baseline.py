@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from itertools import pairwise
 
 from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.oracles.crashes import find_logged_crashes
 from orchestrator.testing.explore.oracles.masking import is_bookkeeping
 from orchestrator.testing.explore.oracles.reference import Reference
-from orchestrator.testing.explore.records import Difference, Rank, RunResult, StepRecord
+from orchestrator.testing.explore.records import Difference, Lifecycle, Rank, RunResult, StepRecord
 
 BUILT_IN_FINALIZERS = ("kubernetes.io/", "foregroundDeletion", "orphan")
 
@@ -36,7 +37,7 @@ def list_stuck_deletions(record: StepRecord) -> Iterator[Difference]:
 
 
 def list_notes(run: RunResult, reference: Reference) -> list[str]:
-    notes = [*_list_errors(run), *_list_leftovers(reference)]
+    notes = [*_list_errors(run), *_list_leftovers(reference), *_list_revived_objects(reference)]
     for step, record in enumerate(run.steps):
         notes += (f"in step {step}, {difference.text}" for difference in list_stuck_deletions(record))
     if not _has_done_work(run):
@@ -56,6 +57,14 @@ def _list_errors(run: RunResult) -> list[str]:
         *(f"no RBAC rule lets the operator {permission}" for permission in sorted(run.dispensable_permissions)),
         *(f"the operator logs: {text}" for text in find_logged_crashes(run.output).values()),
     ]
+
+
+def _list_revived_objects(reference: Reference) -> Iterator[str]:
+    for step, (before, after) in enumerate(pairwise(reference.steps), 1):
+        removed = (before.objects.keys() - after.objects.keys()) & reference.made_by_operator
+        for (title, change), count in after.counts:
+            if title in removed and change is Lifecycle.CREATED and count.least:
+                yield f"the operator creates {title} again while step {step} removes it"
 
 
 def _list_leftovers(reference: Reference) -> Iterator[str]:

@@ -49,7 +49,9 @@ def list_lacking_events(reference: Reference, records: Sequence[StepRecord]) -> 
         title, change = event
         if change is Lifecycle.DELETED and after[title]:
             needed = min(expected.least, before[title])
-        elif change is Lifecycle.CREATED and not after[title] and title in reference.made_by_operator:
+        elif (
+            change is Lifecycle.CREATED and not (before[title] or after[title]) and title in reference.made_by_operator
+        ):
             needed = min(expected.least, 1)
         else:
             continue

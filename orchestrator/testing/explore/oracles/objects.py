@@ -24,6 +24,8 @@ def compare_objects(reference: Reference, step: int, found: Objects) -> Iterator
                 yield Difference(rank_field(path, value, wanted), state.title, path, text)
         else:
             problem = MISSING if title in expected else EXTRA
+            if change := state.setup_change:
+                problem = f"is not {change}" if title in expected else f"is {change}, but not in the good runs"
             yield Difference(Rank.OBJECT, state.title, problem, f"{title} {problem}")
     yield from check_equalities(reference.steps[step].relations, found)
 

@@ -82,7 +82,9 @@ class Reference(msgspec.Struct):
             return state
         fields = {self.generalize(path): self.generalize(value) for path, value in state.fields.items()}
         real = {self.generalize(path): value for path, value in (state.fields | state.unmasked).items()}
-        return ObjectState(self.generalize(state.title), fields, dict(real.items() - fields.items()))
+        return ObjectState(
+            self.generalize(state.title), fields, dict(real.items() - fields.items()), state.setup_change
+        )
 
     def _list_constant_fields(self, state: ObjectState) -> list[tuple[str, str]]:
         return sorted((path, value) for path, value in state.fields.items() if (state.title, path) not in self.varying)
@@ -158,7 +160,7 @@ def _learn_expectation(reference: Reference, runs: Sequence[RunResult], number: 
     in_step = [reference.count_events([run.steps[number]]) for run in runs]
     in_total = [reference.count_events(run.steps[: number + 1]) for run in runs]
     ranges = []
-    for event in set().union(*in_total):
+    for event in sorted(set().union(*in_total)):
         counts, totals = [run[event] for run in in_step], [run[event] for run in in_total]
         ranges.append((event, CountRange(min(counts), max(counts), min(totals), max(totals))))
     longest_pause = max(run.steps[number].longest_pause for run in runs)

@@ -62,10 +62,14 @@ async def _restart_with_old_list(player: Player, fault: OldList) -> None:
 async def _end_stale_period(player: Player, counter: str) -> None:
     """Deliver the held events once the operator has reacted. The cluster's ``counter`` shows whether the fault hit."""
     cluster, deadline = player.testbed.cluster, time.monotonic() + MAX_STALE_SECONDS
+
+    def has_reacted() -> bool:
+        # No hot loop: until it sees the deletion of an owner, a correct operator restores each collected object.
+        player.journal.write_times.clear()
+        return player.silence.since_change >= REACTION_SECONDS or time.monotonic() > deadline
+
     try:
-        await player.supervisor.wait_until(
-            lambda: player.silence.since_change >= REACTION_SECONDS or time.monotonic() > deadline
-        )
+        await player.supervisor.wait_until(has_reacted)
     except StepFailed as failure:
         raise NotApplicable(f"the step does not wait for a slow operator: {failure}") from failure
     finally:

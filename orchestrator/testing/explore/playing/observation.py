@@ -7,6 +7,8 @@ import time
 from collections import Counter, defaultdict
 from urllib.parse import unquote
 
+from msgspec.structs import replace
+
 from actors import Actor
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.keys import split_key
@@ -222,9 +224,14 @@ class Journal:
     def _mask_change(self, key: str) -> ObjectState | None:
         """None if the object is as it was before the operator's start."""
         if key not in self.objects:
-            return ObjectState(self.masker.format_title(self._originals[key]), {"deleted": "true"})
+            return ObjectState(
+                self.masker.format_title(self._originals[key]), {"deleted": "true"}, setup_change="deleted"
+            )
         state, original = self.masker.mask_object(self.objects[key], self._ignore), self._originals.get(key)
-        return None if original and state.fields == self.masker.mask_object(original, self._ignore).fields else state
+        if original is None:
+            return state
+        is_unchanged = state.fields == self.masker.mask_object(original, self._ignore).fields
+        return None if is_unchanged else replace(state, setup_change="changed")
 
     def _is_compared(self, key: str, obj: Object) -> bool:
         (group, plural, _, _), title = split_key(key), self.masker.format_title(obj)

@@ -39,13 +39,13 @@ class Player:
     silence: Silence
     supervisor: Supervisor
 
-    def __init__(self, scenario: Scenario, testbed: Testbed, reference: Reference | None) -> None:
+    def __init__(self, scenario: Scenario, testbed: Testbed, reference: Reference | None, step_seconds: float) -> None:
         self.scenario, self.testbed = scenario, testbed
         self.result = RunResult()
         self.journal = Journal(self.result, scenario)
         self.outcome_so_far = Outcome(Verdict.PASSED)
         """The notes of the first step that had any."""
-        self._reference = reference
+        self._reference, self._step_seconds = reference, step_seconds
 
     @property
     def reference(self) -> Reference:
@@ -82,7 +82,7 @@ class Player:
     async def play_steps(self, last_step: int, *, is_stale: bool = False) -> None:
         while self.journal.step < last_step:
             await self.begin_step()
-            await self.finish_step(BRIEF_SECONDS, is_stale=is_stale)
+            await self.finish_step(self._step_seconds, is_stale=is_stale)
 
     async def miss_steps(self, last_step: int) -> None:
         """Play steps while the operator is stopped, and start it again. Raises ``NotApplicable``."""

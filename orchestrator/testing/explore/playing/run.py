@@ -29,13 +29,15 @@ class RunRequest(msgspec.Struct, frozen=True):
     reference: Reference | None = None
     revision_offset: int = 0
     """Extra revisions before the start, so that the good runs differ in whatever derives from resource versions."""
+    step_seconds: float = BRIEF_SECONDS
+    """The silence that ends a step without a fault, if its objects are as expected."""
 
 
 class Run:
     def __init__(self, scenario: Scenario, request: RunRequest, folder: Path) -> None:
         self._scenario = msgspec.structs.replace(scenario, patience=request.patience)
         self._request, self._plan = request, request.plan
-        self._player = Player(self._scenario, Testbed(scenario, folder), request.reference)
+        self._player = Player(self._scenario, Testbed(scenario, folder), request.reference, request.step_seconds)
 
     async def play(self) -> RunResult:
         """The cluster and the processes are left running: they end with the process of the run."""
