@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -114,6 +114,9 @@ oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and t
 oracle-sequences: $(DEV) ## compare sequences of writes with a real kube-apiserver: KUBE_APISERVER=path ETCD=path SEED=N SEQUENCES=N VERSION=1.N
 	@$(BIN)/python -m tests.oracle.sequences.compare .cache/sequences-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --sequences $(or $(SEQUENCES),1000) --version "$(VERSION)"
 
+oracle-validation: $(DEV) ## compare the validation of every field with a kube-apiserver, which Go builds: VERSION=1.N.N ETCD=path
+	@$(BIN)/python -m tests.oracle.validation.compare --record $(VERSION) --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
+
 oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
 	@$(BIN)/python -m tests.oracle.access.compare --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
 
@@ -128,8 +131,9 @@ differential-compare: $(DEV) ## play new scenarios on a real control plane and o
 
 ##@ Generated files
 
-kubernetes: $(DEV) ## regenerate the data of Kubernetes, or adopt a release and print the work list: VERSION=1.N.N; needs Go
+kubernetes: $(DEV) ## regenerate the data of Kubernetes, or adopt a release and print the work list: VERSION=1.N.N; needs Go and etcd
 	@$(BIN)/python -m tools.kubernetes $(VERSION) $(ARGS)
+	@$(if $(VERSION),$(MAKE) --no-print-directory oracle-validation ARGS=)
 
 PROTOC := $(VENV)/protoc
 CRI := orchestrator/kubelet/runtime/cri/api.proto orchestrator/kubelet/devices/api.proto \

@@ -14,7 +14,9 @@ In reading order:
 - ``features/``: emulated versions, feature gates and optional APIs, and how they change those rules
 - ``groups/``: the rules of each API group; ``pod/``: those of pod specs, which many kinds contain
 - ``releases/``: the rules that the newest release of Kubernetes has changed
-- ``table_cells``, ``kind_warnings``, ``status_conditions``, ``value_validation``: parts that several kinds share
+- ``table_cells``, ``kind_warnings``, ``status_conditions``, ``value_validation``, ``pem_validation``: parts that the
+  rules of several kinds share
+- ``access_reviews``: the rules of the reviews of authorization, which are not stored
 - ``codec/``: request and response bodies in JSON, YAML and protobuf, decoded as Go does it
 - ``files/``: manifests and settings files as users write them, with errors by line and cause
 - ``cel/``: the language of validation rules and of admission

@@ -6,6 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator
 
+from orchestrator.api.value_validation import validate_unique
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -46,6 +47,14 @@ def validate_conditions(new: Object, old: Object) -> list[FieldError]:
         if to_comparable(condition) not in stored_conditions:
             errors.extend(_validate_condition(condition, path))
     return errors
+
+
+def validate_all_conditions(holder: Object, path: Path) -> Iterator[FieldError]:
+    """Validate the field ``conditions`` of ``holder``, without regard to a stored object."""
+    conditions, path = holder.get("conditions") or (), path.child("conditions")
+    yield from validate_unique(path, [condition.get("type") or "" for condition in conditions])
+    for position, condition in enumerate(conditions):
+        yield from _validate_condition(condition, path.index(position))
 
 
 def _validate_condition(condition: Object, path: Path) -> Iterator[FieldError]:

@@ -246,11 +246,11 @@ def validate_label_selector(selector: Object | None, path: Path) -> list[FieldEr
         errors.extend(invalid(labels, key, text) for text in check_label_key(key))
         errors.extend(invalid(labels, value, text) for text in check_label_value(value))
     for position, expression in enumerate(selector.get("matchExpressions") or ()):
-        _validate_expression(expression, path.child("matchExpressions").index(position), errors)
+        validate_selector_expression(expression, path.child("matchExpressions").index(position), errors)
     return errors
 
 
-def _validate_expression(expression: Object, path: Path, errors: list[FieldError]) -> None:
+def validate_selector_expression(expression: Object, path: Path, errors: list[FieldError]) -> None:
     operator, values = expression.get("operator"), expression.get("values") or []
     if operator in ("In", "NotIn"):
         if not values:

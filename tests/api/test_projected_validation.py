@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from orchestrator.api.pod.projected_validation import validate_projected
+from orchestrator.api.pod.volumes.projected import validate_projected
 from orchestrator.apimachinery.field import Path
 
 NAME_FILE = {"path": "name", "fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.name"}}

@@ -29,11 +29,11 @@ def service_errors(**spec: Any) -> list[str]:
             {"type": "NodePort", "clusterIP": "None"},
             "spec.clusterIPs[0]: Invalid value: \"None\": may not be set to 'None' for NodePort services",
         ),
-        ({"loadBalancerSourceRanges": ["10.0.0.0/8"]}, f"spec.loadBalancerSourceRanges: Forbidden: {ONLY_BALANCED}"),
+        ({"loadBalancerSourceRanges": ["10.0.0.0/8"]}, f"spec.LoadBalancerSourceRanges: Forbidden: {ONLY_BALANCED}"),
         ({"loadBalancerClass": "a.b/c"}, f"spec.loadBalancerClass: Forbidden: {ONLY_BALANCED}"),
         (
             {"type": "LoadBalancer", "loadBalancerSourceRanges": [" 10.0.0.0/8", "10.0.0.1"]},
-            'spec.loadBalancerSourceRanges[1]: Invalid value: "10.0.0.1": '
+            'spec.LoadBalancerSourceRanges[1]: Invalid value: "10.0.0.1": '
             "must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)",
         ),
         (

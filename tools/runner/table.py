@@ -210,5 +210,6 @@ STEPS = [
     Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 20"),
     Step("kill-machines", "full", "python -m tests.actors.machines --seconds 120", serial=True),
     Step("access", "full", "python -m tests.oracle.access.compare"),
+    Step("validation", "full", "python -m tests.oracle.validation.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
 ]

@@ -41,6 +41,8 @@ _OMITTED: Final = _Omitted()
 
 def drops_empty(field: Field) -> bool:
     """Whether Go leaves out an empty value of this field when it writes the object."""
+    if field.name == "policies" and field.type.go_name == "[]v2.HPAScalingPolicy":
+        return False  # An absent list gets a default, but an empty list is invalid.
     return field.omit_empty and not field.pointer and field.type.kind in EMPTIES and not field.type.structural
 
 

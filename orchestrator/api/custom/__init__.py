@@ -14,6 +14,7 @@ Called by ``apiserver``. In reading order:
 - ``printing``: table columns
 - ``schema_validation``, ``rule_validation``: validation of the schemas in a definition, and of their rules
 - ``structural_validation``, ``topology``: the parts of ``schema_validation`` for structure, and for list and map types
+- ``default_validation``: the part of ``schema_validation`` for defaults
 - ``definition_validation``: validation of everything else in a definition
 - ``schema_warnings``: warnings for schema settings that have no effect
 

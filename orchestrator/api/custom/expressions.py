@@ -50,7 +50,18 @@ class CelValidator:
             from orchestrator.api.custom.rules import RuleTree
 
             self._rules = RuleTree(self._schema, self._schema, root=True)
-        return _ValidationRun(self._rules, new, old).collect_errors()
+        return _ValidationRun(self._rules, new, old).collect_errors(Path())
+
+
+def validate_default_by_rules(schema: Object, path: Path) -> list[FieldError]:
+    """The rules that the default of a schema violates, as an unchanged value or as a new value."""
+    from orchestrator.api.custom.rules import RuleTree
+
+    rules = RuleTree(schema, schema, root=bool(schema.get("x-kubernetes-embedded-resource")))
+    default = schema["default"]
+    return _ValidationRun(rules, default, None).collect_errors(path) or _ValidationRun(
+        rules, default, default
+    ).collect_errors(path)
 
 
 class _OutOfBudget(Exception):
@@ -67,11 +78,11 @@ class _ValidationRun:
         self._compared: dict[tuple[int, int], bool] = {}
         """Cached results of equality comparisons, keyed by the ``id`` of both values."""
 
-    def collect_errors(self) -> list[FieldError]:
+    def collect_errors(self, path: Path) -> list[FieldError]:
         """Evaluates the rules and returns their errors."""
         rules, new, old = self._inputs
         try:
-            self._validate_value(rules, new, old, Path(), (new, old))
+            self._validate_value(rules, new, old, path, (new, old))
         except _OutOfBudget:
             pass
         return self._errors[:MAX_ERRORS]

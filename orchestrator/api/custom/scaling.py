@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, invalid
 from orchestrator.apimachinery.patch.strategic_patch import format_go_value
@@ -35,6 +36,16 @@ def validate_scale_fields(scale: Object, new: Object, old: Object | None) -> Ite
             yield invalid(path, value, "should be a non-negative integer")
         elif value > MAX_REPLICAS:
             yield invalid(path, value, f"should be less than or equal to {MAX_REPLICAS}")
+    if path := scale.get("labelSelectorPath"):
+        value, unreached = resolved = _resolve_path(new, path)
+        if value is not None and (unreached or not isinstance(value, str)) and resolved != _resolve_path(old, path):
+            yield from ratchet(
+                [
+                    _build_accessor_error(
+                        path, unreached or path, value, "map[string]interface{}" if unreached else "string"
+                    )
+                ]
+            )
 
 
 def _resolve_path(value: Any, path: str) -> tuple[Any, str]:

@@ -8,11 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from orchestrator.api.custom.default_validation import validate_default_contents
 from orchestrator.api.custom.normalizing import EMBEDDED, PRESERVE_UNKNOWN_FIELDS
 from orchestrator.api.custom.rule_fields import COST_ADVICE, has_rules
 from orchestrator.api.custom.structural_validation import iter_field_schemas, iter_junctor_schemas, validate_structure
 from orchestrator.api.custom.topology import validate_list_and_map_types
 from orchestrator.api.custom.value_validation import validate_unique_lists, validate_value
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import ErrorType, FieldError, Path, forbidden, invalid, not_supported
 
@@ -24,6 +26,18 @@ _WITH_STATUS = (
     "XValidations"
 )
 """The keywords that the root may have beside a status subresource, as the error message spells them."""
+_OPTIONAL_KEYWORDS = (
+    "$ref",
+    "additionalItems",
+    "additionalProperties",
+    "default",
+    "maxProperties",
+    "minProperties",
+    "not",
+    "x-kubernetes-list-type",
+    "x-kubernetes-map-type",
+)
+"""The keywords outside ``_WITH_STATUS`` that count as set even with an empty value."""
 MAX_DEPTH = 64
 """Deeper schemas are refused. Upstream limits the depth only by the size of a request."""
 
@@ -41,11 +55,11 @@ def validate_schema(schema: Object, path: Path) -> list[FieldError]:
         errors += (*_validate_keywords(node, place), *validate_list_and_map_types(node, place))
     if not errors and any(node.get("$schema") for node, _, _ in nodes):
         errors.append(invalid(path, "", "OpenAPIV3Schema 'schema' is not supported"))
-    if errors or not has_rules(schema):
-        return errors
-    from orchestrator.api.custom.rule_validation import validate_schema_rules
+    if not errors and has_rules(schema):
+        from orchestrator.api.custom.rule_validation import validate_schema_rules
 
-    return validate_schema_rules(schema, path)
+        errors = validate_schema_rules(schema, path)
+    return errors or ratchet(validate_default_contents(schema, path))
 
 
 def validate_status_root(schema: Object, path: Path) -> list[FieldError]:
@@ -57,7 +71,8 @@ def validate_status_root(schema: Object, path: Path) -> list[FieldError]:
     }
     others = {name: value for name, value in schema.items() if value and name not in allowed}
     text = f"only [{_WITH_STATUS}] fields are allowed at the root of the schema if the status subresource is enabled"
-    return [invalid(path, others, text)] if others else []
+    zeros = {name: schema[name] for name in _OPTIONAL_KEYWORDS if schema.get(name) is not None}
+    return [invalid(path, others, text)] if others else ratchet([invalid(path, zeros, text)] if zeros else [])
 
 
 def _walk_schema(schema: Object, path: Path, depth: int) -> Iterator[tuple[Object, Path, int]]:
@@ -107,6 +122,9 @@ def _validate_keywords(schema: Object, path: Path) -> Iterator[FieldError]:
         yield forbidden(path.child("type"), "type cannot be set to null, use nullable as an alternative")
     for name in _find_unsupported_keywords(schema):
         yield forbidden(path.child(name), f"{name} is not supported")
+    for name in ("$ref", "additionalItems"):
+        if schema.get(name) in ("", False, {}):
+            yield from ratchet([forbidden(path.child(name), f"{name} is not supported")])
     if _has_tuple_items(schema):
         yield forbidden(path.child("items"), "items must be a schema object and not an array")
     if schema.get("uniqueItems"):

@@ -8,16 +8,21 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
+from copy import deepcopy
 from functools import lru_cache
 from itertools import islice
 from typing import Any
 
+from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.custom.formats import get_format_check
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import ErrorType as Fault
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, invalid, not_supported, required
-from orchestrator.apimachinery.names import check_dns_1035_label
+from orchestrator.apimachinery.meta import validate_object_meta
+from orchestrator.apimachinery.names import check_dns_1035_label, check_path_segment
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.work_budget import charge_work
 
@@ -128,6 +133,20 @@ def _validate_enum(value: Any, schema: Object, path: Path) -> Iterator[FieldErro
         yield not_supported(path, value, [option if isinstance(option, str) else json.dumps(option) for option in enum])
 
 
+def validate_embedded_metadata(metadata: Any, path: Path) -> Iterator[FieldError]:
+    """Validate the metadata of an embedded resource, which needs no name."""
+    if not metadata or not isinstance(metadata, dict):
+        return
+    decoded = check_and_prune(
+        deepcopy(metadata), load_schema().get_named_type("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta")
+    )
+    if decoded.errors:
+        yield invalid(path, metadata, decoded.errors[0])
+    else:
+        named = decoded.obj | {"name": decoded.obj.get("name") or "unnamed"}
+        yield from validate_object_meta(named, bool(named.get("namespace")), path, check_path_segment)
+
+
 def _validate_embedded_resource(value: Object, path: Path) -> Iterator[FieldError]:
     """The errors in the ``apiVersion`` and ``kind`` of an embedded resource."""
     for name in ("apiVersion", "kind"):
@@ -147,6 +166,8 @@ def _validate_embedded_resource(value: Object, path: Path) -> Iterator[FieldErro
 def _validate_object(value: Object, schema: Object, path: Path, old: Any) -> Iterator[FieldError]:
     if schema.get("x-kubernetes-embedded-resource"):
         yield from _validate_embedded_resource(value, path)
+        if not isinstance(old, dict) or old.get("metadata") != value.get("metadata"):
+            yield from ratchet(validate_embedded_metadata(value.get("metadata"), path.child("metadata")))
     for name in schema.get("required", ()):
         if name not in value:
             yield required(path.child(name))
@@ -230,6 +251,9 @@ def _find_duplicate_items(value: list[Any], schema: Object, path: Path) -> Itera
             identity = item
         elif kind == "map" and isinstance(item, dict):
             identity = {key: item[key] for key in keys if key in item}
+        elif kind == "map" and item is not None:
+            yield invalid(path.index(position), item, "must be an object for an array of list-type map")
+            return
         else:
             continue
         text = json.dumps(identity, sort_keys=True)

@@ -20,9 +20,11 @@ from orchestrator.api.groups.admission_rules import (
     validate_admission_rule,
     validate_match_conditions,
 )
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.status_conditions import validate_conditions
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import UNSET, format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_required_format
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -51,7 +53,7 @@ MAX_ANNOTATION_BYTES = 5 * 1024
 """The maximum length of an audit annotation's expression."""
 FAILURE_POLICIES = ("Fail", "Ignore")
 MATCH_POLICIES = ("Equivalent", "Exact")
-REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized")
+REASONS = ("Forbidden", "Invalid", "RequestEntityTooLarge")
 ACTIONS = ("Audit", "Deny", "Warn")
 PATCHES = {"ApplyConfiguration": ("applyConfiguration", CONFIGURATION), "JSONPatch": ("jsonPatch", PATCH)}
 """For each ``patchType`` the field of a mutation that holds the expression, and the type of its result."""
@@ -200,7 +202,8 @@ def _validate_policy_validation(validation: Object, path: Path, scope: PolicySco
     elif message and any(character in message.strip() for character in "\r\n"):
         yield invalid(path.child("message"), message, "message must not contain line breaks")
     if validation.get("reason") is not None and validation["reason"] not in REASONS:
-        yield not_supported(path.child("reason"), validation["reason"], REASONS)
+        errors = [not_supported(path.child("reason"), validation["reason"], REASONS)]
+        yield from ratchet(errors) if validation["reason"] == "Unauthorized" else errors
 
 
 def _validate_audit_annotations(policy: str, annotations: list[Object], scope: PolicyScope) -> Iterator[FieldError]:
@@ -286,11 +289,11 @@ def _validate_param_ref(reference: Object, path: Path) -> Iterator[FieldError]:
     if name and selector is not None:
         yield forbidden(path.child("name"), "name and selector are mutually exclusive")
         yield forbidden(path.child("selector"), "name and selector are mutually exclusive")
-    elif name:
+    if name:
         yield from (invalid(path.child("name"), name, text) for text in check_path_segment(name))
-    elif selector is not None:
+    if selector is not None:
         yield from validate_label_selector(selector, path.child("selector"))
-    else:
+    elif not name:
         yield required(path, "one of name or selector must be specified")
     action = reference.get("parameterNotFoundAction")
     if not action:
@@ -342,6 +345,29 @@ def _build_binding_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), spec.get("policyName") or "", text, format_object_age(obj, now)]
 
 
+def _validate_type_checking(policy: Object) -> Iterator[FieldError]:
+    checking = (policy.get("status") or {}).get("typeChecking") or {}
+    for position, warning in enumerate(checking.get("expressionWarnings") or ()):
+        path = Path("status", "typeChecking", "expressionWarnings").index(position)
+        if not warning.get("warning"):
+            yield required(path.child("warning"))
+        yield from validate_required_format(
+            path.child("fieldRef"), (warning.get("fieldRef") or "").strip(), _check_json_path
+        )
+
+
+def _check_json_path(text: str) -> list[str]:
+    from orchestrator.apimachinery import jsonpath
+
+    if text.lstrip(".").startswith("/"):
+        return ["invalid JSONPath: unrecognized character '/'"]
+    try:
+        jsonpath.find(f".{text.removeprefix('.')}", {})
+    except jsonpath.PathError as error:
+        return [f"invalid JSONPath: {error}"]
+    return []
+
+
 def _build_policy_rules(
     kind: str, key: str, column: str, check: Callable[[Object], list[FieldError]], *, has_status: bool
 ) -> Rules:
@@ -355,7 +381,7 @@ def _build_policy_rules(
         default=_set_policy_defaults,
         check=check,
         check_new=forbid_static_name,
-        check_status=validate_conditions,
+        check_status=lambda new, old: validate_conditions(new, old) + ratchet(_validate_type_checking(new)),
         columns=parse_columns("Name", column, "ParamKind", "Age"),
         row=_make_policy_row_builder(key),
     )

@@ -15,8 +15,10 @@ from orchestrator.api.groups.admission_rules import (
     validate_admission_rule,
     validate_match_conditions,
 )
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_format
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -27,7 +29,7 @@ from orchestrator.apimachinery.field import (
     not_supported,
     required,
 )
-from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 from orchestrator.apimachinery.selectors import validate_label_selector
 
 WEBHOOK_PORT = 443
@@ -119,6 +121,8 @@ def _validate_review_versions(versions: list[str], path: Path) -> Iterator[Field
     for position, version, is_repeat in enumerate_repeats(versions):
         if is_repeat:
             yield invalid(path.index(position), version, "duplicate version")
+        else:
+            yield from ratchet(validate_format(path.index(position), version, check_dns_1035_label))
 
 
 def validate_client_config(config: Object, path: Path) -> Iterator[FieldError]:
@@ -152,9 +156,11 @@ def _validate_webhook_url(url: str, path: Path) -> Iterator[FieldError]:
 
 
 def _validate_service_reference(service: Object, path: Path) -> Iterator[FieldError]:
-    for name in ("name", "namespace"):
-        if not service.get(name):
-            yield required(path.child(name))
+    for name, reported_name in (("namespace", "name"), ("name", "namespace")):
+        if not service.get(name):  # Kubernetes swaps the two paths, so the message names the missing field.
+            yield required(
+                path.child(reported_name), f"the service's {name} is missing" if service.get(reported_name) else ""
+            )
     port = service.get("port")
     if port is not None and not 1 <= port <= 65535:
         yield invalid(path.child("port"), port, "port is not valid: must be between 1 and 65535, inclusive")

@@ -14,14 +14,17 @@ from orchestrator.api.custom.definition_validation import (
 )
 from orchestrator.api.custom.schema_validation import is_cost_error, validate_schema, validate_status_root
 from orchestrator.api.custom.schema_warnings import warn_ineffective_settings
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import name_of, parse_columns
+from orchestrator.api.value_validation import validate_formats
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required, validate_immutable
 from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 from orchestrator.apimachinery.tables import Column
 
 _SPEC = Path("spec")
+_NAME_KEYS = ("plural", "singular", "kind", "listKind")
 _SHARED_SCHEMA_PATH = _SPEC.child("validation", "openAPIV3Schema")
 
 
@@ -81,23 +84,8 @@ def _validate_crd(obj: Object) -> list[FieldError]:
         errors.append(required(_SPEC.child("scope")))
     elif spec["scope"] not in ("Cluster", "Namespaced"):
         errors.append(not_supported(_SPEC.child("scope"), spec["scope"], ("Cluster", "Namespaced")))
-    for key in ("plural", "singular", "kind", "listKind"):
-        name = names.get(key) or ""
-        if not name:
-            errors.append(required(_SPEC.child("names", key)))
-        else:
-            mixed = "may have mixed case, but should otherwise match: " if key in ("kind", "listKind") else ""
-            text = name.lower() if mixed else name
-            errors.extend(
-                invalid(_SPEC.child("names", key), name, mixed + message) for message in check_dns_1035_label(text)
-            )
-    for key in ("shortNames", "categories"):
-        for position, name in enumerate(names.get(key) or ()):
-            name_path = _SPEC.child("names", key).index(position)
-            errors.extend(invalid(name_path, name, message) for message in check_dns_1035_label(name))
-    if names.get("kind") and names["kind"] == names.get("listKind"):
-        text = "kind and listKind may not be the same"
-        errors.append(invalid(_SPEC.child("names", "listKind"), names["listKind"], text))
+    errors.extend(required(_SPEC.child("names", key)) for key in _NAME_KEYS if not names.get(key))
+    errors.extend(_validate_names(names, _SPEC.child("names")))
     errors.extend(_validate_versions(spec.get("versions") or []))
     if spec.get("conversion") is not None:
         errors.extend(validate_conversion(spec["conversion"], _SPEC.child("conversion")))
@@ -108,6 +96,30 @@ def _validate_crd(obj: Object) -> list[FieldError]:
             text = "must be None if spec.preserveUnknownFields is true"
             errors.append(invalid(_SPEC.child("conversion", "strategy"), strategy, text))
     return errors
+
+
+def _validate_names(names: Object, path: Path) -> Iterator[FieldError]:
+    for key in _NAME_KEYS:
+        if name := names.get(key):
+            mixed = "may have mixed case, but should otherwise match: " if key in ("kind", "listKind") else ""
+            messages = check_dns_1035_label(name.lower() if mixed else name)
+            yield from (invalid(path.child(key), name, mixed + message) for message in messages)
+    for key in ("shortNames", "categories"):
+        yield from validate_formats(path.child(key), names.get(key), check_dns_1035_label)
+    if names.get("kind") and names["kind"] == names.get("listKind"):
+        yield invalid(path.child("listKind"), names["listKind"], "kind and listKind may not be the same")
+
+
+def _validate_crd_status(new: Object, old: Object) -> list[FieldError]:
+    return ratchet(
+        _validate_names((new.get("status") or {}).get("acceptedNames") or {}, Path("status", "acceptedNames"))
+    )
+
+
+def _default_stored_versions(new: Object, old: Object) -> None:
+    status = new.get("status") or {}
+    if not status.get("storedVersions"):
+        new["status"] = status | {"storedVersions": [_find_storage_version(new)]}
 
 
 def _validate_new_crd(obj: Object) -> list[FieldError]:
@@ -271,6 +283,8 @@ RULES = (
         check=_validate_crd,
         check_new=_validate_new_crd,
         check_update=_validate_crd_update,
+        check_status=_validate_crd_status,
+        on_status_update=_default_stored_versions,
         columns=(
             *parse_columns("Name", "Scope", "Versions"),
             Column("Created At", "date"),

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import base64
+from collections.abc import Iterator
 from typing import Any
 
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.schema import Schema
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_choice
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required
 from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
@@ -159,6 +162,12 @@ def _format_availability(obj: Object) -> str:
     return "Unknown"
 
 
+def _validate_condition_statuses(obj: Object) -> Iterator[FieldError]:
+    for position, condition in enumerate((obj.get("status") or {}).get("conditions") or ()):
+        path = Path("status", "conditions").index(position).child("status")
+        yield from validate_choice(path, condition.get("status") or "", ("True", "False", "Unknown"))
+
+
 RULES = (
     Rules(
         group=GROUP,
@@ -170,6 +179,7 @@ RULES = (
         unconditional_update=False,
         default=_set_api_service_defaults,
         check=_validate_api_service,
+        check_status=lambda new, _old: ratchet(_validate_condition_statuses(new)),
         columns=parse_columns("Name", "Service", "Available", "Age"),
         row=_build_api_service_row,
     ),

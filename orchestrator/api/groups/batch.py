@@ -15,6 +15,7 @@ from orchestrator.api.groups.workload_rules import WorkloadRules, inherit_templa
 from orchestrator.api.groups.workload_validation import is_invalid_selector, validate_non_negative
 from orchestrator.api.pod.defaults import default_template
 from orchestrator.api.pod.validation import MAX_INT32, validate_template
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import setdefault, spec_changed
 from orchestrator.api.table_cells import (
     NONE,
@@ -39,7 +40,7 @@ from orchestrator.apimachinery.field import (
     validate_immutable,
 )
 from orchestrator.apimachinery.limits import is_decimal
-from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 from orchestrator.apimachinery.selectors import format_selector, from_label_selector, validate_label_selector
 from orchestrator.apimachinery.timestamps import format_age, format_short_duration, parse_time
 
@@ -209,6 +210,11 @@ def _validate_replacement_policy(spec: Object, path: Path) -> list[FieldError]:
 def validate_job(obj: Object) -> list[FieldError]:
     spec = obj.get("spec") or {}
     errors, selector = validate_job_spec(spec, _SPEC), spec.get("selector")
+    is_indexed = spec.get("completionMode") == "Indexed" and (spec.get("completions") or 0) > 0
+    if is_indexed and check_dns_label(hostname := f"{name_of(obj)}-{spec['completions'] - 1}"):
+        errors += ratchet(
+            [invalid("metadata.name", name_of(obj), f"will not able to create pod with invalid DNS label: {hostname}")]
+        )
     if selector is None:
         errors.append(required(_SPEC.child("selector")))
     errors.extend(validate_label_selector(selector, _SPEC.child("selector")))

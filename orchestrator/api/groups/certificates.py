@@ -6,6 +6,8 @@ import base64
 from collections.abc import Iterator
 from typing import Any
 
+from orchestrator.api.pem_validation import check_certificates, validate_trust_anchors
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -136,6 +138,9 @@ def _validate_csr_status(new: Object, old: Object) -> list[FieldError]:
     elif certificate and not old_certificate and b"-----BEGIN CERTIFICATE-----" not in base64.b64decode(certificate):
         text = "must contain at least one CERTIFICATE PEM block"
         errors.append(invalid(Path("status", "certificate"), "<certificate data>", text))
+    elif certificate and not old_certificate:
+        messages = check_certificates(base64.b64decode(certificate).decode("ascii", "replace"))
+        errors.extend(invalid(Path("status", "certificate"), "<certificate data>", text) for text in messages)
     return errors
 
 
@@ -161,6 +166,8 @@ def _validate_trust_bundle(obj: Object) -> list[FieldError]:
     if "-----BEGIN CERTIFICATE-----" not in (spec.get("trustBundle") or ""):
         text = "at least one trust anchor must be provided"
         errors.append(invalid(_SPEC.child("trustBundle"), "<value omitted>", text))
+    else:
+        errors += ratchet(validate_trust_anchors(spec["trustBundle"], _SPEC.child("trustBundle")))
     return errors
 
 

@@ -7,11 +7,13 @@ from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.api.codec.zeros import fill_object_zero_values
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_format, validate_formats
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
-from orchestrator.apimachinery.names import check_dns_subdomain
+from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 GROUP = "flowcontrol.apiserver.k8s.io"
 DEFAULT_PRECEDENCE = 1000
@@ -53,6 +55,8 @@ def _validate_priority_level(obj: Object) -> list[FieldError]:
     errors = []
     if (name_of(obj) == "exempt") != (kind == "Exempt"):
         errors.append(invalid(_SPEC.child("type"), kind, "must be 'Exempt' if and only if `name` is 'exempt'"))
+    if limited is not None and kind != "Limited" and not (limited.get("limitResponse") or {}).get("type"):
+        errors.append(required(_SPEC.child("limited", "limitResponse", "type")))
     for key, owner in (("exempt", "Exempt"), ("limited", "Limited")):
         if spec.get(key) is not None and kind != owner:
             errors.append(forbidden(_SPEC.child(key), ""))
@@ -168,6 +172,8 @@ def _validate_policy_rule(rule: Object, path: Path) -> Iterator[FieldError]:
         if not subrule.get("clusterScope") or subrule.get("namespaces"):
             missing = "resource rules that are not cluster scoped must supply at least one namespace"
             yield from _validate_wildcard_list(subrule, "namespaces", subrule_path, missing, "namespaces")
+            if "*" not in (namespaces := subrule.get("namespaces") or ()):
+                yield from ratchet(validate_formats(subrule_path.child("namespaces"), namespaces, check_dns_label))
     for position, subrule in enumerate(rule.get("nonResourceRules") or ()):
         subrule_path = path.child("nonResourceRules").index(position)
         yield from _validate_wildcard_list(
@@ -175,6 +181,31 @@ def _validate_policy_rule(rule: Object, path: Path) -> Iterator[FieldError]:
         )
         missing = "nonResourceURLs must contain at least one value"
         yield from _validate_wildcard_list(subrule, "nonResourceURLs", subrule_path, missing, "non-resource URLs")
+        if "*" not in (urls := subrule.get("nonResourceURLs") or ()):
+            yield from ratchet(validate_formats(subrule_path.child("nonResourceURLs"), urls, _check_url_pattern))
+
+
+def _check_url_pattern(url: str) -> list[str]:
+    problems = (
+        (not url, "must not be empty"),
+        (not url.startswith("/"), "must start with slash"),
+        (" " in url, "must not contain white-space"),
+        ("//" in url, "must not contain double slash"),
+        ("*" in url.removesuffix("/*"), "wildcard can only do suffix matching"),
+    )
+    return [text for applies, text in problems if applies][:1]
+
+
+def _validate_account_names(account: Object, path: Path) -> Iterator[FieldError]:
+    if account.get("name") != "*":
+        yield from validate_format(path.child("name"), account.get("name") or None, check_dns_subdomain)
+    yield from validate_format(path.child("namespace"), account.get("namespace") or None, check_dns_label)
+
+
+def _validate_level_annotations(new: Object, old: Object | None = None) -> list[FieldError]:
+    key = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares"
+    is_present = key in (new["metadata"].get("annotations") or ())
+    return ratchet([forbidden("metadata.annotations", f"annotation '{key}' is forbidden")]) if is_present else []
 
 
 def _validate_wildcard_list(rule: Object, key: str, path: Path, missing: str, names: str) -> Iterator[FieldError]:
@@ -202,6 +233,8 @@ def _validate_subject(subject: Object, path: Path) -> Iterator[FieldError]:
             yield required(path.child(own_key, "name"))
         if kind == "ServiceAccount" and not details.get("namespace"):
             yield required(path.child(own_key, "namespace"), "must specify namespace for service account")
+        if kind == "ServiceAccount":
+            yield from ratchet(_validate_account_names(details, path.child(own_key)))
     for other_kind, key in (("ServiceAccount", "serviceAccount"), ("User", "user"), ("Group", "group")):
         if key != own_key and subject.get(key) is not None:
             yield forbidden(path.child(key), f"{key} is forbidden when subject kind is not '{other_kind}'")
@@ -256,6 +289,8 @@ RULES = (
         bumps_generation=spec_changed,
         default=_set_priority_level_defaults,
         check=_validate_priority_level,
+        check_new=_validate_level_annotations,
+        check_update=_validate_level_annotations,
         check_status=_validate_condition_types,
         columns=parse_columns(
             "Name", "Type", "NominalConcurrencyShares", "Queues", "HandSize", "QueueLengthLimit", "Age"

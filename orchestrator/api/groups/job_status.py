@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from itertools import pairwise
 
 from orchestrator.api.groups.job_policies import IndexesError, count_indexes
 from orchestrator.api.groups.workload_validation import validate_non_negative
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import OMITTED, FieldError, Path, duplicate, invalid, required
 
@@ -29,11 +32,15 @@ def validate_job_status(new: Object, old: Object) -> list[FieldError]:
             if (status.get(key) or 0) > 0:
                 errors.append(invalid(_STATUS.child(key), status[key], f"{key}>0 is invalid for finished job"))
     errors.extend(_validate_status_indexes(status, spec, changed))
+    if new_conditions & {"Complete", "Failed"} and any((pods := status.get("uncountedTerminatedPods") or {}).values()):
+        errors += ratchet([invalid(_STATUS.child("uncountedTerminatedPods"), pods, "must be empty for finished job")])
+    if status.get("failedIndexes") and changed & {"completedIndexes", "failedIndexes"} and not errors:
+        errors += ratchet(_validate_disjoint_indexes(status))
     is_resuming = "Suspended" in old_conditions - new_conditions
     if "startTime" in changed and before.get("startTime") and not (spec.get("suspend") or is_resuming):
         text = "field is immutable for unsuspended job once set"
         errors.append(invalid(_STATUS.child("startTime"), status.get("startTime"), text))
-    if changed & {"ready", "active"} and (status.get("ready") or 0) > (status.get("active") or 0):
+    if changed & {"ready", "active"} and "ready" in status and (status["ready"] or 0) > (status.get("active") or 0):
         errors.append(invalid(_STATUS.child("ready"), status["ready"], "cannot set more ready pods than active"))
     errors.extend(_validate_counters_never_decrease(status, before, spec))
     lost = [name for name in _TERMINAL if name in old_conditions and name not in new_conditions]
@@ -103,6 +110,20 @@ def _validate_status_indexes(status: Object, spec: Object, changed: set[str]) ->
             yield invalid(path, text, "cannot set non-empty completedIndexes when non-indexed completion mode")
         if key == "failedIndexes" and spec.get("backoffLimitPerIndex") is None:
             yield invalid(path, text, "cannot set non-null failedIndexes when backoffLimitPerIndex is null")
+
+
+def _validate_disjoint_indexes(status: Object) -> Iterator[FieldError]:
+    texts = f"{status.get('completedIndexes') or ''},{status['failedIndexes']}"
+    intervals = sorted(
+        (int(first), int(last or first)) for first, last in re.findall(r"0*([0-9]{1,10})(?:-0*([0-9]{1,10}))?", texts)
+    )
+    overlap = next((start for (_, end), (start, _) in pairwise(intervals) if start <= end), None)
+    if overlap is not None:
+        yield invalid(
+            _STATUS.child("failedIndexes"),
+            status["failedIndexes"],
+            f"failedIndexes and completedIndexes overlap at index: {overlap}",
+        )
 
 
 def _validate_counters_never_decrease(status: Object, before: Object, spec: Object) -> Iterator[FieldError]:

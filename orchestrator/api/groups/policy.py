@@ -4,7 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
-from orchestrator.api.groups.workload_validation import validate_at_most_100_percent, validate_int_or_percent
+from orchestrator.api.groups.workload_validation import (
+    validate_at_most_100_percent,
+    validate_int_or_percent,
+    validate_non_negative,
+)
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.status_conditions import validate_all_conditions
 from orchestrator.api.strategy import Rules, spec_changed
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -45,6 +51,12 @@ def _build_disruption_budget_row(obj: Object, now: float) -> list[Any]:
     return [name_of(obj), *limits, status.get("disruptionsAllowed") or 0, format_object_age(obj, now)]
 
 
+def _validate_budget_status(new: Object, old: Object) -> list[FieldError]:
+    status, path = new.get("status") or {}, Path("status")
+    counts = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
+    return ratchet([*validate_all_conditions(status, path), *validate_non_negative(status, path, *counts)])
+
+
 RULES = (
     Rules(
         group="policy",
@@ -55,6 +67,7 @@ RULES = (
         unconditional_update=False,
         default=lambda obj: obj.setdefault("spec", {}),
         check=_validate_disruption_budget,
+        check_status=_validate_budget_status,
         columns=parse_columns("Name", "Min Available", "Max Unavailable", "Allowed Disruptions:int", "Age"),
         row=_build_disruption_budget_row,
     ),

@@ -54,6 +54,18 @@ def _ensure_spec(obj: Object) -> None:
 def _set_slice_defaults(obj: Object) -> None:
     if pool := (obj.get("spec") or {}).get("pool"):
         pool.setdefault("generation", 0)
+    spec = obj.get("spec") or {}
+    devices = spec.get("devices") or ()
+    counter_sets = [
+        *(spec.get("sharedCounters") or ()),
+        *(used for device in devices for used in device.get("consumesCounters") or ()),
+    ]
+    for amounts in (
+        *(device.get("capacity") for device in devices),
+        *(entry.get("counters") for entry in counter_sets),
+    ):
+        for amount in (amounts or {}).values():
+            setdefault(amount, "value", "0")
 
 
 def _inherit_taint_time(new: Object, old: Object) -> None:

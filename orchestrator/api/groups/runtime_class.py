@@ -5,8 +5,10 @@ from __future__ import annotations
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS
 from orchestrator.api.pod.placement_validation import validate_tolerations
 from orchestrator.api.pod.resource_validation import validate_resources
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_unique
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required, validate_immutable_without_value
 from orchestrator.apimachinery.meta import validate_labels
@@ -25,6 +27,8 @@ def _validate_runtime_class(obj: Object) -> list[FieldError]:
     if scheduling is not None:
         errors.extend(validate_labels(scheduling.get("nodeSelector") or {}, _SCHEDULING.child("nodeSelector")))
         errors.extend(validate_tolerations(scheduling.get("tolerations") or [], _SCHEDULING.child("tolerations")))
+        compared = (toleration | {"tolerationSeconds": None} for toleration in scheduling.get("tolerations") or ())
+        errors.extend(ratchet(validate_unique(_SCHEDULING.child("tolerations"), compared)))
     return errors
 
 

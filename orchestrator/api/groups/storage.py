@@ -157,6 +157,11 @@ def _validate_attachment(obj: Object) -> list[FieldError]:
     return errors
 
 
+def _validate_attachment_update(new: Object, old: Object) -> list[FieldError]:
+    errors = validate_immutable_without_value("spec", new.get("spec"), old.get("spec"))
+    return _validate_inline_volume(new) + errors if errors else []
+
+
 def _validate_inline_volume(obj: Object) -> list[FieldError]:
     """The spec of an inline volume is that of a CSI volume without the fields of binding."""
     source = (obj.get("spec") or {}).get("source") or {}
@@ -468,7 +473,7 @@ RULES = (
         check=_validate_attachment,
         check_new=_validate_inline_volume,
         check_status=_validate_attachment_status,
-        check_update=lambda new, old: validate_immutable_without_value("spec", new.get("spec"), old.get("spec")),
+        check_update=_validate_attachment_update,
         columns=(*parse_columns("Name"), _ATTACHER, *parse_columns("PV", "Node", "Attached:bool", "Age")),
         row=_build_attachment_row,
     ),

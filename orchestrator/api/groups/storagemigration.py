@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.codec.zeros import fill_object_zero_values
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.api.status_conditions import validate_all_conditions
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import NAME, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -46,7 +48,7 @@ def _list_true_conditions(obj: Object) -> list[str]:
 
 def _validate_migration_status(new: Object, old: Object) -> list[FieldError]:
     path, true_conditions = Path("status"), _list_true_conditions(new)
-    errors = []
+    errors = ratchet(validate_all_conditions(new.get("status") or {}, path))
     before, after = ((obj.get("status") or {}).get("resourceVersion") or "" for obj in (old, new))
     if after and (not is_decimal(after) or after.startswith("0")):
         text = f"resource version is not well formed: {after}"

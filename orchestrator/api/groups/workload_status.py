@@ -23,7 +23,7 @@ def _validate_status_counts(new: Object, old: Object, *keys: str) -> tuple[Objec
 
 def _validate_not_above(status: Object, limit: str, text: str, *keys: str) -> list[FieldError]:
     maximum = status.get(limit) or 0
-    return [invalid(_STATUS.child(key), status[key], text) for key in keys if (status.get(key) or 0) > maximum]
+    return [invalid(_STATUS.child(key), status.get(key, 0), text) for key in keys if (status.get(key) or 0) > maximum]
 
 
 _ABOVE_REPLICAS = "cannot be greater than status.replicas"

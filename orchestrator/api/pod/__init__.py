@@ -8,7 +8,7 @@ Called by ``api.groups``. In reading order:
   ``size_limits``.
 - Containers: ``container_validation``, ``environment_validation``, ``field_references``, ``resource_validation``,
   ``restart_validation``.
-- Volumes: ``volume_validation``, ``projected_validation``, ``volume_files``, ``claim_templates``.
+- Volumes: ``volumes/``.
 - Later writes: ``update_validation``, ``status_validation``, ``container_status_validation``.
-- Warnings: ``deprecations``, ``volume_warnings``.
+- Warnings: ``deprecations``.
 """

@@ -9,7 +9,7 @@ from typing import TypedDict
 from orchestrator.api.pod.deprecations import APP_ARMOR, CONTAINER_SECCOMP, POD_SECCOMP
 from orchestrator.api.pod.placement_validation import validate_tolerations
 from orchestrator.api.pod.security_validation import iter_containers
-from orchestrator.api.pod.volume_files import validate_descending_path
+from orchestrator.api.pod.volumes.files import validate_descending_path
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.value_validation import validate_json_annotation
 from orchestrator.apimachinery.encoded import Object
@@ -17,7 +17,7 @@ from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid
 from orchestrator.apimachinery.quoting import quote
 
 _PATH = Path("metadata", "annotations")
-_MIRROR = "kubernetes.io/config.mirror"
+MIRROR = "kubernetes.io/config.mirror"
 _COST = "controller.kubernetes.io/pod-deletion-cost"
 _TOLERATIONS = "scheduler.alpha.kubernetes.io/tolerations"
 _PROFILE_NAMES = {"Unconfined": ("unconfined",), "RuntimeDefault": ("runtime/default", "docker/default")}
@@ -37,7 +37,7 @@ class _Toleration(TypedDict, total=False):
 def validate_pod_annotations(annotations: Object, spec: Object, path: Path = _PATH) -> list[FieldError]:
     errors: list[FieldError] = []
     for key, value in annotations.items():
-        if key == _MIRROR and not spec.get("nodeName"):
+        if key == MIRROR and not spec.get("nodeName"):
             errors.append(invalid(path.key(key), value, "must set spec.nodeName if mirror pod annotation is set"))
         elif key == _COST and not (_is_integer(value) and -(2**31) <= float(value) < 2**31):
             errors.append(invalid(path.key(key), value, "must be a 32bit integer"))
@@ -57,9 +57,9 @@ def validate_annotation_changes(new: Object, old: Object) -> list[FieldError]:
         return []
     errors: list[FieldError] = []
     for key in before | after:
-        if after.get(key) != before.get(key) and (key == _MIRROR or key.startswith(APP_ARMOR)):
+        if after.get(key) != before.get(key) and (key == MIRROR or key.startswith(APP_ARMOR)):
             verb = "remove or update" if key in before else "add"
-            description = "mirror pod annotation" if key == _MIRROR else "AppArmor annotations"
+            description = "mirror pod annotation" if key == MIRROR else "AppArmor annotations"
             errors.append(forbidden(_PATH.key(key), f"may not {verb} {description}"))
     changed = {key: value for key, value in after.items() if value != before.get(key)}
     return errors + validate_pod_annotations(changed, new.get("spec") or {})

@@ -9,7 +9,7 @@ from orchestrator.api.pod.environment_validation import validate_env, validate_e
 from orchestrator.api.pod.resource_validation import validate_resize_policy, validate_resources
 from orchestrator.api.pod.restart_validation import validate_restart, validate_stop_signal
 from orchestrator.api.pod.security_validation import validate_container_security
-from orchestrator.api.pod.volume_files import validate_descending_path
+from orchestrator.api.pod.volumes.files import validate_descending_path
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
@@ -180,6 +180,7 @@ def _validate_ephemeral_container(container: Object, path: Path, errors: list[Fi
         if container.get(key):
             errors.append(forbidden(path.child(key), "cannot be set for an Ephemeral Container"))
     places = [path.child("restartPolicy")] if container.get("restartPolicy") is not None else []
+    places += [path.child(key) for key in (*_PROBES, "lifecycle") if container.get(key) == {}]
     for position, mount in enumerate(container.get("volumeMounts") or ()):
         places += [
             path.child("volumeMounts").index(position).child(key)

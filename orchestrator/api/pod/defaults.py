@@ -195,7 +195,7 @@ def _default_requests(container: Object) -> None:
 
 
 def _default_volume(volume: Object) -> None:
-    if len(volume) <= 1:
+    if len(volume) <= ("name" in volume):
         volume["emptyDir"] = {}
         return
     for source in ("configMap", "secret", "downwardAPI", "projected"):

@@ -179,7 +179,10 @@ def _validate_label_keys(term: Object, path: Path) -> Iterator[FieldError]:
 
 def validate_topology_spread(constraints: list[Object], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
-    seen: set[tuple[str, str]] = set()
+    last_positions = {
+        (constraint.get("topologyKey"), constraint.get("whenUnsatisfiable")): position
+        for position, constraint in enumerate(constraints)
+    }
     for position, constraint in enumerate(constraints):
         place = path.index(position)
         skew, key, action = (
@@ -193,10 +196,9 @@ def validate_topology_spread(constraints: list[Object], path: Path) -> list[Fiel
             errors.append(required(place.child("topologyKey"), "can not be empty"))
         if action not in _UNSATISFIABLE:
             errors.append(not_supported(place.child("whenUnsatisfiable"), action or "", _UNSATISFIABLE))
-        if (key or "", action or "") in seen:
+        if position < last_positions[key, action]:
             pair = f"{{{key}, {action}}}"
             errors.append(duplicate(place.child("{topologyKey, whenUnsatisfiable}"), pair))
-        seen.add((key or "", action or ""))
         errors.extend(_validate_min_domains(constraint, place))
         errors.extend(_validate_inclusion_fields(constraint, place))
         errors.extend(validate_label_selector(constraint.get("labelSelector"), place.child("labelSelector")))

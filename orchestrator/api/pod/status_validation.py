@@ -57,6 +57,8 @@ def validate_pod_status(new: Object, old: Object) -> list[FieldError]:
     for key, first in (("podIPs", "podIP"), ("hostIPs", "hostIP")):
         if status.get(key) and status[key] != before.get(key):
             errors.extend(_validate_ip_list(status, before, key, first))
+        elif status.get(key) and status.get(first) != before.get(first):
+            errors += ratchet(_validate_ip_list(status, before, key, first))
     if (claims := status.get("resourceClaimStatuses")) and claims != before.get("resourceClaimStatuses"):
         errors.extend(_validate_claim_statuses(claims, before, old.get("spec") or {}))
     if claims:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from ipaddress import ip_address
 
-from orchestrator.api.pod.annotations import validate_annotated_fields, validate_pod_annotations
+from orchestrator.api.pod.annotations import MIRROR, validate_annotated_fields, validate_pod_annotations
 from orchestrator.api.pod.container_validation import validate_containers
 from orchestrator.api.pod.os_validation import validate_os, validate_windows_options
 from orchestrator.api.pod.part_validation import validate_dns, validate_resource_claims
@@ -18,7 +18,7 @@ from orchestrator.api.pod.security_validation import (
 )
 from orchestrator.api.pod.size_limits import validate_pod_growth, validate_pod_size
 from orchestrator.api.pod.sysctl_validation import validate_sysctls
-from orchestrator.api.pod.volume_validation import validate_volumes
+from orchestrator.api.pod.volumes.validation import validate_volumes
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.addresses import validate_ip
 from orchestrator.apimachinery.encoded import Object
@@ -100,6 +100,8 @@ def validate_create_only_rules(pod: Object) -> list[FieldError]:
         errors.append(forbidden(_SPEC.child("nodeName"), text))
     if annotations := pod["metadata"].get("annotations"):
         errors.extend(validate_pod_annotations(annotations, spec))
+        if MIRROR in annotations and spec.get("resourceClaims"):
+            errors.extend(ratchet([forbidden("[]", "static pods do not support resource claims")]))
         errors.extend(ratchet(validate_annotated_fields(annotations, spec, _SPEC)))
     if spec.get("resources") is not None:
         errors.extend(validate_pod_resources(spec))

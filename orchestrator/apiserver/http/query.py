@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.field import FieldError, Path, not_supported
+from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported
 from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.meta import validate_field_manager
 from orchestrator.apimachinery.quoting import quote
@@ -73,6 +73,10 @@ def parse_query_options(query: Mapping[str, str], kind: str) -> Options:
     if query.get("orphanDependents"):
         values.setdefault("propagation_policy", "Orphan" if parse_boolean(query["orphanDependents"]) else "Background")
     field_errors = _validate_write_options(query) if kind in WRITING else _validate_dry_run(query)
+    if kind == "DeleteOptions" and query.get("orphanDependents") and (policy := query.get("propagationPolicy")):
+        field_errors.append(
+            invalid("propagationPolicy", policy, "orphanDependents and deletionPropagation cannot be both set")
+        )
     if field_errors:
         raise errors.invalid("meta.k8s.io", kind, "", field_errors)
     return Options(**values)

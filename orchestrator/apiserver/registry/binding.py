@@ -8,7 +8,9 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.releases import reports_revision_in_status
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode_part
+from orchestrator.apimachinery.field import invalid, not_supported
 from orchestrator.apimachinery.meta import rfc3339
+from orchestrator.apimachinery.names import check_dns_subdomain
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.objects import decode_typed_body
@@ -27,6 +29,11 @@ def decode_binding(call: Call, old: Object | None, kinds: ResourceCatalog) -> Ob
         raise errors.bad_request("name in URL does not match name in Binding object")
     if not (body.get("target") or {}).get("name"):
         raise errors.bad_request("target.name: Required value")
+    target = body["target"]
+    if target.get("kind") not in (None, "", "Node"):
+        raise errors.bad_request(str(not_supported("target.kind", target["kind"], ("Node", "<empty>"))))
+    if messages := check_dns_subdomain(target["name"]):
+        raise errors.bad_request(str(invalid("target.name", target["name"], messages[0])))
     return body
 
 

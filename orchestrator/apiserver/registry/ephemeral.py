@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.strategy import restore_user_metadata
-from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.differences import format_refused_changes
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden
+from orchestrator.apimachinery.meta import MIRROR
 
 FIELD = "ephemeralContainers"
 PATH = Path("spec").child(FIELD)
@@ -22,6 +22,8 @@ def keep_only_ephemeral_changes(obj: Object, old: Object) -> None:
 
 
 def validate_ephemeral(obj: Object, old: Object) -> list[FieldError]:
+    if MIRROR in (old["metadata"].get("annotations") or {}):
+        return [forbidden("[]", "static pods do not support ephemeral containers")]
     field_errors = validate_changed_pod(obj, old)
     after = {entry.get("name"): entry for entry in obj["spec"].get(FIELD) or ()}
     for position, container in enumerate(old["spec"].get(FIELD) or ()):
@@ -32,10 +34,3 @@ def validate_ephemeral(obj: Object, old: Object) -> list[FieldError]:
             changes = format_refused_changes(container, after[name], PATH.index(position))
             field_errors.append(forbidden(PATH, f'existing ephemeral containers "{name}" may not be changed{changes}'))
     return field_errors
-
-
-def forbid_ephemeral_on_create(obj: Object) -> None:
-    """Check that a new pod has no ephemeral containers. Raises Invalid otherwise."""
-    if obj["spec"].get(FIELD):
-        error = forbidden(PATH, "cannot be set on create")
-        raise errors.invalid("", "Pod", obj["metadata"].get("name", ""), [error])

@@ -26,8 +26,9 @@ def resolve_ip_families(spec: Object, before: Object, configured: Sequence[str])
         return []
     headless = _get_cluster_ips(spec) == ["None"]
     bare = headless and not spec.get("selector")
-    policy = spec.get("ipFamilyPolicy") or before.get("ipFamilyPolicy") or (REQUIRE if bare else SINGLE)
-    spec["ipFamilyPolicy"] = policy
+    if spec.get("ipFamilyPolicy") is None:
+        spec["ipFamilyPolicy"] = before.get("ipFamilyPolicy") or (REQUIRE if bare else SINGLE)
+    policy = spec["ipFamilyPolicy"]
     families = list(spec.get("ipFamilies") or ())
     errors = _validate_policy_and_families(policy, families) + _validate_cluster_ips(_get_cluster_ips(spec))
     errors += _validate_ips_match_families(spec, families, headless)

@@ -13,8 +13,8 @@ from orchestrator.apiserver.registry.allocator import ServiceAllocator
 from orchestrator.apiserver.registry.claim_status import ClaimStatusAuthorizer
 from orchestrator.apiserver.registry.devices import GROUP as DEVICES
 from orchestrator.apiserver.registry.devices import admit_device_write
-from orchestrator.apiserver.registry.ephemeral import forbid_ephemeral_on_create
 from orchestrator.apiserver.registry.escalation import check_binding_escalation, check_role_escalation
+from orchestrator.apiserver.registry.mandatory_flows import check_mandatory_spec
 from orchestrator.apiserver.registry.pod_certificates import check_pod_certificate
 from orchestrator.apiserver.registry.policy_parameters import GROUP as ADMISSION
 from orchestrator.apiserver.registry.policy_parameters import check_parameter_access
@@ -73,9 +73,8 @@ class KindChecks:
             check_parameter_access(self._authorizer, self._kinds, self._mirror, write)
         elif resource.kind == "Secret" and not resource.group:
             warn_of_unusable_key_pair(write)
-        elif resource.kind == "Pod" and not resource.group and write.old is None:
-            assert write.new is not None
-            forbid_ephemeral_on_create(write.new)
+        elif resource.group == "flowcontrol.apiserver.k8s.io":
+            check_mandatory_spec(write)
 
     def authorize_creation(self, write: Write) -> None:
         """A PUT or a server-side apply that creates its object needs the permission to create, too."""

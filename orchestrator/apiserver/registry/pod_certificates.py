@@ -9,6 +9,8 @@ import base64
 import datetime
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.api.pem_validation import check_alternative_names, parse_certificates
+from orchestrator.api.value_validation import validate_max_bytes
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import OMITTED, FieldError, Path, forbidden, invalid, not_supported, required
@@ -31,6 +33,7 @@ REFRESH_SECONDS = 600
 MIN_SECONDS = 3600
 SERVER_TIME = "kube-apiserver's current time"
 _SPEC, _STATUS = Path("spec"), Path("status")
+MAX_CHAIN_BYTES = 100 * 1024
 _REQUEST, _CHAIN = _SPEC.child("stubPKCS10Request"), _STATUS.child("certificateChain")
 
 
@@ -131,11 +134,13 @@ def _validate_status_update(obj: Object, old: Object, now: float) -> list[FieldE
 def _validate_issued_certificate(status: Object, spec: Object, now: float) -> list[FieldError]:
     """The errors in an issued certificate. It must be for the requested key, and the times in the status must match
     it."""
-    from cryptography import x509
-
     chain = status.get("certificateChain") or ""
+    if size_errors := validate_max_bytes(_CHAIN, chain, MAX_CHAIN_BYTES):
+        return size_errors
     try:
-        leaf = x509.load_pem_x509_certificates(chain.encode())[0]
+        leaf = parse_certificates(chain)[0]
+        if messages := check_alternative_names(leaf):
+            return [invalid(_CHAIN, chain, messages[0])]
     except (ValueError, IndexError):
         return [invalid(_CHAIN, chain, "issued certificate chain must consist of valid CERTIFICATE PEM blocks")]
     if leaf.public_key() != parse_stub_request(spec["stubPKCS10Request"]).public_key():

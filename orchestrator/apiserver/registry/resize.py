@@ -39,7 +39,7 @@ def keep_only_resize_changes(obj: Object, old: Object, resource: Resource) -> No
             spec[kind] = [
                 _copy_resizable_fields(new, old_container) for new, old_container in zip(after, before, strict=True)
             ]
-    if sent.get("resources"):
+    if sent.get("resources") or ("resources" in sent and "resources" not in spec):
         spec["resources"] = sent["resources"]
     gates = list_default_gates(resource.minor) if resource.gates is None else resource.gates
     if MEMORY_VOLUME_RESIZE in gates and (sent.get("volumes") or spec.get("volumes")):
@@ -56,7 +56,9 @@ def _copy_resizable_fields(new: Object, old: Object) -> Object:
 def validate_resize(new: Object, old: Object) -> list[FieldError]:
     """The errors in a resized pod, with Kubernetes' messages."""
     if MIRROR in (old["metadata"].get("annotations") or {}):
-        return [forbidden(Path(""), "static pods cannot be resized")]
+        return [forbidden("[]", "static pods cannot be resized")]
+    if (old["spec"].get("os") or {}).get("name") == "windows":
+        return [forbidden("[]", "windows pods cannot be resized")]
     errors = validate_changed_pod(new, old)
     if new["spec"].get("resources"):
         stored = validate_pod_resources(old["spec"]) if old["spec"].get("resources") else []
@@ -72,7 +74,10 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
             errors.extend(_validate_container_resize(new["spec"][kind][position], before, kind, position))
     pod_level, old_pod_level = (pod["spec"].get("resources") or {} for pod in (new, old))
     errors.extend(_validate_none_removed(pod_level, old_pod_level, SPEC.child("resources"), "pod-level resource"))
-    if _strip_cpu_and_memory(pod_level) != _strip_cpu_and_memory(old_pod_level):
+    if {"requests", "limits"}.isdisjoint(pod_level | old_pod_level):
+        if not errors and new["spec"].get("resources") != old["spec"].get("resources"):
+            errors.append(forbidden(SPEC, "only cpu and memory resources are mutable"))
+    elif _strip_cpu_and_memory(pod_level) != _strip_cpu_and_memory(old_pod_level):
         errors.append(forbidden(SPEC, "only cpu and memory resources are mutable at pod-level"))
     errors.extend(_validate_volume_resize(new["spec"].get("volumes") or [], old["spec"].get("volumes") or []))
     return errors

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
+from orchestrator.api.access_reviews import validate_access_review
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field_selectors import FieldTerm
 from orchestrator.apimachinery.meta import rfc3339
-from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authentication.authenticator import TokenAuthenticator, Unauthenticated
 from orchestrator.apiserver.authorization.authorizer import Authorizer, add_field_selector
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
@@ -47,11 +47,13 @@ class ReviewHandler:
     async def serve_review(self, call: Call) -> Response:
         body = await self._admit(call, REVIEW)
         spec = body.get("spec") or {}
+        if call.resource.kind.endswith("AccessReview"):
+            _check_access_review(call, body)
         match call.resource.kind:
             case "SubjectAccessReview" | "LocalSubjectAccessReview":
-                status = await self._review_access(call, _read_subject_identity(call, spec), spec)
+                status = await self._review_access(_read_subject_identity(spec), spec)
             case "SelfSubjectAccessReview":
-                status = await self._review_access(call, call.identity, spec)
+                status = await self._review_access(call.identity, spec)
             case "SelfSubjectRulesReview":
                 status = self._review_rules(call.identity, spec)
             case "SelfSubjectReview":
@@ -70,13 +72,7 @@ class ReviewHandler:
             result["metadata"]["creationTimestamp"] = rfc3339(call.now)
         return body_response(result, 201, call.warnings)
 
-    async def _review_access(self, call: Call, identity: Identity, spec: Object) -> Object:
-        if bool(spec.get("resourceAttributes")) == bool(spec.get("nonResourceAttributes")):
-            raise _build_invalid_error(
-                call,
-                "spec: Invalid value: null: "
-                "exactly one of nonResourceAttributes or resourceAttributes must be specified",
-            )
+    async def _review_access(self, identity: Identity, spec: Object) -> Object:
         attributes = _read_review_attributes(spec)
         reason = await self._authorizer.prefetch_and_decide(identity, attributes)
         status: Object = {"allowed": reason is not None}
@@ -119,22 +115,14 @@ class ReviewHandler:
         return {"authenticated": True, "user": build_user_info(identity), "audiences": list(audiences)}
 
 
-def _read_subject_identity(call: Call, spec: Object) -> Identity:
+def _read_subject_identity(spec: Object) -> Identity:
     groups = tuple(spec.get("groups") or ())
-    if not spec.get("user") and not groups:
-        raise _build_invalid_error(
-            call, 'spec.user: Invalid value: "": at least one of user or group must be specified'
-        )
-    namespace = (spec.get("resourceAttributes") or {}).get("namespace", "")
-    if call.namespace and namespace != call.namespace:
-        message = f"Invalid value: {quote(namespace)}: must match metadata.namespace"
-        raise _build_invalid_error(call, f"spec.resourceAttributes.namespace: {message}")
     return Identity(spec.get("user", ""), groups, spec.get("uid", ""), spec.get("extra") or {}, remote=True)
 
 
 def _read_review_attributes(spec: Object) -> RequestAttributes:
     path = spec.get("nonResourceAttributes")
-    if path:
+    if path is not None:
         return RequestAttributes(path.get("verb", ""), path=path.get("path", ""))
     requested = spec["resourceAttributes"]
     attributes = RequestAttributes(
@@ -160,13 +148,9 @@ def _read_field_selector(selector: Object) -> str:
     return selector.get("rawSelector") or ",".join(terms)
 
 
-def _build_invalid_error(call: Call, text: str) -> errors.StatusError:
-    field, _, message = text.partition(": ")
-    details = {
-        "group": call.resource.group,
-        "causes": [{"reason": "FieldValueInvalid", "message": message, "field": field}],
-    }
-    return errors.status(422, "Invalid", f'.{call.resource.group} "" is invalid: {text}', details)
+def _check_access_review(call: Call, body: Object) -> None:
+    if field_errors := list(validate_access_review(call.resource.kind, body, call.namespace)):
+        raise errors.invalid(call.resource.group, "", "", field_errors)
 
 
 def build_user_info(identity: Identity) -> Object:

@@ -143,7 +143,7 @@ def _check_scale_body(call: Call, body: Any, old: Object, kinds: ResourceCatalog
         raise errors.bad_request("the body of the request is no Scale")
     check_kind(kinds, SCALE_VERSION, "Scale", body)
     result = check_and_prune(body, kinds.type(*SCALE))
-    if call.verb == Verb.PATCH:
+    if call.verb == Verb.PATCH and not (result.errors and call.request.patch_type is PatchType.APPLY):
         report_patch_errors(call, result, body, call.decode_body())
     elif result.errors:
         raise errors.bad_request(f"{_DECODING_TITLE}: {result.errors[0]}")

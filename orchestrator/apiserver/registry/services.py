@@ -82,7 +82,7 @@ def _assign_cluster_ips(reservations: _Reservations, spec: Object, old: Object |
     if not all(map(_is_address, list_cluster_ips({"spec": spec}))):
         return []  # validation reports the invalid address later
     first, cluster_ips = spec.get("clusterIP") or "", spec.get("clusterIPs") or []
-    if cluster_ips and cluster_ips[0] != first:
+    if cluster_ips and (not first or cluster_ips[0] != first):
         text = "first value must match `clusterIP`" if first else "must be empty when `clusterIP` is not specified"
         return [invalid(SPEC.child("clusterIPs"), cluster_ips, text)]
     field_errors = resolve_ip_families(spec, (old or {}).get("spec") or {}, reservations.families)

@@ -64,7 +64,7 @@ class TokenIssuer:
         body = await self._admit(call, TOKEN_REQUEST)
         spec = body.get("spec") or {}
         seconds = spec.get("expirationSeconds") or DEFAULT_SECONDS
-        _validate_expiration(call, seconds)
+        _validate_spec(spec, seconds)
         account = (await self._storage.get([call.key])).values[0]
         if account is None:
             raise call.not_found()
@@ -111,13 +111,18 @@ class TokenIssuer:
         return metadata
 
 
-def _validate_expiration(call: Call, seconds: int) -> None:
+def _validate_spec(spec: Object, seconds: int) -> None:
     path = Path("spec").child("expirationSeconds")
     field_errors = []
     if seconds < MIN_SECONDS:
         field_errors.append(invalid(path, seconds, "may not specify a duration less than 10 minutes"))
     if seconds > MAX_SECONDS:
         field_errors.append(invalid(path, seconds, "may not specify a duration larger than 2^32 seconds"))
+    if spec.get("attestations") and not (spec.get("boundObjectRef") or {}).get("kind", "").endswith(
+        "WebhookConfiguration"
+    ):
+        text = "attestations may only be specified with a webhook bound object reference"
+        field_errors.append(invalid("spec.attestations", spec["attestations"], text))
     if field_errors:
         raise errors.invalid("authentication.k8s.io", "TokenRequest", "", field_errors)
 

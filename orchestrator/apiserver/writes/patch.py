@@ -12,7 +12,7 @@ from orchestrator.api.custom.definition import CUSTOM_PATCH_TYPES, CustomResourc
 from orchestrator.api.schema import Resource, Type
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, decode_part, encode_part
-from orchestrator.apimachinery.field import Path, invalid
+from orchestrator.apimachinery.field import Path, forbidden, invalid
 from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
 from orchestrator.apimachinery.patch import json_patch, merge_patch, strategic_patch
 from orchestrator.apimachinery.patch.json_patch import PatchError, PatchFormatError, PatchLimitError
@@ -57,6 +57,10 @@ def build_patched_object(call: Call, old: Object | None, kinds: ResourceCatalog)
     """
     if call.request.patch_type is PatchType.APPLY:
         return _server_side_apply(call, old, kinds)
+    if call.options.force:
+        raise errors.invalid(
+            "meta.k8s.io", "PatchOptions", "", [forbidden("force", "may not be specified for non-apply patch")]
+        )
     if call.request.patch_type is PatchType.STRATEGIC and isinstance(call.resource, CustomResource):
         raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
     if old is None:

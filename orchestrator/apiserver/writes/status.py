@@ -51,7 +51,9 @@ def update_status(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obj
     parts: Object = {"metadata": {} if body.metadata is None else body.metadata}
     if body.status is not None:
         parts["status"] = body.status
-    sent = validate_body_types(kinds, call, parts, resource)
+    # The other fields are ignored, but Kubernetes refuses their wrong types. Podium's components skip that check.
+    checked = validate_body_types(kinds, call, call.decode_body() | parts if call.identity.remote else parts, resource)
+    sent = {key: checked[key] for key in parts if key in checked}
     sent.setdefault("metadata", {})
     set_name_from_path(call, sent["metadata"])
     if old is None:

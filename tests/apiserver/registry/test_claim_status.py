@@ -167,7 +167,7 @@ async def test_a_driver_changes_only_its_own_entries(api: ApiServerHarness, devi
         ((ACCOUNT, "n1"), (ON_NODE,), 200),
         ((ACCOUNT, "n2"), (ON_NODE,), 422),
         ((ACCOUNT,), (ON_NODE,), 422),
-        ((ACCOUNT, "n1", "n2"), ({"matchFields": [BY_NAME | {"values": ["n1", "n2"]}]},), 422),
+        ((ACCOUNT, "n1", "n2"), ({"matchFields": [BY_NAME, BY_NAME | {"values": ["n2"]}]},), 422),
         (("jane", "n1"), (ON_NODE,), 422),
         (("system:serviceaccount:default", "n1"), (ON_NODE,), 422),
         ((ACCOUNT, "n1"), (), 422),

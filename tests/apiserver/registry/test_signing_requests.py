@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+from datetime import UTC, datetime
 from typing import Any
 
 import pytest
@@ -11,7 +12,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.protocol import Options, PatchType
-from orchestrator.pki.certificates import new_key
+from orchestrator.pki.certificates import make_ca, new_key
 from tests.apiserver.harness import body_of, start_api_server
 
 CSR = "certificatesigningrequests"
@@ -29,7 +30,7 @@ def signing_request() -> Object:
 async def test_a_patch_of_the_approval_adds_its_condition_and_keeps_the_rest_of_the_status(kind: PatchType) -> None:
     async with start_api_server() as api:
         assert (await api.create(CSR, signing_request())).code == 201
-        issued = {"status": {"certificate": base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()}}
+        issued = {"status": {"certificate": base64.b64encode(make_ca(datetime.now(UTC)).certificate).decode()}}
         assert (await api.patch(CSR, "r", issued, subresource="status")).code == 200
         document: Any = {"status": {"conditions": [CONDITION]}}
         if kind is PatchType.JSON:

@@ -11,7 +11,7 @@ import re
 import sys
 import tempfile
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field, replace
@@ -58,6 +58,8 @@ AFFECTING_OTHERS = frozenset(
 )
 """The kinds whose objects can change the answer to a write of another kind."""
 THREADS = 16
+DECISIONS = ("code", "object", "field", "wording")
+"""The classes of differences. A sequence counts for the first class that it has."""
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -69,7 +71,11 @@ class Outcome:
 
     steps: int = 0
     listed: set[str] = field(default_factory=set)
+    decisions: set[str] = field(default_factory=set)
+    """The classes of the unlisted differences."""
     unlisted: list[tuple[Case, list[str]]] = field(default_factory=list)
+    only_podium_accepts: list[str] = field(default_factory=list)
+    """The writes that Kubernetes refused and Podium made, whether listed or not."""
 
 
 def prepare(server: ApiServerClient) -> None:
@@ -145,6 +151,8 @@ def replay_sequence(server: ApiServerClient, sequence: Object, known: list[re.Pa
         )
         outcome.steps += 1
         response, stored = session.take_step(case)
+        if response["code"] < 300 <= step["response"]["code"]:
+            outcome.only_podium_accepts.append(f"{case.name}: {_describe_outcome(step['response'])}")
         stored_lines = _list_differences({"body": step["stored"]}, {"body": stored})
         for line in dict.fromkeys([*_compare_responses(step["response"], response), *stored_lines]):
             if pattern := next((pattern for pattern in known if pattern.search(f"{case.name}: {line}")), None):
@@ -155,10 +163,23 @@ def replay_sequence(server: ApiServerClient, sequence: Object, known: list[re.Pa
                 break
         if unlisted:
             outcome.unlisted.append((case, unlisted))
+            outcome.decisions.add(_classify_difference(step["response"], response, unlisted))
         if stored_lines:
             break
     session.remove_object()
     return outcome
+
+
+def _classify_difference(expected: Object, actual: Object, lines: list[str]) -> str:
+    if requests.expected_response(expected)["code"] != actual["code"]:
+        return "code"
+    if actual["code"] < 300:
+        return "object" if any(line.startswith("body") for line in lines) else "wording"
+    wanted, found = (
+        {cause.get("field") for cause in response.get("body", {}).get("details", {}).get("causes", ())}
+        for response in (expected, actual)
+    )
+    return "wording" if wanted == found else "field"
 
 
 def _remark(before: Object | None, after: Object | None) -> str:
@@ -231,9 +252,13 @@ def print_report(outcomes: list[Outcome], shown: int) -> None:
     used = {pattern for outcome in outcomes for pattern in outcome.listed}
     print(f"\n{len(outcomes)} sequences, {sum(outcome.steps for outcome in outcomes)} steps compared")
     print(f"{len(used)} of the {len(load_known_differences())} listed differences occurred")
-    differing = [[line for _, lines in outcome.unlisted for line in lines] for outcome in outcomes if outcome.unlisted]
-    reworded = sum(all(line.startswith(("cause ", "body.message: wanted")) for line in lines) for lines in differing)
-    print(f"{len(differing)} sequences have an unlisted difference, {reworded} of them only in the text of a refusal")
+    accepted = [line for outcome in outcomes for line in outcome.only_podium_accepts]
+    print(f"{len(accepted)} writes were accepted only by Podium", *(line[:300] for line in accepted), sep="\n  ")
+    counts = Counter(min(outcome.decisions, key=DECISIONS.index) for outcome in outcomes if outcome.decisions)
+    print(
+        f"{counts.total()} sequences have an unlisted difference: "
+        + ", ".join(f"{counts[name]} {name}" for name in DECISIONS)
+    )
 
 
 def main() -> int:

@@ -48,6 +48,8 @@ def set_daemon_set_defaults(obj: Object) -> None:
         rolling = strategy.setdefault("rollingUpdate", {})
         setdefault(rolling, "maxUnavailable", 1)
         setdefault(rolling, "maxSurge", 0)
+    elif "rollingUpdate" in strategy:
+        strategy["rollingUpdate"] = {"maxUnavailable": 0, "maxSurge": 0} | strategy["rollingUpdate"]
     setdefault(spec, "revisionHistoryLimit", 10)
     default_template(spec.setdefault("template", {}))
     annotations = obj.setdefault("metadata", {}).get("annotations") or {}

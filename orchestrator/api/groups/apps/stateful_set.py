@@ -17,9 +17,9 @@ from orchestrator.api.groups.workload_validation import (
     validate_non_negative,
     validate_template_selector,
 )
-from orchestrator.api.pod.claim_templates import check_claim_template
 from orchestrator.api.pod.defaults import default_claim_spec, default_template, default_template_metadata
-from orchestrator.api.pod.volume_warnings import fractional_storage_warnings
+from orchestrator.api.pod.volumes.claim_templates import check_claim_template
+from orchestrator.api.pod.volumes.warnings import fractional_storage_warnings
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import build_container_cells, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object

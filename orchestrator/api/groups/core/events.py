@@ -9,7 +9,7 @@ from orchestrator.api.codec.zeros import fill_object_zero_values
 from orchestrator.api.strategy import Rules, no_errors, no_update_errors
 from orchestrator.api.table_cells import name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, invalid, required, validate_immutable
+from orchestrator.apimachinery.field import IMMUTABLE, FieldError, Path, invalid, required, validate_immutable
 from orchestrator.apimachinery.names import check_dns_subdomain, check_label_key, check_path_segment
 from orchestrator.apimachinery.tables import Column
 from orchestrator.apimachinery.timestamps import format_age
@@ -92,6 +92,8 @@ _IMMUTABLE_FIELDS = (
 
 def _validate_event_update(new: Object, old: Object) -> list[FieldError]:
     errors = [] if new.get("series") == old.get("series") else _validate_series(new)
+    if (new.get("related"), old.get("related")) in (({}, None), (None, {})):
+        errors.append(invalid("related", new.get("related"), IMMUTABLE))
     for core_name, events_name in _IMMUTABLE_FIELDS:
         after, before = (event.get(events_name) or event.get(core_name) for event in (new, old))
         if after is None and isinstance(before, str) and not core_name.endswith(("Time", "Timestamp")):

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable, Iterator
 from typing import Any
 
 from orchestrator.api.codec.zeros import fill_object_zero_values, fill_status_zero_values
 from orchestrator.api.groups.core.resource_names import validate_resource_amount
 from orchestrator.api.kind_warnings import warn_noncanonical_addresses
 from orchestrator.api.pod.defaults import canonicalize_quantities
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
+from orchestrator.api.value_validation import validate_json_annotation
 from orchestrator.apimachinery.addresses import validate_cidr
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
@@ -82,7 +85,8 @@ def _drop_status_config(new: Object, old: Object) -> None:
 
 def _validate_new_node(obj: Object) -> list[FieldError]:
     status = obj.get("status") or {}
-    errors = _validate_taints(obj, _TAINTS) + _validate_resource_quantities(status, {})
+    errors = _validate_taints((obj.get("spec") or {}).get("taints") or (), _TAINTS)
+    errors += _validate_resource_quantities(status, {}) + ratchet(_validate_annotations(obj))
     swap = ((status.get("nodeInfo") or {}).get("swap") or {}).get("capacity")
     if swap is not None and swap <= 0:
         errors.append(invalid("metadata.nodeSwapStatus.capacity", swap, "must be greater than zero"))
@@ -116,6 +120,8 @@ def _validate_status_update(new: Object, old: Object) -> list[FieldError]:
     """Validates only what changed, since most writes are heartbeats."""
     status, before = new.get("status") or {}, old.get("status") or {}
     errors = _validate_resource_quantities(status, before)
+    if new["metadata"].get("annotations") != old["metadata"].get("annotations"):
+        errors += ratchet(_validate_annotations(new))
     if status.get("declaredFeatures") != before.get("declaredFeatures"):
         errors.extend(_validate_declared_features(status))
     if (addresses := status.get("addresses") or []) != before.get("addresses"):
@@ -134,10 +140,10 @@ def _collect_warnings(obj: Object) -> list[str]:
     return [*warnings, *warn_noncanonical_addresses(spec.get("podCIDRs"), _POD_CIDRS_PATH)]
 
 
-def _validate_taints(obj: Object, path: Path) -> list[FieldError]:
+def _validate_taints(taints: Iterable[Object], path: Path) -> list[FieldError]:
     errors: list[FieldError] = []
     seen: set[tuple[str, str]] = set()
-    for position, taint in enumerate((obj.get("spec") or {}).get("taints") or ()):
+    for position, taint in enumerate(taints):
         place = path.index(position)
         key, value, effect = taint.get("key") or "", taint.get("value") or "", taint.get("effect") or ""
         errors.extend(invalid(place.child("key"), key, text) for text in check_label_key(key))
@@ -179,6 +185,26 @@ def _validate_declared_features(status: Object) -> list[FieldError]:
     return errors
 
 
+def _validate_annotations(node: Object) -> Iterator[FieldError]:
+    annotations, path = node["metadata"].get("annotations") or {}, Path("metadata", "annotations")
+    if text := annotations.get(key := "scheduler.alpha.kubernetes.io/taints"):
+        yield from validate_json_annotation(key, text, path, list[dict[str, str | None]], _validate_taints)
+    if text := annotations.get(key := "scheduler.alpha.kubernetes.io/preferAvoidPods"):
+        yield from validate_json_annotation(key, text, path, dict[str, list[Any] | None], _validate_avoided_pods)
+
+
+def _validate_avoided_pods(annotation: Object, path: Path) -> Iterator[FieldError]:
+    for position, entry in enumerate(annotation.get("preferAvoidPods") or ()):
+        place = path.index(position).child("PodSignature")
+        match entry:
+            case {"podSignature": {"podController": {"controller": True}}}:
+                pass
+            case {"podSignature": {"podController": {}}}:
+                yield invalid(place.child("PodController", "Controller"), False, "must point to a controller")
+            case _:
+                yield required(place)
+
+
 def _validate_node_update(new: Object, old: Object) -> list[FieldError]:
     new_spec, old_spec = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
@@ -191,7 +217,7 @@ def _validate_node_update(new: Object, old: Object) -> list[FieldError]:
     if old_provider and provider != old_provider:
         text = f"field cannot be {'modified' if provider else 'cleared'} once set"
         errors.append(invalid("spec.providerID", None, text))
-    errors.extend(_validate_taints(new, _TAINTS))
+    errors += _validate_taints(new_spec.get("taints") or (), _TAINTS) + ratchet(_validate_annotations(new))
     if new_spec.get("externalID") != old_spec.get("externalID"):
         errors.append(forbidden("spec.externalID", "may not be updated"))
     return errors

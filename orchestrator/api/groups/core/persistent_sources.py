@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from orchestrator.api.pod.volume_files import validate_no_backsteps
+from orchestrator.api.pod.volumes.files import validate_no_backsteps
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported, required, too_long
@@ -49,6 +49,18 @@ _DEFAULTS: dict[str, Object] = {
     "azureDisk": {"cachingMode": "ReadWrite", "fsType": "ext4", "readOnly": False, "kind": "Shared"},
     "azureFile": {"secretNamespace": None},
 }
+_MOUNT_OPTIONS = "volume.beta.kubernetes.io/mount-options"
+_WITHOUT_MOUNT_OPTIONS = (
+    "hostPath",
+    "flocker",
+    "fc",
+    "flexVolume",
+    "portworxVolume",
+    "scaleIO",
+    "local",
+    "storageos",
+    "csi",
+)
 _HOST_TYPES = ("", "BlockDevice", "CharDevice", "Directory", "DirectoryOrCreate", "File", "FileOrCreate", "Socket")
 _AZURE_CHOICES = {"cachingMode": ("None", "ReadOnly", "ReadWrite"), "kind": ("Dedicated", "Managed", "Shared")}
 _MANAGED_DISK = "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}"
@@ -94,6 +106,15 @@ def validate_iscsi_interface(volume: Object, name: str, path: Path) -> list[Fiel
         return []
     text = f"<volume name>:<iscsi.targetPortal> must be under {MAX_ISCSI_INTERFACE_BYTES} characters"
     return ratchet([invalid(path, name, f"Total length of {text} if iscsi.initiatorName is specified.")])
+
+
+def validate_mount_annotation(volume: Object) -> list[FieldError]:
+    annotations, spec = volume["metadata"].get("annotations") or {}, volume.get("spec") or {}
+    if _MOUNT_OPTIONS not in annotations or spec.keys().isdisjoint(_WITHOUT_MOUNT_OPTIONS):
+        return []
+    return ratchet(
+        [forbidden(f"metadata.annotations.{_MOUNT_OPTIONS}", "may not specify mount options for this volume type")]
+    )
 
 
 def _validate_local_path(source: Object, path: Path) -> Errors:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.kind_warnings import warn_deprecated_label_keys
-from orchestrator.api.pod.volume_warnings import fractional_storage_warnings
+from orchestrator.api.pod.volumes.warnings import fractional_storage_warnings
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 

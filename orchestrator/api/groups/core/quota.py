@@ -6,6 +6,7 @@ from typing import Any
 
 from orchestrator.api.groups.core.resource_names import (
     QUOTA_RESOURCES,
+    may_overcommit,
     validate_container_resource_name,
     validate_quota_resource_name,
     validate_resource_amount,
@@ -13,6 +14,7 @@ from orchestrator.api.groups.core.resource_names import (
 )
 from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.pod.defaults import canonicalize_quantities
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
@@ -105,7 +107,7 @@ def _validate_scope_selector(spec: Object) -> list[FieldError]:
         if limited is None:
             errors.append(invalid(path.child("scopeName"), scope, "unsupported scope"))
         unsupported_count = sum(
-            name in QUOTA_RESOURCES and name not in (limited or ()) for name in spec.get("hard") or ()
+            limited is not None and name in QUOTA_RESOURCES and name not in limited for name in spec.get("hard") or ()
         )
         errors.extend(
             invalid(path, selector, "unsupported scope applied to resource") for _ in range(unsupported_count)
@@ -145,7 +147,11 @@ def _validate_quota_status(new: Object, old: Object) -> list[FieldError]:
 
 def _validate_quota_update(new: Object, old: Object) -> list[FieldError]:
     new_scopes, old_scopes = ((quota.get("spec") or {}).get("scopes") for quota in (new, old))
-    return validate_immutable("spec.scopes", new_scopes, old_scopes)
+    return (
+        []
+        if set(new_scopes or ()) == set(old_scopes or ())
+        else validate_immutable("spec.scopes", new_scopes, old_scopes)
+    )
 
 
 def _validate_limit_range(obj: Object) -> list[FieldError]:
@@ -220,6 +226,10 @@ def _validate_limit_ordering(limit: Object, name: str, path: Path) -> list[Field
         below, above = amounts[low], amounts[high]
         if below is not None and above is not None and compare_quantities(below, above) > 0:
             errors.append(invalid(path.child(place).key(name), str(amounts[reported_key]), text.format(below, above)))
+    default, request = amounts["default"], amounts["defaultRequest"]
+    if None not in (default, request) and not may_overcommit(name) and compare_quantities(default, request):
+        text = f"default value {default} must equal to defaultRequest value {request} in {name}"
+        errors += ratchet([invalid(path.child("defaultRequest").key(name), str(request), text)])
     ratio = amounts["maxLimitRequestRatio"]
     if ratio is not None and compare_quantities(ratio, "1") < 0:
         errors.append(

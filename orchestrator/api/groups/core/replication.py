@@ -64,6 +64,18 @@ def _build_table_row(obj: Object, now: float) -> list[Any]:
     ]
 
 
+def _validate_non_convertible_fields(new: Object, old: Object) -> list[FieldError]:
+    """An annotation marks a selector that was converted from a ReplicaSet with a loss."""
+    keys = old["metadata"].get("annotations") or ()
+    is_marked = any(key.startswith("non-convertible.kubernetes.io/") and "selector" in key for key in keys)
+    after, before = ((obj.get("spec") or {}).get("selector") for obj in (new, old))
+    return (
+        [invalid("spec.selector", after, "cannot update non-convertible selector")]
+        if is_marked and after != before
+        else []
+    )
+
+
 RULES = (
     WorkloadRules(
         group="",
@@ -73,6 +85,7 @@ RULES = (
         bumps_generation=spec_changed,
         default=_default_replication_controller,
         check=_validate_replication_controller,
+        check_update=_validate_non_convertible_fields,
         check_status=validate_replica_set_status,
         warn=workload_warnings,
         selectable_fields=lambda obj: {"status.replicas": str((obj.get("status") or {}).get("replicas") or 0)},

@@ -6,7 +6,8 @@ from ipaddress import ip_address
 from typing import Any
 
 from orchestrator.api.pod.container_validation import PROTOCOLS, validate_port_number_or_name
-from orchestrator.apimachinery.addresses import validate_cidr, validate_ip
+from orchestrator.api.ratcheting import ratchet
+from orchestrator.apimachinery.addresses import validate_cidr, validate_endpoint_ip, validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
 from orchestrator.apimachinery.meta import validate_labels
@@ -18,6 +19,12 @@ _POLICIES = ("Cluster", "Local")
 _DISTRIBUTIONS = ("PreferClose", "PreferSameZone", "PreferSameNode")
 _ADDRESS_MODES = ("Proxy", "VIP")
 _SPEC = Path("spec")
+_ANNOTATIONS = Path("metadata", "annotations")
+_MODE = "service.kubernetes.io/topology-mode"
+_HINTS = "service.kubernetes.io/topology-aware-hints"
+_RANGES = "service.beta.kubernetes.io/load-balancer-source-ranges"
+_RANGES_PATH = _SPEC.child("LoadBalancerSourceRanges")
+"""The errors of Kubernetes spell this field with a capital letter."""
 MAX_AFFINITY_SECONDS = 86_400
 
 
@@ -63,13 +70,35 @@ def _validate_affinity_seconds(spec: Object, errors: list[FieldError]) -> None:
         errors.append(invalid(path, seconds, f"must be greater than 0 and less than {MAX_AFFINITY_SECONDS}"))
 
 
+def validate_service_annotations(obj: Object) -> list[FieldError]:
+    annotations, spec, errors = obj["metadata"].get("annotations") or {}, obj.get("spec") or {}, []
+    if _MODE in annotations and annotations.get(_HINTS, annotations[_MODE]) != annotations[_MODE]:
+        errors.append(
+            invalid(
+                _ANNOTATIONS.key(_MODE), annotations[_MODE], f"must match annotations[{_HINTS}] when both are specified"
+            )
+        )
+    if _RANGES in annotations and not spec.get("loadBalancerSourceRanges"):
+        path, ranges = _ANNOTATIONS.key(_RANGES), annotations[_RANGES].strip()
+        if spec.get("type") != "LoadBalancer":
+            errors.append(forbidden(path, "may only be used when `type` is 'LoadBalancer'"))
+        for text in ranges.split(",") if ranges else ():
+            errors.extend(validate_cidr(path, text.strip()))
+    return ratchet(errors)
+
+
 def _validate_load_balancer_fields(spec: Object, kind: str, errors: list[FieldError]) -> None:
     """Validates the fields that only Services of type LoadBalancer may set."""
     for key in ("loadBalancerSourceRanges", "allocateLoadBalancerNodePorts", "loadBalancerClass"):
         if kind != "LoadBalancer" and spec.get(key) not in (None, []):
-            errors.append(forbidden(_SPEC.child(key), "may only be used when `type` is 'LoadBalancer'"))
+            errors.append(
+                forbidden(
+                    _RANGES_PATH if key == "loadBalancerSourceRanges" else _SPEC.child(key),
+                    "may only be used when `type` is 'LoadBalancer'",
+                )
+            )
     for position, text in enumerate(spec.get("loadBalancerSourceRanges") or ()):
-        errors.extend(validate_cidr(_SPEC.child("loadBalancerSourceRanges").index(position), text.strip()))
+        errors.extend(validate_cidr(_RANGES_PATH.index(position), text.strip()))
     name = spec.get("loadBalancerClass")
     if name is not None:
         errors.extend(invalid(_SPEC.child("loadBalancerClass"), name, text) for text in check_label_key(name))
@@ -152,6 +181,8 @@ def _validate_addresses(spec: Object, errors: list[FieldError]) -> None:
         errors.extend(ip_errors)
         if not ip_errors and _is_loopback(address):
             errors.append(invalid(path, address, "may not be in the loopback range (127.0.0.0/8, ::1/128)"))
+        elif not ip_errors:
+            errors.extend(ratchet(validate_endpoint_ip(path, address)))
 
 
 def _is_loopback(address: str) -> bool:

@@ -12,6 +12,7 @@ from orchestrator.api.groups.core.service_table import (
 from orchestrator.api.groups.core.service_validation import (
     is_externally_accessible,
     validate_service,
+    validate_service_annotations,
     validate_service_status,
     validate_service_update,
 )
@@ -172,7 +173,8 @@ RULES = (
         on_update=_prepare_for_update,
         on_status_update=lambda new, old: _default_ip_mode(new),
         check=validate_service,
-        check_update=validate_service_update,
+        check_new=validate_service_annotations,
+        check_update=lambda new, old: validate_service_update(new, old) + validate_service_annotations(new),
         check_status=validate_service_status,
         warn=_collect_service_warnings,
         warn_status=collect_load_balancer_warnings,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from posixpath import normpath
 from typing import Any
 
@@ -11,11 +12,17 @@ from orchestrator.api.groups.core.claim_validation import (
     validate_claim_spec,
     validate_data_sources,
 )
-from orchestrator.api.groups.core.persistent_sources import copy_defaulted_sources, validate_volume_source
+from orchestrator.api.groups.core.persistent_sources import (
+    copy_defaulted_sources,
+    validate_iscsi_interface,
+    validate_mount_annotation,
+    validate_volume_source,
+)
 from orchestrator.api.groups.core.persistent_warnings import claim_warnings, volume_warnings
 from orchestrator.api.groups.core.resource_names import is_native
 from orchestrator.api.pod.defaults import canonicalize_quantities, default_claim_spec
 from orchestrator.api.pod.placement_validation import validate_node_selector
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import UNSET, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.differences import format_refused_changes
@@ -142,13 +149,18 @@ def _fill_status_defaults(obj: Object) -> None:
     fill_status_zero_values("v1", obj.get("kind") or "PersistentVolumeClaim", status)
 
 
+def _validate_status_amounts(status: Object, key: str) -> Iterator[FieldError]:
+    for name, amount in (status.get(key) or {}).items():
+        if compare_quantities(amount, "0") < 0:
+            yield invalid(
+                Path("status", key).key(name), Quantity.parse(amount).value(), "must be a valid resource quantity"
+            )
+
+
 def _validate_claim_status(new: Object, old: Object) -> list[FieldError]:
     status, path = new.get("status") or {}, Path("status")
-    errors: list[FieldError] = []
-    for name, amount in (status.get("capacity") or {}).items():
-        if compare_quantities(amount, "0") < 0:
-            place = path.child("capacity").key(name)
-            errors.append(invalid(place, Quantity.parse(amount).value(), "must be a valid resource quantity"))
+    errors = list(_validate_status_amounts(status, "capacity"))
+    errors += ratchet(_validate_status_amounts(status, "allocatedResources"))
     for key in ("allocatedResourceStatuses", "allocatedResources"):
         for name in status.get(key) or ():
             if texts := check_label_key(name):
@@ -222,6 +234,8 @@ def _validate_new_volume(obj: Object) -> list[FieldError]:
     can still bind."""
     spec = obj.get("spec") or {}
     errors = _validate_node_affinity(spec.get("nodeAffinity")) + validate_volume_source(spec, _SPEC)
+    errors += validate_iscsi_interface(spec, name_of(obj), _SPEC.child("iscsi", "targetportal"))
+    errors += validate_mount_annotation(obj)
     return errors + _validate_recycle_policy(spec) + _validate_attributes_class(spec)
 
 
@@ -260,6 +274,7 @@ def _validate_volume_update(new: Object, old: Object) -> list[FieldError]:
     if "csi" in before and "csi" in after and "controllerExpandSecretRef" not in before["csi"]:
         after["csi"].pop("controllerExpandSecretRef", None)  # it may be added later
     errors = validate_volume_source(new_spec, _SPEC) if before != copy_defaulted_sources(new_spec) else []
+    errors += validate_mount_annotation(new)
     if new_spec.get("persistentVolumeReclaimPolicy") != old_spec.get("persistentVolumeReclaimPolicy"):
         errors.extend(_validate_recycle_policy(new_spec))
     if _ATTRIBUTES in old_spec and _ATTRIBUTES not in new_spec:

@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS
 from orchestrator.api.pod import deprecations
-from orchestrator.api.pod.volume_warnings import format_fractional_bytes_warning, is_fraction, volume_warnings
+from orchestrator.api.pod.volumes.warnings import format_fractional_bytes_warning, is_fraction, volume_warnings
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 from orchestrator.apimachinery.names import check_dns_label

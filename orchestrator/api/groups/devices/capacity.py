@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from itertools import pairwise
 
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, required, too_many
 from orchestrator.apimachinery.quantity import Quantity
 
 MAX_OPTIONS = 10
 _BOTH = 'exactly one policy can be specified, cannot specify "validValues" and "validRange" at the same time'
+
+MAX_BOUND = 2**63 - 1
 
 
 def validate_request_policy(capacity: Object, path: Path, *, shared: bool) -> list[FieldError]:
@@ -55,7 +58,11 @@ def _validate_valid_range(default: str, capacity_value: str, bounds: Object, pat
     low, high, step = (bounds.get(key) for key in ("min", "max", "step"))
     if low is None:
         return [required(path.child("min"), "required when validRange is defined")]
-    errors: list[FieldError] = []
+    errors = ratchet(
+        invalid(path.child(key), bounds[key], f"must be between 0 and {MAX_BOUND}, inclusive")
+        for key in ("min", "max", "step")
+        if step and not Quantity(0) <= Quantity.parse(bounds.get(key) or 0) <= Quantity.from_units(MAX_BOUND)
+    )
 
     def require_order(key: str, lower: str, upper: str, reported_value: str, text: str) -> None:
         if Quantity.parse(lower) > Quantity.parse(upper):

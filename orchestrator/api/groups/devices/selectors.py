@@ -5,13 +5,16 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, invalid, required, too_long
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, required, too_long
 from orchestrator.apimachinery.quantity import Quantity
 
 if TYPE_CHECKING:
     from orchestrator.api.cel.program import Program
 
+MAX_ESTIMATED_COST = 1_000_000
+_MAX_ENTRIES, _MAX_TEXT_LENGTH = 32, 64
 MAX_EXPRESSION = 10 * 1024
 CACHE_SIZE = 256
 GUARD_ADVICE = (
@@ -28,7 +31,30 @@ def validate_device_selector(selector: Object, path: Path) -> list[FieldError]:
     if len(text) > MAX_EXPRESSION:
         return [too_long(place, MAX_EXPRESSION)]
     compile_error = _get_compile_error(text)
-    return [invalid(place, text, compile_error)] if compile_error else []
+    if compile_error:
+        return [invalid(place, text, compile_error)]
+    return (
+        ratchet([forbidden(place, "too complex, exceeds cost limit")])
+        if _estimate_cost(text) > MAX_ESTIMATED_COST
+        else []
+    )
+
+
+@lru_cache(CACHE_SIZE)
+def _estimate_cost(text: str) -> int:
+    """The cost of a valid selector for a device with the most and the longest attributes."""
+    from orchestrator.api.cel.estimates import CostEstimator
+    from orchestrator.api.cel.schemas import DeclaredType
+    from orchestrator.api.cel.types import parse_type
+
+    class DeviceType(DeclaredType):
+        def find_at_path(self, path: tuple[str, ...]) -> DeclaredType | None:
+            is_map = len(path) < 4 and path[-1:] not in (("driver",), ("@keys",))
+            return DeclaredType(self.type, 0, _MAX_ENTRIES if is_map else _MAX_TEXT_LENGTH) if path else None
+
+    program = _compile_selector(text)
+    assert not isinstance(program, str)
+    return CostEstimator(DeviceType(parse_type("dyn"), 0)).estimate(program.tree)[1]
 
 
 def _get_compile_error(text: str) -> str:

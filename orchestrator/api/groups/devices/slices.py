@@ -190,7 +190,7 @@ def _validate_device(per_device_selection: bool, device: Object, path: Path) -> 
         _validate_keyed_list(consumed, MAX_CONSUMED, place, partial(_validate_counter_set, "counterSet"), "counterSet")
     )
     errors.extend(_validate_device_node_selection(per_device_selection, device, path))
-    return errors + list(_validate_binding_conditions(device, path))
+    return errors + list(validate_binding_conditions(device, path))
 
 
 def _validate_device_node_selection(per_device_selection: bool, device: Object, path: Path) -> list[FieldError]:
@@ -232,7 +232,7 @@ def _validate_counter_set(key: str, counter_set: Object, path: Path) -> list[Fie
     return errors + [error for counter in counters for error in validate_device_name(counter, place)]
 
 
-def _validate_binding_conditions(device: Object, path: Path) -> Iterator[FieldError]:
+def validate_binding_conditions(device: Object, path: Path) -> Iterator[FieldError]:
     """The errors in a device's ``bindingConditions`` and ``bindingFailureConditions``."""
     ready, failed = (device.get(key) or [] for key in ("bindingConditions", "bindingFailureConditions"))
     for key, texts in (("bindingConditions", ready), ("bindingFailureConditions", failed)):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from functools import partial
 
 from orchestrator.api.groups.devices.allocation import (
@@ -17,12 +18,17 @@ from orchestrator.api.groups.devices.claims import (
     validate_device_configuration,
     validate_request_reference,
 )
+from orchestrator.api.groups.devices.device_status import validate_device_statuses, validate_share_id
 from orchestrator.api.groups.devices.names import (
     validate_device_name,
     validate_driver_name,
     validate_list,
     validate_pool_name,
 )
+from orchestrator.api.groups.devices.slices import validate_binding_conditions
+from orchestrator.api.groups.devices.taints import validate_device_toleration
+from orchestrator.api.pod.placement_validation import validate_node_selector
+from orchestrator.api.ratcheting import ratchet
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -69,6 +75,7 @@ def validate_resource_claim_status(new: Object, old: Object) -> list[FieldError]
         if _get_share_id(device) not in allocated:
             text = "must be an allocated device in the claim"
             errors.append(invalid(_STATUS.child("devices").index(index), "/".join(device_id(device)), text))
+    errors += ratchet(validate_device_statuses(status.get("devices") or [], _STATUS.child("devices")))
     if allocation is None:
         return errors
     if before.get("allocation") is not None:
@@ -80,6 +87,8 @@ def validate_resource_claim_status(new: Object, old: Object) -> list[FieldError]
         path.child("results"),
         partial(_validate_allocation_result, names),
     )
+    if (selector := allocation.get("nodeSelector")) is not None:
+        errors += ratchet(validate_node_selector(selector, _STATUS.child("allocation", "nodeSelector")))
     configurations = (allocation.get("devices") or {}).get("config") or []
     return errors + validate_list(
         configurations, MAX_CONFIGURATIONS, path.child("config"), partial(_validate_allocation_config, names)
@@ -119,4 +128,14 @@ def _validate_allocation_result(names: RequestNames, result: Object, path: Path)
         *validate_driver_name(driver, path.child("driver")),
         *validate_pool_name(pool, path.child("pool")),
         *validate_device_name(device, path.child("device")),
+        *ratchet(_validate_result_options(result, path)),
     ]
+
+
+def _validate_result_options(result: Object, path: Path) -> Iterator[FieldError]:
+    yield from validate_share_id(result, path)
+    yield from validate_binding_conditions(result, path)
+    for position, toleration in enumerate(result.get("tolerations") or ()):
+        yield from validate_device_toleration(
+            {"operator": "Equal"} | toleration, path.child("tolerations").index(position)
+        )

@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 from orchestrator.api.groups.core.persistent_sources import validate_inline_source, validate_iscsi_interface
-from orchestrator.api.pod.claim_templates import check_ephemeral_template
-from orchestrator.api.pod.projected_validation import validate_projected
-from orchestrator.api.pod.volume_files import (
+from orchestrator.api.pod.volumes.claim_templates import check_ephemeral_template
+from orchestrator.api.pod.volumes.files import (
     validate_descending_path,
     validate_file_items,
     validate_file_owner,
     validate_mode,
     validate_no_backsteps,
 )
+from orchestrator.api.pod.volumes.projected import validate_projected
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.value_validation import validate_required_format
 from orchestrator.apimachinery.encoded import Object

@@ -10,7 +10,7 @@ from orchestrator.api.groups.certificates import (
     MIN_POD_SECONDS,
     validate_signer_name,
 )
-from orchestrator.api.pod.volume_files import (
+from orchestrator.api.pod.volumes.files import (
     validate_file_items,
     validate_file_owner,
     validate_mode,
