@@ -81,7 +81,7 @@ class Cluster(ClusterVerbs):
     ``feature_gates`` and ``runtime_config`` turn gates and APIs on or off: a mapping of names to booleans, or text as
     in the flags of kube-apiserver.
     With ``runtime="process"``, containers are real processes, and ``images`` maps image names to a program or a list of
-    a program and its arguments. Without ``data_dir``, such a cluster leaves no process and no file behind.
+    a program and its arguments. Without ``data_dir``, such a cluster serves HTTPS, and leaves no process or file.
     """
 
     _runtime_type = OverridableRuntime
@@ -117,6 +117,8 @@ class Cluster(ClusterVerbs):
         image_commands = _parse_images(images, runtime) if images else {}
         feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
+        is_disposable = runtime == "process" and data_dir is None
+        serve = serve or is_disposable  # The token volume of a pod needs the authority of the HTTPS port.
         if auto_advance := clock == "auto":
             if isinstance(running_loop(), DeterministicLoop):
                 raise ConfigError("clock", '"auto" follows HTTPS clients, which a deterministic loop cannot serve')
@@ -142,7 +144,7 @@ class Cluster(ClusterVerbs):
         )
         loop, temporary_files = running_loop(), None
         chosen_clock = _choose_clock(clock, loop, config, begin)
-        if runtime == "process" and data_dir is None:
+        if is_disposable:
             config, temporary_files = _add_disposable_data_dir(config)
         self._runtime = self._runtime_type(
             self,

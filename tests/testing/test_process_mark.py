@@ -69,6 +69,14 @@ def test_an_event_says_where_a_volume_is_that_would_hide_the_program(cluster):
 
 
 @pytest.mark.slow
+def test_a_program_runs_pods_without_asking_for_an_https_port():
+    with Cluster.start(runtime="process", images={"job": "true"}) as cluster:
+        cluster.apply(build_pod())
+        cluster.wait("pod/job", lambda pod: pod["status"]["phase"] in ("Succeeded", "Failed"), timeout=120)
+        assert cluster.get("pod/job")["status"]["phase"] == "Succeeded"
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["pass", "os.kill(os.getpid(), 9)"])
 def test_no_process_and_no_file_outlives_pytest(tmp_path, ending):
     word, temporary = uuid.uuid4().hex, tmp_path / "tmp"
