@@ -153,3 +153,18 @@ async def test_an_argument_that_could_have_no_effect_is_refused(cluster):
     for name, value in invalid.items():
         with pytest.raises(ValueError, match=f"^{name}: "):
             await cluster.faults.fail_pod(**{"effect": "evict", name: value})
+
+
+@pytest.mark.real_loop
+async def test_real_programs_are_evicted_and_killed_but_follow_no_behaviour():
+    async with Cluster(runtime="process", serve=True) as cluster:
+        with pytest.warns(UserWarning, match="behaviours have no effect"):
+            cluster.behave(Rule(Behaviour()))
+        container = {"name": "main", "image": "podium/sh", "command": ["sleep", "600"]}
+        for effect in "evict", "oom-kill":
+            await cluster.faults.fail_pod(effect, effect)
+            await cluster.apply(make_pod(effect, containers=[container]))
+            await cluster.wait(f"pod/{effect}", "phase=Failed", timeout=120)
+        evicted, killed = await cluster.list("pods")
+        terminated = killed.status.containerStatuses[0].state.terminated
+        assert (evicted.status.reason, terminated.reason, terminated.exitCode) == ("Evicted", "OOMKilled", 137)
