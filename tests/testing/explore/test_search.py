@@ -140,4 +140,6 @@ def test_a_whole_search_finds_the_planted_bugs(tmp_path):
 @pytest.mark.parametrize("steps", [ALL_STEPS, ALL_STEPS[:1]])
 def test_a_whole_search_of_the_corrected_operator_finds_nothing(tmp_path, steps):
     report, _ = search(tmp_path, 0, *steps, "--", *KOPF, "corrected.py")
-    assert sum(plan["verdict"] == "passed" for plan in report["plans"]) >= 0.85 * len(report["plans"])
+    assert all(note["summary"].endswith("is not restored") for note in report["noted"])  # It watches only Wikis.
+    verdicts = [plan["verdict"] for plan in report["plans"] if not plan["id"].startswith("deleted-")]
+    assert verdicts.count("passed") >= 0.85 * len(verdicts)
