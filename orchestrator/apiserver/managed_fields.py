@@ -62,7 +62,7 @@ def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, a
         now=call.now,
         subresource=call.subresource,
         reset=_get_reset_fields(call),
-        resets_all_versions=not isinstance(resource, CustomResource),
+        resets_all_versions=bool(call.subresource) or not isinstance(resource, CustomResource),
     )
     if call.manager == "kubectl" and (merged["metadata"].get("annotations") or {}).get(LAST_APPLIED):
         return _update_last_applied(merged, call.decode_body())

@@ -14,7 +14,7 @@ def test_step_names_are_unique():
 
 
 def test_every_path_module_and_planted_bug_exists():
-    paths = re.findall(r"\b(?:tests|tools|examples)/[\w/.]+", COMMANDS)
+    paths = re.findall(r"\b(?:tests|tools|examples)/[\w/.-]+", COMMANDS)
     paths += [module.replace(".", "/") for module in re.findall(r"\btests\.[\w.]+", COMMANDS)]
     for explorer, patches in re.findall(r"(\w+) --only (.*)", COMMANDS):
         paths += [f"tests/{explorer}/mutants/{patch}.patch" for patch in patches.split()]

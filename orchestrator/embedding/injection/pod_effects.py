@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import Any, Protocol
+from typing import Protocol
 from uuid import UUID
 
 from actors import Ref, System
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import EVENTS, PODS
 from orchestrator.client.mailbox import MailboxTransport
@@ -43,7 +44,7 @@ class InjectingCluster(Protocol):
     off: set[str]
 
     @property
-    def api(self) -> Ref[Any]: ...
+    def api(self) -> Ref[ServerRequest]: ...
 
     async def inject(self, fault: Fault) -> bool: ...
 

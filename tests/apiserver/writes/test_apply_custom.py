@@ -37,7 +37,7 @@ def test_an_apply_refuses_wrong_shapes_and_nulls_without_a_default(tmp_path: Pat
 
 
 def apply_through_two_versions(server):
-    """The codes of status applies that also change the spec, through the owner's version and through another."""
+    """The codes of applies that change the spec and the status, through the owner's version and through another."""
     crd = definition()
     schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
     shared = {"served": True, "schema": schema, "subresources": {"status": {}}}
@@ -45,18 +45,32 @@ def apply_through_two_versions(server):
     for case in establish_definition(crd):
         server.send(case)
 
-    def apply(version, suffix, image):
+    def apply(version, suffix, image, replicas):
         api_version = f"{crd['spec']['group']}/{version}"
-        body = {"apiVersion": api_version, "kind": "CronTab", "metadata": {"name": "a"}, "status": {"replicas": 1}}
+        body = {
+            "apiVersion": api_version,
+            "kind": "CronTab",
+            "metadata": {"name": "a"},
+            "status": {"replicas": replicas},
+        }
         body["spec"] = {"image": image}
         path = f"/apis/{api_version}/namespaces/default/crontabs/a{suffix}"
         return server.send(Case("apply", "PATCH", path, body, {"Content-Type": APPLY}))["code"]
 
-    block_until(lambda: apply("v1", "?fieldManager=owner", "old") == 201, timeout_seconds=60)
-    attempts = (("v1", ""), ("v1beta1", ""), ("v1beta1", "&force=true"), ("v1beta1", ""))
-    return [apply(version, f"/status?fieldManager=other{force}", "new") for version, force in attempts]
+    block_until(lambda: apply("v1", "?fieldManager=owner", "old", 1) == 201, timeout_seconds=60)
+    apply("v1", "/status?fieldManager=owner", "old", 1)
+    attempts = {
+        "spec through /status": ("/status?dryRun=All&fieldManager=a", "new", 1),
+        "status through /status": ("/status?fieldManager=b", "old", 2),
+        "status through the object": ("?fieldManager=c", "old", 2),
+    }
+    return {name: [apply(version, *attempt) for version in ("v1", "v1beta1")] for name, attempt in attempts.items()}
 
 
-def test_the_spec_in_a_status_apply_conflicts_only_with_managers_of_another_version(tmp_path: Path) -> None:
+def test_an_ignored_status_conflicts_only_with_managers_of_another_version(tmp_path: Path) -> None:
     with serve_podium(tmp_path) as server:
-        assert apply_through_two_versions(server) == [200, 409, 200, 200]
+        assert apply_through_two_versions(server) == {  # the codes of kube-apiserver 1.37.2
+            "spec through /status": [200, 200],
+            "status through /status": [409, 409],
+            "status through the object": [200, 409],
+        }
