@@ -37,7 +37,7 @@ from orchestrator.embedding import https_setup
 from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.members import Membership
 from orchestrator.embedding.released import OverridableRuntime
-from orchestrator.embedding.verbs import ClusterVerbs
+from orchestrator.embedding.verbs import ClusterVerbs, warn_about_unused_rules
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.runtime.runtime import MachineInfo
@@ -164,6 +164,7 @@ class Cluster(ClusterVerbs):
             auto_advance=auto_advance,
         )
         self._runtime.temporary_files = temporary_files
+        warn_about_unused_rules(behaviours, runtime)
         self.namespace = namespace
 
     @classmethod

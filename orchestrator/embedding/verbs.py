@@ -389,8 +389,7 @@ class ClusterVerbs(ReleasedMembers):
 
     def behave(self, *rules: Rule) -> None:
         """Set how containers behave from now on; the first matching rule applies."""
-        if rules and (runtime := self._runtime.node_factory.runtime) != "simulated":
-            warnings.warn(f"behaviours have no effect on the nodes with the runtime {runtime}", stacklevel=2)
+        warn_about_unused_rules(rules, self._runtime.node_factory.runtime)
         self._runtime.behave(*rules)
 
     async def run(self, controller: type[Controller], name: str = "") -> Ref[Any]:
@@ -485,6 +484,12 @@ def get_runtime(cluster: ClusterVerbs) -> EmbeddedRuntime:
 async def read_revisions(cluster: ClusterVerbs) -> dict[str, int]:
     """The revision of each key in the store of ``cluster`` except heartbeats, for Podium's own tools."""
     return await cluster._read_revisions()
+
+
+def warn_about_unused_rules(rules: Sequence[Rule], runtime: str) -> None:
+    """Warn the caller of a public method that only simulated containers follow ``rules``."""
+    if rules and runtime != "simulated":
+        warnings.warn(f"behaviours have no effect on the nodes with the runtime {runtime}", stacklevel=3)
 
 
 def _join_selectors(selector: str, labels: dict[str, str]) -> str:

@@ -157,7 +157,9 @@ async def test_an_argument_that_could_have_no_effect_is_refused(cluster):
 
 @pytest.mark.real_loop
 async def test_real_programs_are_evicted_and_killed_but_follow_no_behaviour():
-    async with Cluster(runtime="process", serve=True) as cluster:
+    with pytest.warns(UserWarning, match="behaviours have no effect"):
+        cluster = Cluster(runtime="process", serve=True, behaviours=[Rule(Behaviour())])
+    async with cluster:
         with pytest.warns(UserWarning, match="behaviours have no effect"):
             cluster.behave(Rule(Behaviour()))
         container = {"name": "main", "image": "podium/sh", "command": ["sleep", "600"]}
