@@ -301,7 +301,8 @@ def describe(fault: Fault) -> str:
             return f"{action} {'write' if verb == '*' else verb} {nth} of {who} for {path}{changes}"
         case FailPod(effect=effect, pod=pod, selector=selector, after=after, phase=phase):
             labels = f" with the labels {selector}" if selector else ""
-            return f"{effect} when a pod {pod}{labels} has been {phase} for {after:g} s"
+            target = f" of the container {fault.container}" if fault.container else ""
+            return f"{effect}{target} when a pod {pod}{labels} has been {phase} for {after:g} s"
         case HoldWatch(path=path, who=who):
             return f"hold the events of {path} for {who}"
         case OldList(path=path, revision=revision, who=who):

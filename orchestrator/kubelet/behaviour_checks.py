@@ -5,6 +5,8 @@ from __future__ import annotations
 import logging
 import warnings
 from collections.abc import Iterator
+from fnmatch import fnmatchcase
+from functools import lru_cache
 
 from orchestrator.kubelet.pods.pod import Container, Pod
 from orchestrator.kubelet.runtime.behaviour import (
@@ -31,10 +33,13 @@ class BehaviourChecker:
 
     def check_container(self, pod: Pod, container: Container) -> None:
         behaviour = self._world.behaviours.of(container.image, pod.metadata.labels or {})
-        if behaviour is DEFAULT or behaviour is COMPLETED or container in pod.init_containers():
-            return
-        for problem in _iter_problems(behaviour, pod, container):
-            self._warn(f"the Behaviour of image {container.image!r} {problem}")
+        if behaviour is DEFAULT or behaviour is COMPLETED:
+            for pattern in self._world.behaviours.image_patterns:
+                if _is_near_miss(pattern, container.image):
+                    self._warn(f"{pattern!r} does not match the image {container.image!r}; include registry and tag")
+        elif container not in pod.init_containers():
+            for problem in _iter_problems(behaviour, pod, container):
+                self._warn(f"the Behaviour of image {container.image!r} {problem}")
 
     def _warn(self, message: str) -> None:
         if message in self._warnings or len(self._warnings) >= MAX_WARNINGS:
@@ -44,6 +49,13 @@ class BehaviourChecker:
             warnings.warn(message, stacklevel=1)
         except UserWarning:  # A filter has turned the warning into an error, which would only restart the kubelet.
             logging.getLogger(__name__).warning(message)
+
+
+@lru_cache(maxsize=1024)
+def _is_near_miss(pattern: str, image: str) -> bool:
+    """Whether ``pattern`` would match ``image`` but for the image's registry, tag or digest."""
+    wider_patterns = (f"*/{pattern}", f"{pattern}[:@]*", f"*/{pattern}[:@]*", pattern.removesuffix(":*"))
+    return not fnmatchcase(image, pattern) and any(fnmatchcase(image, wider) for wider in wider_patterns)
 
 
 def _iter_problems(behaviour: Behaviour, pod: Pod, container: Container) -> Iterator[str]:

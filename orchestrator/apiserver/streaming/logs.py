@@ -25,16 +25,18 @@ def parse_log_options(query: Mapping[str, str], now: float) -> dict[str, object]
 
     tail = parse_integer(query["tailLines"]) if query.get("tailLines") else None
     limit = parse_integer(query["limitBytes"]) if query.get("limitBytes") else None
+    seconds = parse_integer(query["sinceSeconds"]) if query.get("sinceSeconds") else None
     since = 0.0
-    if query.get("sinceSeconds"):
-        since = now - parse_integer(query["sinceSeconds"])
+    if seconds is not None:
+        if query.get("sinceTime"):
+            raise _build_option_error("[]", "FieldValueForbidden", "Forbidden: sinceSeconds excludes sinceTime")
+        since = now - seconds
     elif query.get("sinceTime"):
         since = _parse_since_time(query["sinceTime"])
-    for name, value, minimum in (("tailLines", tail, 0), ("limitBytes", limit, 1)):
+    for name, value, minimum in (("tailLines", tail, 0), ("limitBytes", limit, 1), ("sinceSeconds", seconds, 1)):
         if value is not None and value < minimum:
-            raise _build_invalid_option_error(
-                name, value, f"must be greater than {'or equal to ' if not minimum else ''}0"
-            )
+            rule = f"must be greater than {'or equal to ' if not minimum else ''}0"
+            raise _build_option_error(name, "FieldValueInvalid", f"Invalid value: {value}: {rule}")
     return {
         "previous": read_flag("previous"),
         "follow": read_flag("follow"),
@@ -53,9 +55,8 @@ def _parse_since_time(text: str) -> float:
         raise errors.bad_request(f"sinceTime: {error}") from error
 
 
-def _build_invalid_option_error(field: str, value: int, text: str) -> errors.StatusError:
-    message = f"Invalid value: {value}: {text}"
-    details = {"kind": "PodLogOptions", "causes": [{"reason": "FieldValueInvalid", "message": message, "field": field}]}
+def _build_option_error(field: str, reason: str, message: str) -> errors.StatusError:
+    details = {"kind": "PodLogOptions", "causes": [{"reason": reason, "message": message, "field": field}]}
     return errors.status(422, "Invalid", f'PodLogOptions "" is invalid: {field}: {message}', details)
 
 

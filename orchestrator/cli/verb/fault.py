@@ -70,6 +70,8 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(
             f"podium fault: -l is for fail-pod, {', '.join(NODE_FAULTS)}, not for {options.fault}", code=2
         )
+    if options.namespace and body["fault"] != "fail_pod":
+        print(f"podium fault: -n has no effect on {options.fault}", file=sys.stderr)
     with CommandSession.from_options(options) as session:
         if not selects_nodes:
             return _inject_fault(session, body)
@@ -100,4 +102,10 @@ def build_fault_request(options: argparse.Namespace) -> dict[str, Any]:
     fault_options = {name: getattr(options, name) for name in names if getattr(options, name) is not None}
     if options.after_seconds is not None:  # ``options.after`` has the words after ``--``.
         fault_options["after"] = options.after_seconds
-    return {"fault": fault, "arguments": options.arguments, "options": fault_options}
+    fault_arguments = list(options.arguments)
+    if fault == "fail_pod" and options.namespace and fault_arguments:
+        pod = fault_arguments[1] if len(fault_arguments) > 1 else "*"
+        if "/" in pod:
+            raise CommandError(f"podium fault: {pod} already names a namespace; leave out -n", code=2)
+        fault_arguments[1:2] = [f"{options.namespace}/{pod}"]
+    return {"fault": fault, "arguments": fault_arguments, "options": fault_options}

@@ -11,6 +11,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from fnmatch import fnmatchcase
 from functools import cached_property
 from math import inf
+from numbers import Real
 from typing import Any
 
 import msgspec
@@ -23,6 +24,7 @@ Commands = Callable[[list[str]], tuple[int, str]]
 Play = Callable[[Stage], Awaitable[int | None]]
 
 JOB_LABEL = "batch.kubernetes.io/job-name"
+MAX_EXIT_CODE = 255
 TERMINATED_EXIT_CODE = 143
 """The exit code of a program that SIGTERM has ended."""
 READINESS_FIELDS = frozenset(("ready", "ready_after_seconds", "flapping"))
@@ -108,6 +110,14 @@ def _iter_contradictions(behaviour: Behaviour) -> Iterator[str]:
     for field in ("log_lines", "error_lines"):
         if field in named_fields and isinstance(getattr(behaviour, field), str):
             yield f"{field} is a string, so each character becomes a line; pass a list of lines"
+    for field in sorted(named_fields):
+        value = getattr(behaviour, field)
+        if value is None or not field.endswith(("_seconds", "_bytes", "_millis", "_code")):
+            continue
+        if not isinstance(value, Real) or value < 0:
+            yield f"{field} is {value!r}, but must be a number that is not negative"
+        elif field.endswith("_code") and not value <= MAX_EXIT_CODE:
+            yield f"{field} is {value}, but the exit code of a Linux container is at most {MAX_EXIT_CODE}"
     if behaviour.run_seconds == inf and behaviour.exit_code and behaviour.play is None:
         yield "exit_code has no effect on a container that runs until it is stopped; set stop_exit_code"
     ages = {
@@ -226,6 +236,7 @@ class Behaviours:
 
     def __init__(self, rules: tuple[Rule, ...] = (), *, default: Behaviour = DEFAULT) -> None:
         self._rules = (*rules, *DEFAULT_RULES)
+        self.image_patterns = tuple(rule.image for rule in rules if rule.image != "*")
         self._default = default
         self._labels = frozenset(rule.label for rule in self._rules if rule.label)
         self._cache: dict[str | tuple[str, ...], Behaviour] = {}

@@ -112,6 +112,9 @@ async def test_a_behaviour_that_does_not_suit_its_pod_warns_once(fields, labels,
         ({"run_seconds": inf, "exit_code": 1}, "set stop_exit_code"),
         ({"run_seconds": 5, "timed_lines": ((6, "late"),)}, "timed_lines has no effect at 6 s"),
         ({"log_lines": "hello"}, "pass a list"),
+        ({"memory_bytes": "1Gi"}, "must be a number"),
+        ({"run_seconds": -1}, "not negative"),
+        ({"exit_code": 256}, "at most 255"),
     ],
 )
 def test_contradicting_fields_warn_at_the_callers_line(fields, message):
@@ -124,6 +127,25 @@ def test_contradicting_fields_warn_at_the_callers_line(fields, message):
 def test_a_rule_with_a_mistaken_label_warns(selector):
     with pytest.warns(UserWarning, match="label"):
         Rule(Behaviour(), **selector)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("pattern", "image", "warns"),
+    [
+        ("train:*", "example.com/team/train:1", True),
+        ("train", "train:1", True),
+        ("train:*", "train", True),
+        ("train:1", "train:2", False),
+        ("train:*", "retrain:1", False),
+    ],
+)
+async def test_a_pattern_that_misses_only_the_registry_or_tag_warns(pattern, image, warns, recwarn):
+    async with Cluster(clock="virtual", behaviours=[Rule(Behaviour(exit_code=1), image=pattern)]) as cluster:
+        spec = {"containers": [{"name": "main", "image": image}]}
+        await cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "task"}, "spec": spec})
+        await cluster.wait("pod/task", "Ready")
+    assert any("does not match the image" in str(warning.message) for warning in recwarn) == warns
 
 
 async def read_log(log, **options):

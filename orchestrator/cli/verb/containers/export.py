@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import io
+import math
 import os
 import shutil
 import tarfile
@@ -149,7 +150,7 @@ def add_pod_logs(
     """Add the current and the previous log of each container that has started."""
     namespace, name = pod["metadata"]["namespace"], pod["metadata"]["name"]
     limits = {"tailLines": None if options.tail is None or options.tail < 0 else str(options.tail)}
-    limits |= {"sinceSeconds": str(int(options.since or 0) or ""), "sinceTime": options.since_time}
+    limits |= {"sinceSeconds": str(math.ceil(options.since))} if options.since else {"sinceTime": options.since_time}
     limits |= {"limitBytes": str(options.limit_bytes or "")}
     for status in (status for key in CONTAINER_STATUSES for status in pod.get("status", {}).get(key) or ()):
         has_run = {".log": "waiting" not in status.get("state", {}), ".previous.log": bool(status.get("lastState"))}

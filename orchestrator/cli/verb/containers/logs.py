@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import math
 import sys
 import threading
 from collections.abc import Sequence
@@ -108,8 +109,8 @@ def build_log_query(source: LogSource, options: argparse.Namespace) -> dict[str,
         "previous": options.previous,
         "timestamps": options.timestamps,
         "tailLines": str(tail) if tail is not None and tail >= 0 else None,
-        "sinceSeconds": int(options.since) if options.since else None,
-        "sinceTime": options.since_time,
+        "sinceSeconds": math.ceil(options.since) if options.since else None,
+        "sinceTime": "" if options.since else options.since_time,
         "limitBytes": options.limit_bytes or None,
     }
 
