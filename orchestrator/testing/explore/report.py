@@ -25,6 +25,7 @@ class Trial:
     outcome: Outcome = field(default_factory=lambda: Outcome(Verdict.NOT_RUN))
     run: RunResult | None = None
     cpu_seconds: float = 0.0
+    awaits_repetition: bool = False
 
     @property
     def verdict(self) -> Verdict:
@@ -81,6 +82,10 @@ class Report:
     @property
     def problem(self) -> str:
         """Why the search says nothing about the operator; "" if it does."""
+        if not self.error and not self.findings:
+            for trial in self.trials:
+                if trial.awaits_repetition:
+                    return f"a failure is not confirmed yet; repeat it: {self.format_command(trial.plan)}"
         if self.error or self.counts.keys() & {Verdict.PASSED, Verdict.FAILED, Verdict.NOTED}:
             return self.error
         return self.format_cut() or "no plan has both triggered and come to a result"
@@ -109,6 +114,8 @@ class Report:
             return ""
         if not self.trials:
             return f"no plan ran: {self.cut_by} ended the search during the runs without faults"
+        if not self.counts[Verdict.NOT_RUN]:
+            return f"{self.cut_by} ended the search"
         plans = f"{self.counts[Verdict.NOT_RUN]} of {_count(len(self.trials), 'plan')}"
         return f"{plans} did not run: {self.cut_by} ended the search"
 

@@ -143,7 +143,9 @@ class Search:
         if trial.verdict is not Verdict.PASSED:
             trial.run = run
         if trial.verdict is Verdict.FAILED:
+            trial.awaits_repetition = True
             await self._confirm_failure(trial, request)
+            trial.awaits_repetition = False
 
     async def _confirm_failure(self, trial: Trial, request: RunRequest) -> None:
         """With slower steps, a timer of the operator that fires during the next step is not blamed on the fault."""

@@ -3,7 +3,7 @@
 import pytest
 
 from orchestrator.testing.explore.plans import Plan
-from orchestrator.testing.explore.records import Difference, Rank, judge_differences
+from orchestrator.testing.explore.records import Difference, Outcome, Rank, Verdict, judge_differences
 from orchestrator.testing.explore.report import Report, Trial
 
 EXIT = Difference(Rank.OPERATOR, "operator", "exit", "the operator exits with 1")
@@ -37,3 +37,12 @@ def test_a_search_that_was_cut_begins_with_the_plans_that_did_not_run():
     report = Report(str, trials=[build_trial("crash", "a", EXIT), Trial(Plan("lost-1", ""))], cut_by="the budget")
     assert report.format_text().startswith("1 of 2 plans did not run: the budget ended the search\nFAIL")
     assert report.format_summary().startswith("1 not run, 0 passed")
+
+
+def test_a_search_that_ends_before_it_confirms_a_failure_has_no_result():
+    unconfirmed = Trial(Plan("lost-1", ""), Outcome(Verdict.INCONCLUSIVE, "it failed"), awaits_repetition=True)
+    report = Report(str, trials=[Trial(Plan("lost-2", ""), Outcome(Verdict.PASSED)), unconfirmed], cut_by="the budget")
+    assert report.problem.endswith("repeat it: lost-1")
+    assert report.format_cut() == "the budget ended the search"
+    report.trials.append(build_trial("crash", "a", EXIT))
+    assert not report.problem

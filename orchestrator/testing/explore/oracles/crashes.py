@@ -6,7 +6,7 @@ import re
 
 CRASH = re.compile(
     r"(Observed a panic|http2?: panic serving|panicked at|\bNull(?:Pointer|Reference)Exception\b"
-    r"|\b(?:Key|Index|Attribute|Type|UnboundLocal)Error: )[^\n]{0,120}"
+    r"|(?<!raise )\b(?:Key|Index|Attribute|Type|UnboundLocal)Error(?=: |\()|'NoneType' object )[^\n]{0,120}"
 )
 """What Go, Rust, Java, C#, Python and JavaScript print for a missing value. Deliberate errors look different."""
 
