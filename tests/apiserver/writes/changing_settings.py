@@ -94,6 +94,7 @@ def draw_object(random):
 def draw_patch(random):
     """The arguments of ``ApiServerHarness.patch``."""
     resource, body = draw_object(random)
-    options = Options(field_manager=random.choice("aaab"), force=random.random() < 0.8, dry_run=random.random() < 0.1)
+    manager, force, dry_run = random.choice("aaab"), random.random() < 0.8, random.random() < 0.1
     patch_type = random.choice([PatchType.APPLY, PatchType.APPLY, PatchType.MERGE])
+    options = Options(field_manager=manager, force=force and patch_type is PatchType.APPLY, dry_run=dry_run)
     return {"resource": resource, "name": "a", "body": body, "kind": patch_type, "options": options}
