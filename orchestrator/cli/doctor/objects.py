@@ -14,6 +14,8 @@ from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.cli.remote.discovery import fetch_resources
 
 PAGE_SIZE = 500
+UNCHECKED_KINDS = ("Event", "Endpoints")
+"""Events expire. A read of Endpoints would count as a use of that deprecated API in the cluster's metrics."""
 REMEDY = "correct the object and its manifest; the object keeps working, but cannot be created again"
 
 
@@ -34,7 +36,7 @@ def _find_invalid_objects(connection: ApiConnection) -> Iterator[tuple[Object, F
     builtin_kinds = {(resource.group, resource.kind) for resource in load_schema().resources}
     for resource in fetch_resources(connection):
         is_stored = resource.preferred and "watch" in resource.verbs
-        if not is_stored or resource.kind == "Event" or (resource.group, resource.kind) not in builtin_kinds:
+        if not is_stored or resource.kind in UNCHECKED_KINDS or (resource.group, resource.kind) not in builtin_kinds:
             continue
         rules = find_rules(resource.group, resource.kind)
         path = f"/{'apis' if resource.group else 'api'}/{resource.api_version}/{resource.resource}"
