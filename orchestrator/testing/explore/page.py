@@ -8,6 +8,7 @@ from html import escape
 from itertools import zip_longest
 from pathlib import Path
 
+from orchestrator.private_files import open_private_file
 from orchestrator.testing.explore.formats import format_json, format_junit
 from orchestrator.testing.explore.plans import NO_FAULT
 from orchestrator.testing.explore.records import RunResult
@@ -42,7 +43,9 @@ def write_files(report: Report, folder: Path) -> None:
             files[f"{plan.id}.log"] = "\n".join([plan.description, "", *_list_writes(run), *refusals, "", run.output])
     folder.mkdir(parents=True, exist_ok=True)
     for name, text in files.items():
-        (folder / name).write_text(text, encoding="utf-8", errors="backslashreplace")
+        opener = open_private_file if name.endswith(".log") else None  # An operator may print secrets.
+        with open(folder / name, "w", encoding="utf-8", errors="backslashreplace", opener=opener) as file:
+            file.write(text)
 
 
 def format_page(report: Report) -> str:
