@@ -41,6 +41,8 @@ MAX_QUERY_RECORDS = 8
 """The most questions and records in a query. Parsing each of them can follow hundreds of compression pointers."""
 RETRY_SECONDS = 5.0
 """Delay between attempts to listen on an address that is in use."""
+EPHEMERAL_PORT_ATTEMPTS = 20
+"""The port that the kernel chooses for UDP may be in use for TCP."""
 DNS_LISTENER = BackgroundWork(
     "dns-listener",
     "cluster DNS does not answer",
@@ -117,8 +119,9 @@ class DnsServer(Actor):
                 self._sockets.watch_restarts(lambda: self.context.send_after(0, Reopen())), "network container"
             )
 
-    async def _open_sockets(self) -> None:
+    async def _open_sockets(self, attempts: int = EPHEMERAL_PORT_ATTEMPTS) -> None:
         """Open both sockets. If the address is in use, log it once and retry."""
+        is_ephemeral = not self._port
         try:
             if self._udp is None:
                 bind_options = await self._container_socket_option(socket.SOCK_DGRAM) or {
@@ -136,6 +139,11 @@ class DnsServer(Actor):
                 make_protocol = make_stream_factory(self._handle_tcp_connection)
                 self._tcp = Listener(await bind_sockets(**bind_options), make_protocol, self._connection_table)
         except OSError as error:
+            if is_ephemeral and self._udp is not None and attempts > 1:
+                await self._close_sockets()
+                self._port = 0
+                await self._open_sockets(attempts - 1)
+                return
             if not self._listen_failed:
                 self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
             self._listen_failed = True

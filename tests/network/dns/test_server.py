@@ -1,11 +1,13 @@
 """The limits of the DNS server."""
 
+import socket
 from contextlib import asynccontextmanager
 from functools import partial
 
 import pytest
 from dnslib import DNSQuestion, DNSRecord
 
+from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.network.dns.server import (
     MAX_ADDRESS_TCP_CONNECTIONS,
     MAX_QUERY_BYTES,
@@ -37,6 +39,21 @@ async def is_answered(client):
     await client.send(QUERY)
     await run_until(lambda: client.is_closed or client.received)
     return bool(client.received)
+
+
+async def test_an_ephemeral_port_is_chosen_again_if_it_is_taken_for_tcp(monkeypatch):
+    ManualTime()
+    with socket.socket() as rival:
+
+        async def bind_after_rival(host, port):
+            if not rival.getsockname()[1]:
+                rival.bind((host, port))
+            return await bind_sockets(host=host, port=port)
+
+        monkeypatch.setattr("orchestrator.network.dns.server.bind_sockets", bind_after_rival)
+        async with start_dns() as clients:
+            assert rival.getsockname()[1] not in (0, clients.port)
+            assert await is_answered(clients.connect())
 
 
 async def test_an_unfinished_query_is_closed():
