@@ -54,8 +54,12 @@ class RawClient:
         self._socket = socket.socket()
         self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 * 1024)
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._socket.bind((source, 0))
-        self._socket.connect(("127.0.0.1", port))
+        try:
+            self._socket.bind((source, 0))
+            self._socket.connect(("127.0.0.1", port))
+        except OSError:
+            self._socket.close()  # Otherwise its ResourceWarning fails a later test.
+            raise
         self._socket.setblocking(False)
         self.received = bytearray()
         self._is_closed = False
