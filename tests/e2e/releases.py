@@ -1,6 +1,7 @@
 """The source of earlier releases, from this repository's history."""
 
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -22,6 +23,15 @@ def extract_release(commit, tree):
     subprocess.run(["tar", "-x", "-C", str(tree)], input=archive.stdout, check=True)
     program = "import actors, orchestrator; print(actors.__file__, orchestrator.__file__)"
     assert run_python(tree, "-c", program).count(str(tree)) == 2
+    return tree
+
+
+def install_release(commit, tree):
+    """Extract a release with its locked version of cryptography. With version 51, earlier releases approve no node."""
+    extract_release(commit, tree)
+    lock = subprocess.check_output(["git", "-C", CURRENT_TREE, "show", f"{commit}:requirements.lock"], text=True)
+    requirement = re.search(r"^cryptography==\S+", lock, re.MULTILINE)[0]
+    run_python(tree, "-m", "pip", "install", "--quiet", "--no-deps", "--target", tree, requirement)
     return tree
 
 

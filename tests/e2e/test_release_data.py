@@ -10,7 +10,7 @@ from orchestrator.cluster.incarnation.record import read_incarnation_record
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import COMMAND, CommandFailed
 from tests.e2e.machines import create_machines
-from tests.e2e.releases import CURRENT_TREE, extract_release
+from tests.e2e.releases import CURRENT_TREE, install_release
 from tests.e2e.test_join import wait_for_output
 from tests.polling import block_until
 
@@ -86,7 +86,7 @@ class Host:
 
 @pytest.fixture(scope="module", params=[BEFORE_INCARNATIONS, WITH_MAPPED_LOGS])
 def release(request, tmp_path_factory):
-    return extract_release(request.param, tmp_path_factory.mktemp("release"))
+    return install_release(request.param, tmp_path_factory.mktemp("release"))
 
 
 @pytest.fixture
