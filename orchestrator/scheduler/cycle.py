@@ -10,11 +10,13 @@ from __future__ import annotations
 import heapq
 import random
 from dataclasses import dataclass
+from functools import cached_property
 
 import numpy as np
 
 from orchestrator.scheduler.decision import Diagnosis, FilterResults, SchedulingDecision
 from orchestrator.scheduler.framework import (
+    MAX_SCORE,
     Filter,
     FilterSession,
     Nodes,
@@ -31,7 +33,7 @@ from orchestrator.scheduler.plugins.topology_spread import HardSpreadSession, So
 from orchestrator.scheduler.score_table import BLOCKED, ScoreTable
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
-from orchestrator.scheduler.tie_breaking import FloatScores, random_fractions
+from orchestrator.scheduler.tie_breaking import FloatScores, compute_fractions
 
 MIN_GROUPED_RUN = 4
 """For runs of fewer pods, grouping the nodes costs more than it saves."""
@@ -74,9 +76,14 @@ class SchedulingRun:
         self._filter_sessions: list[FilterSession] = []
         self.repeatable = True
         """False: some plugin cannot be updated after each placed pod, so the run ends with its first pod."""
+        self._nodes = Nodes(snapshot, shape)
         self._run_filters(filters)
-        self._jitter = random_fractions(ties, snapshot.size if self.feasible.any() else 0)
+        self._tie_seed = ties.getrandbits(64)
         self.last_score = 0
+
+    @cached_property
+    def _jitter(self) -> FloatScores:
+        return compute_fractions(self._tie_seed, np.arange(self._snapshot.size))
 
     def _run_filters(self, filters: list[Filter]) -> None:
         snapshot, shape = self._snapshot, self._shape
@@ -87,7 +94,6 @@ class SchedulingRun:
                 rejections.reject_all(plugin.name, reason)
                 filters = []
                 break
-        nodes = Nodes(snapshot, shape)
         self._locally_feasible: Mask = rejections.feasible.copy()
         """The nodes that pass all filters except the cluster-wide ones, whose results can change during a run."""
         for plugin in filters:
@@ -96,7 +102,9 @@ class SchedulingRun:
                 self._filter_sessions.append(session)
             elif plugin.scope is Scope.CLUSTER:
                 self.repeatable = False
-            blocks = session.blocks() if session is not None else plugin.blocks(shape, nodes)
+            blocks = session.blocks() if session is not None else plugin.blocks(shape, self._nodes)
+            if not (blocks := [block for block in blocks if np.count_nonzero(block.nodes)]):
+                continue
             rejections.add_blocks(plugin.name, blocks)
             if session is None:
                 for block in blocks:
@@ -108,11 +116,13 @@ class SchedulingRun:
     def place(self, count: int) -> list[int]:
         """The nodes for up to ``count`` pods, as columns of the snapshot. If it finds fewer, the caller adds these pods
         to the snapshot and starts a new run."""
-        if not self.feasible.any():
+        if not np.count_nonzero(self.feasible):
             return []
         self._run_scores()
         if not self.repeatable:
             count = 1
+        if count == 1 and not self._score_sessions:
+            return [self._choose_best_node()]
         if self._filter_sessions or self._score_sessions:
             grouped = self._place_by_node_groups(count) if count >= MIN_GROUPED_RUN else None
             return grouped if grouped is not None else self._place_one_by_one(count)
@@ -127,7 +137,6 @@ class SchedulingRun:
         return np.where(self.feasible, total, BLOCKED)
 
     def _run_scores(self) -> None:
-        nodes = Nodes(self._snapshot, self._shape)
         self._score_sessions: list[tuple[int, ScoreSession]] = []
         self._static_scores: list[_StaticScore] = []
         node_scores: list[Weighted] = []
@@ -141,14 +150,17 @@ class SchedulingRun:
                 node_scores.append(weighted)
             else:
                 self.repeatable = self.repeatable and plugin.scope is Scope.STATIC
-                fixed += weighted.weight * self._compute_fixed_score(weighted, nodes)
+                fixed += weighted.weight * self._compute_fixed_score(weighted)
         self._table = ScoreTable(self._snapshot, self._shape, self._node_filters, node_scores)
         self._fixed_sum = fixed
-        self._local_scores: Ints = self._table.initial_scores(self._locally_feasible) + fixed
+        self._local_scores: Ints = self._table.add_scores(fixed, self._nodes)
+        """The entries of infeasible nodes have no meaning."""
 
-    def _compute_fixed_score(self, weighted: Weighted, nodes: Nodes) -> Ints:
+    def _compute_fixed_score(self, weighted: Weighted) -> Ints | int:
         plugin = weighted.plugin
-        raw = plugin.score(self._shape, nodes)
+        raw = plugin.score(self._shape, self._nodes)
+        if not np.count_nonzero(raw):
+            return MAX_SCORE if plugin.normalize is Normalize.LOWEST_IS_BEST else 0
         if plugin.normalize is not Normalize.NONE:
             feasible_scores = raw[self.feasible]
             highest = int(feasible_scores.max(initial=0))
@@ -156,6 +168,13 @@ class SchedulingRun:
         return normalized(raw, self.feasible, plugin.normalize)
 
     # each score depends on its node alone
+
+    def _choose_best_node(self) -> int:
+        candidates = self.feasible.nonzero()[0]
+        scores = self._local_scores[candidates]
+        self.last_score = int(scores[scores.argmax()])
+        tied = candidates[scores == self.last_score]
+        return int(tied[compute_fractions(self._tie_seed, tied).argmax() if len(tied) > 1 else 0])
 
     def _place_with_independent_scores(self, count: int) -> list[int]:
         """Keeps a heap of the ``count`` best nodes. No other node can overtake them, since only scores of chosen nodes
@@ -183,9 +202,6 @@ class SchedulingRun:
         if candidates is None:
             candidates = np.flatnonzero(self.feasible)
         keys = self._local_scores[candidates] + self._jitter[candidates]
-        if count == 1 < len(candidates):
-            top = keys.argmax()
-            return [(-float(keys[top]), int(candidates[top]))]
         if count < len(candidates):
             best = np.argpartition(keys, len(keys) - count)[len(keys) - count :]
             candidates, keys = candidates[best], keys[best]

@@ -466,15 +466,12 @@ class SchedulingEngine:
     def seconds_until_next_cycle(self, now: float) -> float | None:
         if self._queue.ready or self._expected_nodes:
             return 0.0
-        deadlines = (
-            self._volume_bindings.next_deadline(),
-            None if self._claims is None else self._claims.next_deadline(),
-        )
-        delays = [
-            self._queue.seconds_until_ready(now),
-            *(max(0.0, deadline - now) for deadline in deadlines if deadline is not None),
-        ]
-        return min((delay for delay in delays if delay is not None), default=None)
+        delay = self._queue.seconds_until_ready(now)
+        for bindings in (self._volume_bindings, self._claims):
+            deadline = None if bindings is None else bindings.next_deadline()
+            if deadline is not None and (delay is None or deadline - now < delay):
+                delay = max(0.0, deadline - now)
+        return delay
 
     def statistics(self) -> EngineStatistics:
         return EngineStatistics(

@@ -76,10 +76,13 @@ class Nodes:
         return array[: self.snapshot.size] if self.columns is None else array[self.columns]
 
     def allocatable(self, resource: str) -> Ints:
-        return self.cut(self.snapshot.allocatable(resource))
+        amounts = self.snapshot.allocatable(resource)
+        return amounts if self.columns is None else amounts[self.columns]
 
     def used(self, resource: str) -> Ints:
         """The requests of the pods on each node, without the pod that is being scheduled."""
+        if self.columns is None and isinstance(self.extra, int) and not self.extra:
+            return self.snapshot.used(resource).copy()
         requested = 1 if resource == PODS else self.shape.requests.get(resource, 0)
         used: Ints = self.cut(self.snapshot.used(resource)) + self.extra * requested
         return used

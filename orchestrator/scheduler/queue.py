@@ -151,7 +151,7 @@ class SchedulingQueue:
 
     def seconds_until_ready(self, now: float) -> float | None:
         """Seconds until a pod may become active without any event; None if no pod waits."""
-        times = [until for until, _, _ in self._backoff_heap[:1]]
+        times = [self._backoff_heap[0][0]] if self._backoff_heap else []
         if (oldest := self._get_oldest_unschedulable()) is not None:
             times.append(oldest.last_attempt + UNSCHEDULABLE_SECONDS)
         return max(0.0, min(times) - now) if times else None

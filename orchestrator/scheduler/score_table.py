@@ -13,7 +13,7 @@ import numpy as np
 
 from orchestrator.scheduler.framework import Filter, Nodes, Weighted
 from orchestrator.scheduler.shape import Shape
-from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
+from orchestrator.scheduler.snapshot import Ints, Snapshot
 
 DEEP_LEVELS = 16
 """How many successive scores of one node (after one more pod, two more, and so on) are computed at once."""
@@ -37,9 +37,13 @@ class ScoreTable:
         self._level_requests: dict[int, int] = {}
         self._scores_by_column: dict[int, tuple[int, list[int]]] = {}
 
-    def initial_scores(self, feasible: Mask) -> Ints:
-        """The scores before any pod is added. ``feasible``: the nodes that passed the filters."""
-        return np.where(feasible, self._sum_scores(Nodes(self._snapshot, self._shape)), BLOCKED)
+    def add_scores(self, base: Ints, nodes: Nodes) -> Ints:
+        """``base`` plus the weighted scores of the nodes, whether or not the pod fits."""
+        total = base.copy()
+        for weighted in self._scores:
+            scores = weighted.plugin.score(self._shape, nodes)
+            total += scores if weighted.weight == 1 else weighted.weight * scores
+        return total
 
     def add_pod_and_score(self, column: int) -> int:
         """The score of the column after one more pod was placed there; ``BLOCKED`` if no further pod fits."""
@@ -71,10 +75,4 @@ class ScoreTable:
         for plugin in self._filters:
             for block in plugin.blocks(self._shape, nodes):
                 blocked |= block.nodes
-        return np.where(blocked, BLOCKED, self._sum_scores(nodes))
-
-    def _sum_scores(self, nodes: Nodes) -> Ints:
-        total = np.zeros(len(nodes), np.int64)
-        for weighted in self._scores:
-            total += weighted.weight * weighted.plugin.score(self._shape, nodes)
-        return total
+        return np.where(blocked, BLOCKED, self.add_scores(np.zeros(len(nodes), np.int64), nodes))

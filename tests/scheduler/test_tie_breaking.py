@@ -4,13 +4,13 @@ from random import Random
 
 import numpy as np
 
-from orchestrator.scheduler.tie_breaking import random_fractions
+from orchestrator.scheduler.tie_breaking import compute_fractions
 
 COUNT = 100_000
 
 
 def test_fractions_are_spread_evenly_below_one_and_do_not_repeat() -> None:
-    fractions = random_fractions(Random(1), COUNT)
+    fractions = compute_fractions(Random(1).getrandbits(64), np.arange(COUNT))
     assert fractions.min() >= 0.0
     assert fractions.max() < 1.0
     tenths = np.bincount((fractions * 10).astype(np.int64), minlength=10)
@@ -19,11 +19,12 @@ def test_fractions_are_spread_evenly_below_one_and_do_not_repeat() -> None:
     assert abs(np.corrcoef(fractions[1:], fractions[:-1])[0, 1]) < 5 * COUNT**-0.5
 
 
-def test_the_same_source_gives_the_same_fractions_once() -> None:
-    source = Random(7)
-    assert random_fractions(source, 8).tolist() == random_fractions(Random(7), 8).tolist()
-    assert random_fractions(source, 8).tolist() != random_fractions(Random(7), 8).tolist()
+def test_a_fraction_depends_only_on_seed_and_column() -> None:
+    for seed in (0, 7, 2**63, 2**64 - 1):
+        fractions = compute_fractions(seed, np.arange(100))
+        assert compute_fractions(seed, np.array([3, 99])).tolist() == fractions[[3, 99]].tolist()
+        assert compute_fractions(seed ^ 1, np.arange(100)).tolist() != fractions.tolist()
 
 
-def test_of_no_node_there_are_none() -> None:
-    assert random_fractions(Random(1), 0).tolist() == []
+def test_no_columns_get_no_fractions() -> None:
+    assert compute_fractions(1, np.arange(0)).tolist() == []

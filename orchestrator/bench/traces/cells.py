@@ -68,7 +68,7 @@ class CellParser:
     default_unit: str = ""
 
     def parse_amount(self, text: str, units: Units, examples: str) -> Decimal:
-        if text.isascii() and text.isdecimal():
+        if self._is_plain_number(text):
             return Decimal(text) * units[self.default_unit]
         match = NUMBER_WITH_UNIT.fullmatch(text.lower().replace("\u2019", "'").removeprefix("'"))
         readings = list_readings(match[1]) if match else {}
@@ -81,7 +81,12 @@ class CellParser:
         number = readings.get(self.decimal_mark, next(iter(readings.values())))
         return number * Decimal(f"1{match[2] or ''}") * units[match[3] or self.default_unit]
 
+    def _is_plain_number(self, text: str) -> bool:
+        return text.isascii() and (text.replace(".", "", 1) if self.decimal_mark == "." else text).isdecimal()
+
     def parse_seconds(self, text: str) -> float:
+        if self._is_plain_number(text):
+            return float(Decimal(text) * SECONDS[self.default_unit])
         if clock := re.fullmatch(r"(\d+):([0-5]\d):([0-5]\d(?:[.,]\d+)?)", text):
             return int(clock[1]) * 3600 + int(clock[2]) * 60 + float(clock[3].replace(",", "."))
         if days := re.fullmatch(r"(\d+)-(\d\d?:[0-5]\d:[0-5]\d(?:[.,]\d+)?)", text):

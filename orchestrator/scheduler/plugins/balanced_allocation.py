@@ -11,6 +11,8 @@ from orchestrator.scheduler.snapshot import Ints, Snapshot
 
 Floats = NDArray[np.float64]
 
+NEUTRAL_SCORE = 75
+
 
 class BalancedAllocation(Score):
     name = "NodeResourcesBalancedAllocation"
@@ -24,28 +26,29 @@ class BalancedAllocation(Score):
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         names = [name for name in self._resources if name in ("cpu", "memory") or shape.requests.get(name)]
-        capacity = np.array([nodes.allocatable(name) for name in names], np.float64)
-        has_resource, divisor = capacity > 0, np.maximum(capacity, 1.0)
-        used = np.array([nodes.used(name) for name in names])
-        requested = np.array([shape.requests.get(name, 0) for name in names])[:, None]
-        before, after = (_balance_score(amounts / divisor, has_resource) for amounts in (used, used + requested))
-        half = MAX_SCORE // 2
-        return half + ((half + after - before) >> 1)
+        capacities = [nodes.allocatable(name) for name in names]
+        has_all = all(np.count_nonzero(capacity) == len(capacity) for capacity in capacities)
+        utilization = np.empty((len(names), 2, len(nodes)))  # for each resource, without the pod and with the pod
+        for name, capacity, rows in zip(names, capacities, utilization, strict=True):
+            rows[0] = used = nodes.used(name)
+            rows[1] = used + shape.requests.get(name, 0)
+            rows /= (capacity if has_all else np.maximum(capacity, 1)).astype(np.float64)
+        utilization[utilization > 1.0] = 1.0
+        if len(names) == 2:
+            deviation: Floats = np.abs(utilization[0] - utilization[1]) * 0.5
+            if not has_all:
+                deviation *= np.minimum(*capacities) > 0
+        else:
+            deviation = _compute_standard_deviation(utilization, np.array(capacities)[:, None] > 0)
+        balance = ((1 - deviation) * MAX_SCORE).astype(np.int64)
+        scores: Ints = (balance[1] - balance[0] + 2 * NEUTRAL_SCORE) >> 1
+        return scores
 
 
-def _balance_score(utilization: Floats, has_resource: NDArray[np.bool_]) -> Ints:
-    """100 minus the standard deviation of the utilization in percent, over the resources that the node has."""
-    utilization = np.minimum(utilization, 1.0)
-    if len(utilization) == 2:
-        deviation: Floats = np.abs(utilization[0] - utilization[1]) * 0.5
-        deviation[~(has_resource[0] & has_resource[1])] = 0.0
-    else:
-        deviation = _standard_deviation(utilization * has_resource, has_resource, has_resource.sum(axis=0))
-    return ((1 - deviation) * MAX_SCORE).astype(np.int64)
-
-
-def _standard_deviation(utilization: Floats, has_resource: NDArray[np.bool_], count: Ints) -> Floats:
+def _compute_standard_deviation(utilization: Floats, has_resource: NDArray[np.bool_]) -> Floats:
+    """The standard deviation over the resources that each node has."""
+    count = has_resource.sum(axis=0)
     divisor = np.maximum(count, 1)
-    mean = utilization.sum(axis=0) / divisor
+    mean = (utilization * has_resource).sum(axis=0) / divisor
     squares = np.where(has_resource, (utilization - mean) ** 2, 0.0).sum(axis=0)
     return np.where(count > 1, np.sqrt(squares / divisor), 0.0)

@@ -35,7 +35,7 @@ class NodeResourcesFit(Filter):
         self._with_devices = True
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        blocks = [Block(nodes.used(PODS) + 1 > nodes.allocatable(PODS), TOO_MANY_PODS)]
+        blocks = [Block(nodes.used(PODS) >= nodes.allocatable(PODS), TOO_MANY_PODS)]
         devices = nodes.snapshot.devices if self._with_devices else None
         for name, amount in shape.requests.items():
             if self.is_ignored(name):
@@ -44,7 +44,8 @@ class NodeResourcesFit(Filter):
             insufficient = allocatable - nodes.used(name) < amount
             if devices is not None and name in devices.inventory.extended:
                 insufficient &= allocatable > 0  # DynamicResources checks the nodes that lack this resource
-            blocks.append(Block(insufficient, f"Insufficient {name}", allocatable >= amount))
+            if np.count_nonzero(insufficient):
+                blocks.append(Block(insufficient, f"Insufficient {name}", allocatable >= amount))
         return blocks
 
     def is_ignored(self, name: str) -> bool:
@@ -82,10 +83,14 @@ class FitScore(Score):
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         total = np.zeros(len(nodes), np.int64)
-        weights = np.zeros(len(nodes), np.int64)
+        weights: Ints | int = 0
         ratio = self.scoring.strategy is FitStrategy.RATIO
         for name, weight in self.scoring.resources:
             requested, capacity = requested_and_capacity(name, shape, nodes)
+            if not ratio and np.count_nonzero(capacity) == len(capacity):  # The resource counts on every node.
+                total += self._score_utilization(requested, capacity) * weight
+                weights += weight
+                continue
             counts = capacity > 0
             points = self._score_utilization(requested, np.maximum(capacity, 1))
             if ratio:
@@ -101,7 +106,7 @@ class FitScore(Score):
     def _score_utilization(self, requested: Ints, capacity: Ints) -> Ints:
         match self.scoring.strategy:
             case FitStrategy.LEAST:
-                unused: Ints = np.maximum(capacity - requested, 0)
+                unused: Ints = capacity - np.minimum(requested, capacity)
                 return unused * MAX_SCORE // capacity
             case FitStrategy.MOST:
                 return np.minimum(requested, capacity) * MAX_SCORE // capacity
@@ -124,9 +129,9 @@ def requested_and_capacity(name: str, shape: Shape, nodes: Nodes) -> tuple[Ints,
     count."""
     capacity = nodes.allocatable(name)
     if name == "cpu":
-        return nodes.scored()[0] + shape.scored[0], capacity
+        return nodes.cut(nodes.snapshot.scored_cpu) + (nodes.extra + 1) * shape.scored[0], capacity
     if name == "memory":
-        return nodes.scored()[1] + shape.scored[1], capacity
+        return nodes.cut(nodes.snapshot.scored_memory) + (nodes.extra + 1) * shape.scored[1], capacity
     amount = shape.requests.get(name, 0)
     if not amount and name != "ephemeral-storage":
         return capacity, np.zeros_like(capacity)

@@ -53,6 +53,8 @@ class TaintScore(Score):
     normalize = Normalize.LOWEST_IS_BEST
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
+        if len(nodes.snapshot.taint_sets) == 1:
+            return np.zeros(len(nodes), np.int64)
         soft = _select_soft_tolerations(shape.tolerations)
         counts = np.array(
             [count_untolerated_soft_taints(taints, soft) for taints in nodes.snapshot.taint_sets], np.int64

@@ -43,7 +43,7 @@ class VolumeBindings:
         return binding is not None
 
     def next_deadline(self) -> float | None:
-        return min((binding.deadline for binding in self._bindings.values()), default=None)
+        return min(binding.deadline for binding in self._bindings.values()) if self._bindings else None
 
     def collect_finished(self, now: float) -> tuple[list[Assignment], list[Assignment]]:
         """Returns the pods whose volumes are bound, which are no longer tracked, and the pods whose volumes failed or
