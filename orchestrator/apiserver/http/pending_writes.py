@@ -1,7 +1,7 @@
-"""Lets the response to a write go out before the watch events of that write.
+"""Lets the response to a write go out before the watch events of that write, and before the writer's later lists.
 
-Kubernetes promises neither order. Without this module the event would always win, because it passes fewer actors, and a
-client with a rare race would lose that race every time.
+Kubernetes promises neither order. Without this module the event and the list would nearly always win, because they pass
+fewer actors, and a client with a rare race would lose that race most of the time.
 """
 
 from __future__ import annotations
@@ -17,6 +17,8 @@ from orchestrator.store.protocol import Changes
 
 HOLD_SECONDS = 0.25
 """The longest wait of an event. The pending write may be a later write of the object, which a slow webhook holds up."""
+LIST_HOLD_SECONDS = 0.1
+"""A write holds up lists until it is this old. The list may come from a webhook for which the write is waiting."""
 ORDERED_VERBS = frozenset((Verb.CREATE, Verb.UPDATE, Verb.PATCH, Verb.DELETE))
 GENERATED_PREFIX_LENGTH = 58
 """A generated name keeps this many characters of ``generateName``."""
@@ -34,9 +36,10 @@ class _NewObject(msgspec.Struct):
 class PendingWrite:
     """A write whose response has not been queued. ``started_at`` is a time of the event loop."""
 
-    def __init__(self, request: Request) -> None:
+    def __init__(self, request: Request, user: str) -> None:
         loop = asyncio.get_running_loop()
         self.request = request
+        self.user = user
         self.started_at = loop.time()
         self.responded: asyncio.Future[None] = loop.create_future()
 
@@ -66,15 +69,22 @@ class PendingWrites:
     def __init__(self) -> None:
         self._writes: dict[int, PendingWrite] = {}
 
-    def add(self, http_request: object, request: Request) -> None:
-        """Hold back the events of the object that ``request`` writes, until ``release``."""
-        self._writes[id(http_request)] = PendingWrite(request)
+    def add(self, http_request: object, request: Request, user: str) -> None:
+        """Hold back the events of the object that ``request`` writes, and the lists of ``user``, until ``release``."""
+        self._writes[id(http_request)] = PendingWrite(request, user)
 
     def release(self, http_request: object) -> None:
         """The watches continue in the loop's next iteration. The caller queues its response before that, and no watch
         waits for the writer's socket."""
         if (write := self._writes.pop(id(http_request), None)) is not None:
             write.responded.set_result(None)
+
+    async def wait_for_user(self, user: str) -> None:
+        """Wait for the writes that ``user`` has just sent."""
+        oldest = asyncio.get_running_loop().time() - LIST_HOLD_SECONDS
+        recent = [write for write in self._writes.values() if write.user == user and write.started_at > oldest]
+        if recent:
+            await asyncio.wait([write.responded for write in recent], timeout=recent[-1].started_at - oldest)
 
     async def wait_for_responses(self, resource: str, frame: Changes, arrived_at: float) -> None:
         """Wait for the writes that may have caused the events of ``frame``."""

@@ -361,7 +361,9 @@ class HttpServer(Actor):
         if reader is not None and (local_response := reader.serve_nowait(call)) is not None:
             return local_response
         if call.request.verb in ORDERED_VERBS:
-            self._state.pending_writes.add(request, call.request)
+            self._state.pending_writes.add(request, call.request, call.identity.user)
+        elif call.request.verb is Verb.LIST:
+            await self._state.pending_writes.wait_for_user(call.identity.user)
         response: Response = await self._api.ask(call, seconds)
         return response
 

@@ -1,4 +1,4 @@
-"""The order of a write's response and its watch event."""
+"""The order of a write's response and its watch event or a later list."""
 
 import asyncio
 import http.client
@@ -14,7 +14,7 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.apiserver.http import pending_writes
-from orchestrator.apiserver.http.pending_writes import HOLD_SECONDS, PendingWrites
+from orchestrator.apiserver.http.pending_writes import HOLD_SECONDS, LIST_HOLD_SECONDS, PendingWrites
 from orchestrator.client.protocol import Request, Target, Verb
 
 MAPS = "/api/v1/namespaces/default/configmaps"
@@ -86,9 +86,22 @@ def test_a_delayed_response_follows_its_event(connections):
 async def test_a_slow_write_holds_only_the_events_of_its_object_and_only_briefly(metadata, seconds):
     writes, loop = PendingWrites(), asyncio.get_running_loop()
     body = msgspec.msgpack.encode({"metadata": metadata})
-    writes.add(metadata, Request(Verb.CREATE, Target("", "v1", "pods", "default"), body))
+    writes.add(metadata, Request(Verb.CREATE, Target("", "v1", "pods", "default"), body), "ada")
     frame = SimpleNamespace(events=[SimpleNamespace(value=SimpleNamespace(key="core/pods/default/web-1"))])
     arrived_at = loop.time()
     for _ in range(3):  # The waits of queued frames do not add up.
         await writes.wait_for_responses("pods", frame, arrived_at)
     assert loop.time() - arrived_at == pytest.approx(seconds)
+
+
+@pytest.mark.parametrize(
+    ("user", "write_seconds", "seconds"), [("ada", 0.02, 0.02), ("ada", 10, LIST_HOLD_SECONDS), ("bob", 10, 0)]
+)
+async def test_a_list_waits_briefly_for_the_writes_of_its_user(user, write_seconds, seconds):
+    writes, loop = PendingWrites(), asyncio.get_running_loop()
+    writes.add(writes, Request(Verb.CREATE, Target("", "v1", "pods", "default")), "ada")
+    response, started_at = loop.call_later(write_seconds, writes.release, writes), loop.time()
+    for _ in range(3):  # The waits of a webhook's lists do not add up.
+        await writes.wait_for_user(user)
+    response.cancel()
+    assert loop.time() - started_at == pytest.approx(seconds)
