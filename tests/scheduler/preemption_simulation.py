@@ -1,0 +1,45 @@
+"""Preempts pods in a random cluster, and compares the node and the victims with the reference."""
+
+from __future__ import annotations
+
+from random import Random
+
+from orchestrator.apimachinery.selectors import from_label_selector
+from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
+from orchestrator.scheduler.queue import QueuedPod
+from tests.scheduler.clusters import ClusterGenerator
+from tests.scheduler.cycle_simulation import PROFILE, build_snapshot, new_run, pod_shape
+from tests.scheduler.reference_preemption import find_candidates
+from tests.scheduler.reference_volumes import prefilter_reason
+
+
+def check_seed(seed: int) -> bool:
+    """Compare one preemption with the reference. Returns False if the pod fits without preemption, or no node was
+    checked."""
+    generator = ClusterGenerator(seed)
+    state, pod = generator.state(), generator.pod()
+    pod["spec"]["priority"] = 10
+    budgets = generator.budgets()
+    cluster, preemptor_shape = build_snapshot(state), pod_shape(pod)
+    run = new_run(cluster, preemptor_shape, seed)
+    if run.feasible.any() or prefilter_reason(state, pod):
+        return False
+    resolvable = run.diagnosis.resolvable
+    assert resolvable is not None
+    disruption_budgets = [
+        DisruptionBudget(budget["namespace"], from_label_selector(budget["selector"]), budget["allowed"])
+        for budget in budgets
+    ]
+    before = {uid: placed.node for uid, placed in cluster.placed.items()}
+    waiting = QueuedPod("default/p", "p", preemptor_shape, 0.0)
+    result: PreemptionResult = find_preemption(cluster, waiting, resolvable, PROFILE, disruption_budgets, Random(seed))
+    assert {uid: placed.node for uid, placed in cluster.placed.items()} == before, f"seed {seed}: the snapshot changed"
+    expected = find_candidates(state, pod, budgets)
+    if not expected:
+        assert not result.node, f"seed {seed}"
+        return True
+    assert result.node, f"seed {seed}"
+    victims, cost = expected[result.node]
+    assert sorted(victim.uid for victim in result.victims) == victims, f"seed {seed}"
+    assert cost == min(cost for _, cost in expected.values()), f"seed {seed}"
+    return True
