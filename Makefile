@@ -6,7 +6,7 @@ RUNTIME := $(VENV)/.installed
 DEV := $(VENV)/.installed-dev
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants simulate-store simulate-cluster bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -54,24 +54,18 @@ coverage: $(DEV) ## measure the coverage of the unit tests, with an HTML report 
 
 ##@ Simulations and benchmarks
 
-explore-%: $(DEV) ## run an explorer: actors, cluster, powercut, remoting, store; SEEDS=N FIRST=N
-	@$(BIN)/python -m tests.$(*:nodes=remoting).explore --seeds $(or $(SEEDS),1000) --first $(or $(FIRST),0) $(ARGS)
+SIMULATE = $(BIN)/python -m tests.simulations --resume --jobs $(or $(JOBS),2) --first $(or $(FIRST),0) \
+	$(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
 
-mutants: $(DEV) ## check that the explorers find each planted bug, or your own: PATCH=file
+simulate-%: $(DEV) ## run a seeded simulation, such as cluster, store, actors or all: SEEDS=N FIRST=N|today MINUTES=N JOBS=N
+	@$(SIMULATE) $(filter-out all,$*)
+
+mutants: $(DEV) ## check that the simulations find each planted bug, or your own: PATCH=file
 	@$(BIN)/python -m tests.mutants $(if $(PATCH),--patch "$(PATCH)") $(ARGS)
-
-simulate-store: $(DEV) ## simulate 400,000 groups of stores or SEEDS=N; resumes from its record in bench/results
-	@$(BIN)/python -m tests.store.prove --seeds $(or $(SEEDS),400000)
-
-simulate-cluster: $(DEV) ## simulate 10,000 clusters or SEEDS=N
-	@$(BIN)/python -m tests.cluster.explore --seeds $(or $(SEEDS),10000) --jobs $(or $(JOBS),2)
 
 fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel, selectors, spdy, templates, jsonpath
 	@$(BIN)/python -m pip install --quiet "atheris>=3,<4"
 	@$(BIN)/python -m tests.fuzz $* $(ARGS)
-
-prove-%: $(DEV) ## run and record a long randomized test: actors, powercut, members, scheduler, chaos, placement
-	@$(BIN)/python tools/prove.py $*
 
 bench-kubernetes: $(DEV) ## run the same workloads against Kubernetes and Podium: PEERS=folder SCALE=N
 	@$(BIN)/python -m bench.kubernetes --peers "$(PEERS)" --scale $(or $(SCALE),1) $(ARGS)
@@ -127,7 +121,7 @@ differential: $(DEV) ## record 100 scenarios of a real control plane for the tes
 
 differential-compare: $(DEV) ## play new scenarios on a real control plane and on Podium: KUBE_BINARIES=directory ETCD=path FIRST=N SEEDS=N VERSION=1.N
 	@$(RECORD) --first $(or $(FIRST),2000) --seeds $(or $(SEEDS),100) .cache/differential.jsonl.xz
-	@$(BIN)/python -m tests.differential.explore .cache/differential.jsonl.xz --version "$(VERSION)"
+	@$(BIN)/python -m tests.differential.replay .cache/differential.jsonl.xz --version "$(VERSION)"
 
 ##@ Generated files
 
@@ -179,6 +173,16 @@ clean: ## remove the virtual environment and all caches
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^##@/ { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z0-9%-]+:.*## / { sub("%", "NAME", $$1); printf "  %-21s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+# Earlier names.
+explore-%: $(DEV)
+	@$(SIMULATE) $(*:nodes=remoting)
+prove-actors: simulate-actors simulate-shuffle
+prove-powercut: simulate-powercut simulate-kills simulate-corruption
+prove-members: simulate-members
+prove-scheduler: simulate-scheduler simulate-preemption
+prove-chaos prove-placement: prove-%: $(DEV)
+	@$(BIN)/python -m pytest -q -s -m prove tests/cluster/test_$(*:chaos=chaos_real).py
 
 $(VENV)/bin/python:
 	@$(PYTHON) -c 'import sys; sys.exit("Podium needs Python 3.11 or newer, found %s: try make PYTHON=python3.11" % sys.version.split()[0]) if sys.version_info < (3, 11) else None'

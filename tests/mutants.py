@@ -1,5 +1,4 @@
-"""Tests the explorers (simulations with many seeds) by mutation: each patch adds a bug, which the explorer of its suite
-must find.
+"""Tests the simulations by mutation: each patch adds a bug, which the simulation of its suite must find.
 
     python -m tests.mutants actors                 # each patch of the suite, first over the seeds that its header names
     python -m tests.mutants actors --full          # over the suite's whole limit, from seed 0
@@ -7,8 +6,7 @@ must find.
 
 A patch is a unified diff with paths from the root, in ``tests/<suite>/mutants/``. The text before the diff describes
 the bug; a line ``seeds: FIRST COUNT`` there names a range of seeds that finds it, for short runs. A patch that does not
-apply counts as a failure. The explorer is ``python -m tests.<suite>.explore --first FIRST --seeds COUNT``; it must
-print ``seed S: ...`` and exit with status 1.
+apply counts as a failure. The suite ``differential`` replays recordings instead of a simulation.
 """
 
 from __future__ import annotations
@@ -35,17 +33,17 @@ LIMITS = {
     "differential": 300,
     "operations": 20,
 }
-"""The number of seeds within which the explorer of each suite must find a bug."""
-COPIED = ("actors", "orchestrator", "pytest_podium", "tests", "examples", "pyproject.toml")
+"""The number of seeds within which the simulation of each suite must find a bug."""
+COPIED = ("actors", "orchestrator", "pytest_podium", "tests", "tools", "examples", "pyproject.toml")
 RUN_SECONDS = 3600.0
-"""Time limit for one patch. A bug that makes the explorer hang does not count as found, because no seed is printed."""
+"""Time limit for one patch. A bug that makes the simulation hang counts as found only if a seed times out."""
 SEEDS = re.compile(r"^seeds: (\d+) (\d+)$", re.MULTILINE)
 CAUGHT = re.compile(r"^seed \d+: .*$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """The result for one patch. ``said`` is the explorer's line about the bug, or the reason why it was not found."""
+    """The result for one patch. ``said`` is the simulation's line about the bug, or why it was not found."""
 
     patch: Path
     suite: str
@@ -59,7 +57,7 @@ class Verdict:
 
 
 def evaluate_mutant(patch: Path, suite: str, *, full: bool = False) -> Verdict:
-    """Apply ``patch`` to a copy of the tree and let the suite's explorer look for it."""
+    """Apply ``patch`` to a copy of the tree and let the suite's simulation look for it."""
     started_at = time.monotonic()
     with tempfile.TemporaryDirectory(prefix="podium-mutant-") as folder:
         tree = Path(folder)
@@ -70,7 +68,7 @@ def evaluate_mutant(patch: Path, suite: str, *, full: bool = False) -> Verdict:
                 patch, suite, False, f"does not apply: {applied.stderr.strip()}", time.monotonic() - started_at
             )
         for first, count in _list_seed_ranges(patch, suite, full):
-            caught, message = _run_explorer(tree, suite, first, count)
+            caught, message = _run_simulation(tree, suite, first, count)
             if caught:
                 break
     return Verdict(patch, suite, caught, message, time.monotonic() - started_at)
@@ -93,8 +91,9 @@ def _list_seed_ranges(patch: Path, suite: str, full: bool) -> list[tuple[int, in
     return [*header_ranges, (0, LIMITS[suite])]
 
 
-def _run_explorer(tree: Path, suite: str, first: int, count: int) -> tuple[bool, str]:
-    command = [sys.executable, "-m", f"tests.{suite}.explore", "--first", str(first), "--seeds", str(count)]
+def _run_simulation(tree: Path, suite: str, first: int, count: int) -> tuple[bool, str]:
+    program = ["tests.differential.replay"] if suite == "differential" else ["tests.simulations", suite]
+    command = [sys.executable, "-m", *program, "--first", str(first), "--seeds", str(count)]
     environment = {**os.environ, "PYTHONPATH": str(tree)}
     try:
         process = subprocess.run(
@@ -107,18 +106,18 @@ def _run_explorer(tree: Path, suite: str, first: int, count: int) -> tuple[bool,
         return True, failure_line[0]
     if process.returncode == 0:
         return False, f"{count} seeds from {first} on passed"
-    return False, f"the explorer ended with {process.returncode}: {(process.stdout + process.stderr).strip()[-400:]}"
+    return False, f"the simulation ended with {process.returncode}: {(process.stdout + process.stderr).strip()[-400:]}"
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description="run planted bugs against the explorers")
+    parser = argparse.ArgumentParser(description="run planted bugs against the simulations")
     parser.add_argument("suites", nargs="*", choices=[[], *LIMITS], help="all when none is named")
     parser.add_argument("--patch", type=Path, help="one patch, not those of the suites")
     parser.add_argument("--only", nargs="+", default=[""], help="patches whose name contains one of these texts")
     parser.add_argument("--full", action="store_true", help="the suite's whole limit of seeds")
     parser.add_argument("--jobs", type=int, default=2)
     options = parser.parse_args()
-    suites = options.suites or [suite for suite in LIMITS if (ROOT / "tests" / suite / "explore.py").exists()]
+    suites = options.suites or list(LIMITS)
     if options.patch:
         verdicts = [evaluate_mutant(options.patch.resolve(), suite, full=True) for suite in suites]
         print("\n".join(map(str, verdicts)))

@@ -1,4 +1,4 @@
-"""Records the events of an exploration run outside of its actors, and checks the invariants."""
+"""Records the events of a simulation run outside of its actors, and checks the invariants."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Durable state and jobs in the exploration: several lives of one program, each but the last ended by a power cut."""
+"""Durable state and jobs in the simulation: several lives of one program, each but the last ended by a power cut."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A scenario of the exploration: reminders of keys on two systems, one of which stops or loses its store.
+"""A scenario of the simulation: reminders of keys on two systems, one of which stops or loses its store.
 
 The invariant is that every acknowledged reminder takes effect exactly once and not early, or is reported as a dead
 letter, without any further message to its key. A reminder whose cancellation was acknowledged has no effect.

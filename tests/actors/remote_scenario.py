@@ -1,4 +1,4 @@
-"""The exploration scenario with a second node, on a network that loses, duplicates and delays packets or breaks."""
+"""The simulation scenario with a second node, on a network that loses, duplicates and delays packets or breaks."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from actors.testing import MemoryNetwork
 from tests.actors.ledger import Ledger
 from tests.actors.workload import Question, Recorded
 
-SECRET = Secret(b"of the exploration")
+SECRET = Secret(b"of the simulation")
 ADDRESS = "tcp://far:1"
 REMARKS = 8
 SETTLE_SECONDS = 15.0

@@ -1,4 +1,4 @@
-"""The scenarios of the exploration. They run concurrently on one system and report broken guarantees to the ledger."""
+"""The scenarios of the simulation. They run concurrently on one system and report broken guarantees to the ledger."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The state that the scenarios of one exploration run share."""
+"""The state that the scenarios of one simulation run share."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A scenario of the exploration: a service with keys, timers, a pool, jobs and a topic, and its shutdown.
+"""A scenario of the simulation: a service with keys, timers, a pool, jobs and a topic, and its shutdown.
 
 The invariant is that every accepted message and job is handled or reported as a dead letter. The service also checks
 that actors see only their own context variables, that cancelled timers stay silent, and that every ``stop`` completes.

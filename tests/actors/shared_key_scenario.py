@@ -1,4 +1,4 @@
-"""Keys in the exploration that several systems share: the systems lose the store, each other, and their actors."""
+"""Keys in the simulation that several systems share: the systems lose the store, each other, and their actors."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.actors.power_cut_scenarios import CHANGES, KEYS, Answered, Count, Rea
 from tests.actors.scene import FAST, Scene
 
 SYSTEMS = ("x", "y", "z")
-SECRET = Secret(b"the systems of an exploration")
+SECRET = Secret(b"the systems of a simulation")
 LEASE_SECONDS = 2.0
 FAULT_COUNT = 4
 REST_SECONDS = 10.0

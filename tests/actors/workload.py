@@ -1,4 +1,4 @@
-"""The actors of the exploration."""
+"""The actors of the simulation."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ In reading order:
 - ``play`` (plays a scenario), ``actions`` (what users do), ``kubelets`` (the stand-in for kubelets on both sides)
 - ``state`` (what is compared, and the complete list of what is not), ``differences`` and ``known.txt``
 - ``kubernetes`` and ``podium`` (the two control planes), ``recording`` (the stored results of Kubernetes)
-- ``record`` (runs Kubernetes), ``explore`` and ``test_recordings`` (replay recordings on Podium in virtual time)
+- ``record`` (runs Kubernetes), ``replay`` and ``test_recordings`` (replay recordings on Podium in virtual time)
 
 ``pods/`` compares nodes with a real kubelet.
 """

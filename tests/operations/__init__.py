@@ -6,5 +6,5 @@
 - ``workloads``: the pods and volumes that are created between the operations
 - ``advice``: runs the commands that Podium has printed
 - ``checks``: what must hold at the end
-- ``explore``: the command
+- ``simulation``: plays one seed
 """

@@ -1,4 +1,4 @@
-"""``python -m tests.powercut.fuzz --seeds N [--first K]``: reads damaged data, with one mutation for each seed.
+"""Reads damaged data, with one mutation for each seed.
 
 Log files, write-ahead logs, snapshot files, the chunks of a snapshot, batches, commands, requests to the HTTP server,
 messages of members. Reading them must give exactly what was written, or raise the documented error. Other exceptions,
@@ -7,16 +7,14 @@ endless loops and missing data are violations.
 
 from __future__ import annotations
 
-import argparse
 import asyncio
-import os
+import atexit
 import random
 import shutil
-import signal
-import sys
 import tempfile
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -51,13 +49,10 @@ from orchestrator.store.replication.wire import (
     decode_wire,
     encode_wire,
 )
+from tests.powercut.simulation import MEMORY_FOLDER
 from tests.store.etcd_api.wire import RecordedConnection
 from tests.store.mvcc.snapshots import load_snapshot
 from tests.store.older import write_log
-
-HANG_SECONDS = 30
-MEMORY_FOLDER = "/dev/shm"
-PROGRESS_SEEDS = 10_000
 
 
 class Violation(Exception):
@@ -294,9 +289,12 @@ def fuzz_wire(rng: random.Random) -> None:
         return
 
 
-async def run_seeds(first: int, seeds: int, root: Path) -> str:
-    """Run the seeds. Returns the first violation, or ""."""
-    bases = await make_base_logs(root)
+@cache
+def _build_fuzzers():
+    """Return the fuzzers, and the folder in which they write."""
+    root = Path(tempfile.mkdtemp(prefix="podium-fuzz-", dir=MEMORY_FOLDER))
+    atexit.register(shutil.rmtree, root)
+    bases = asyncio.run(make_base_logs(root))
     chunks = list(dump_snapshot(make_state_machine()))
     folder = root / "case"
     fuzzers: list[Callable[[random.Random], Awaitable[None] | None]] = [
@@ -309,38 +307,16 @@ async def run_seeds(first: int, seeds: int, root: Path) -> str:
         fuzz_request,
         fuzz_wire,
     ]
-    for seed in range(first, first + seeds):
-        signal.alarm(HANG_SECONDS)
-        rng = random.Random(seed)
-        try:
-            pending = fuzzers[seed % len(fuzzers)](rng)
-            if pending is not None:
-                await pending
-        except Exception as error:
-            return f"seed {seed}: {error if isinstance(error, Violation) else repr(error)}"
-        shutil.rmtree(folder, ignore_errors=True)
-        if (seed - first + 1) % PROGRESS_SEEDS == 0:
-            print(f"{seed - first + 1} seeds", flush=True)
-    signal.alarm(0)
-    return ""
+    return fuzzers, folder
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seeds", type=int, default=100_000)
-    parser.add_argument("--first", type=int, default=0)
-    options = parser.parse_args()
-    parent = MEMORY_FOLDER if os.access(MEMORY_FOLDER, os.W_OK) else None
-    with tempfile.TemporaryDirectory(prefix="podium-fuzz-", dir=parent) as root:
-        violation = asyncio.run(run_seeds(options.first, options.seeds, Path(root)))
-    if violation:
-        print(
-            f"{violation}\nreplay: python -m tests.powercut.fuzz --first {violation.split()[1].rstrip(':')} --seeds 1"
-        )
-        return 1
-    print(f"{options.seeds} passed, 0 failed")
-    return 0
+def run_seed(seed: int) -> dict[str, int]:
+    fuzzers, folder = _build_fuzzers()
+    shutil.rmtree(folder, ignore_errors=True)
 
+    async def run_fuzzer() -> None:
+        if (pending := fuzzers[seed % len(fuzzers)](random.Random(seed))) is not None:
+            await pending
 
-if __name__ == "__main__":
-    sys.exit(main())
+    asyncio.run(run_fuzzer())
+    return {"mutations": 1}

@@ -1,4 +1,4 @@
-"""``python -m tests.powercut.kill --kills N``: kills a real process with a busy store repeatedly.
+"""Kills a real process with a busy store repeatedly.
 
 Each process opens the log of the previous one, checks that it has everything acknowledged, and writes until it is
 killed: often during an append, a checkpoint, a snapshot or its recovery. The processes are forked from one that has
@@ -8,13 +8,11 @@ store serve``: a reserved write-ahead log, and small appends on the thread of th
 
 from __future__ import annotations
 
-import argparse
 import asyncio
 import os
 import random
 import select
 import signal
-import sys
 import tempfile
 import time
 from hashlib import blake2b
@@ -34,8 +32,8 @@ LIFE_SECONDS = 0.1
 """Maximum time from the first acknowledged put to the kill. For one process in five the time counts from its start, so
 that most of these are killed during recovery."""
 HANG_SECONDS = 60.0
-RESTART_EVERY = 50
-"""The number of processes that use the same log in turn."""
+KILL_COUNTS = (10, 20, 50)
+"""The number of processes that use the same log in turn, by seed."""
 _ACK = Struct("<II")
 """A message to the parent: writer and counter. A pipe writes so few bytes atomically."""
 VIOLATED = 0xFFFFFFFF
@@ -109,30 +107,14 @@ def _collect_acknowledgements(data: bytes, acknowledged: list[int]) -> str:
     return ""
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--kills", type=int, default=1_000)
-    parser.add_argument("--seed", type=int, default=0)
-    options = parser.parse_args()
-    rng = random.Random(options.seed)
-    total, began = 0, time.monotonic()
-    with tempfile.TemporaryDirectory(prefix="podium-kill-") as root:
-        acknowledged = [0] * WRITERS
-        for number in range(options.kills):
-            if number % RESTART_EVERY == 0:
-                total += sum(acknowledged)
-                acknowledged = [0] * WRITERS
-            log = number // RESTART_EVERY
-            path = Path(root) / f"{log}" / "store.db"
-            early = rng.random() < 0.2
-            violation = run_and_kill(path, acknowledged, rng.uniform(0, LIFE_SECONDS), early=early, served=log % 2 == 1)
-            if violation:
-                print(f"kill {number}: {violation}")
-                return 1
-    total += sum(acknowledged)
-    print(f"{options.kills} kills, {total} acknowledged puts, 0 lost, {time.monotonic() - began:.0f} s")
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def run_seed(seed: int) -> dict[str, int]:
+    rng, kills = random.Random(seed), KILL_COUNTS[seed % len(KILL_COUNTS)]
+    acknowledged = [0] * WRITERS
+    with tempfile.TemporaryDirectory(prefix="podium-kill-") as folder:
+        path = Path(folder, "store.db")
+        for number in range(kills):
+            early, seconds = rng.random() < 0.2, rng.uniform(0, LIFE_SECONDS)
+            violation = run_and_kill(path, acknowledged, seconds, early=early, served=seed % 2 == 1)
+            assert not violation, f"kill {number}: {violation}"
+    assert any(acknowledged), "no put was acknowledged"
+    return {"kills": kills, "acknowledged puts": sum(acknowledged)}

@@ -1,31 +1,23 @@
-"""A few seeds with the slow tests; `.ci/run` does thousands, `make prove-powercut` the whole counts."""
+"""A few seeds of the simulations of the log."""
 
 from __future__ import annotations
 
-import subprocess
-import sys
-
 import pytest
 
-
-def run_module(module: str, *arguments: str) -> str:
-    """Run a module of this package, which must exit with 0. Returns the last line of its output."""
-    command = [sys.executable, "-m", f"tests.powercut.{module}", *arguments]
-    result = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout + result.stderr
-    return result.stdout.splitlines()[-1]
+from tests.simulations.catalog import SIMULATIONS
+from tests.simulations.driver import run_simulation
 
 
 @pytest.mark.slow
 def test_no_power_cut_loses_what_was_acknowledged() -> None:
-    assert run_module("explore", "--seeds", "100") == "100 passed, 0 failed"
+    assert run_simulation(SIMULATIONS["powercut"], range(100))
 
 
 @pytest.mark.slow
 def test_no_kill_loses_what_was_acknowledged() -> None:
-    assert ", 0 lost" in run_module("kill", "--kills", "10")
+    assert run_simulation(SIMULATIONS["kills"], range(1))
 
 
 @pytest.mark.slow
 def test_harmed_bytes_are_refused_or_read_as_written() -> None:
-    assert run_module("fuzz", "--seeds", "600") == "600 passed, 0 failed"
+    assert run_simulation(SIMULATIONS["corruption"], range(600))

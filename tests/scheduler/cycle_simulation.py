@@ -129,3 +129,8 @@ def bind_volumes(state: ClusterState, snapshot: Snapshot, plan: VolumePlan, node
     for claim in plan.to_provision:
         annotations = claims[claim.namespace, claim.name]["metadata"]["annotations"]
         annotations["volume.kubernetes.io/selected-node"] = node
+
+
+def run_seed(seed: int) -> dict[str, int]:
+    check_seed(seed)
+    return {"clusters": 1}

@@ -12,6 +12,8 @@ from tests.scheduler.cycle_simulation import PROFILE, build_snapshot, new_run, p
 from tests.scheduler.reference_preemption import find_candidates
 from tests.scheduler.reference_volumes import prefilter_reason
 
+REQUIRED_EVENTS = ("preemptions",)
+
 
 def check_seed(seed: int) -> bool:
     """Compare one preemption with the reference. Returns False if the pod fits without preemption, or no node was
@@ -43,3 +45,7 @@ def check_seed(seed: int) -> bool:
     assert sorted(victim.uid for victim in result.victims) == victims, f"seed {seed}"
     assert cost == min(cost for _, cost in expected.values()), f"seed {seed}"
     return True
+
+
+def run_seed(seed: int) -> dict[str, int]:
+    return {"preemptions": int(check_seed(seed))}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import random
 
 import pytest
@@ -19,8 +18,6 @@ from tests.scheduler.cycle_simulation import (
     pod_shape,
 )
 from tests.scheduler.reference import ClusterState
-
-PROVE_CLUSTERS = int(os.environ.get("PROVE_COUNT", "100000"))
 
 
 @pytest.mark.parametrize("block", range(20))
@@ -47,13 +44,6 @@ def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: in
         for uid in [other["metadata"]["uid"] for other in state.pods]:
             snapshot.remove(uid)
         assert not any(snapshot.used(name).any() for name in snapshot.resources), f"seed {seed}"
-
-
-@pytest.mark.prove
-def test_many_clusters_equal_the_reference() -> None:
-    for seed in range(PROVE_CLUSTERS):
-        check_seed(1_000_000 + seed)
-    print(f"{PROVE_CLUSTERS} clusters decided as the reference decides")
 
 
 def test_a_cluster_without_nodes_says_so() -> None:

@@ -1,5 +1,4 @@
-"""One run with real members for the slow tests. `.ci/run` does some runs of each fault, `make prove-members` two
-hundred runs."""
+"""One seed of ``make simulate-members``, with a chosen fault."""
 
 from __future__ import annotations
 
@@ -11,7 +10,7 @@ import pytest
 
 @pytest.mark.slow
 def test_a_killed_leader_costs_nothing_that_was_acknowledged() -> None:
-    command = [sys.executable, "-m", "tests.store.members", "--runs", "1", "--only", "kill-leader"]
+    command = [sys.executable, "-c", "from tests.store.members.simulation import run_seed; run_seed(0, 'kill-leader')"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
-    assert result.stdout.splitlines()[-1].startswith("1 runs passed, 0 failed")
+    assert result.stdout.splitlines()[-1].startswith("kill-leader")

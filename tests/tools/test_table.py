@@ -16,8 +16,8 @@ def test_step_names_are_unique():
 def test_every_path_module_and_planted_bug_exists():
     paths = re.findall(r"\b(?:tests|tools|examples)/[\w/.-]+", COMMANDS)
     paths += [module.replace(".", "/") for module in re.findall(r"\btests\.[\w.]+", COMMANDS)]
-    for explorer, patches in re.findall(r"(\w+) --only (.*)", COMMANDS):
-        paths += [f"tests/{explorer}/mutants/{patch}.patch" for patch in patches.split()]
+    for suite, patches in re.findall(r"(\w+) --only (.*)", COMMANDS):
+        paths += [f"tests/{suite}/mutants/{patch}.patch" for patch in patches.split()]
     assert [path for path in paths if not (ROOT / path).exists() and not (ROOT / f"{path}.py").exists()] == []
 
 

@@ -19,6 +19,8 @@ from xml.etree import ElementTree
 from tools.runner.step import TIMEOUT_SECONDS, Outcome, Result, Step
 
 CANNOT_RUN_STATUS = 77
+MAKE_VARIABLES = ("ARGS", "MAKEFLAGS", "MAKELEVEL", "MAKEOVERRIDES")
+"""These variables would pass the arguments of ``make test-full`` on to a step that calls make."""
 POLL_SECONDS = 0.05
 GRACE_SECONDS = 60.0
 """The longest time between SIGINT and SIGKILL. pytest uses this time to stop its clusters and containers."""
@@ -59,12 +61,13 @@ class Executor:
         junit = self.output / f"{step.name}.xml"
         junit.unlink(missing_ok=True)
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        inherited = {name: value for name, value in os.environ.items() if name not in MAKE_VARIABLES}
         start = time.monotonic()
         with self.log_path(step).open("wb") as log:
             process = subprocess.Popen(
                 ["bash", "-c", step.command],
                 cwd=self.root,
-                env={**os.environ, "PATH": path, "JUNIT": str(junit), "PYTHONUNBUFFERED": "1"},
+                env={**inherited, "PATH": path, "JUNIT": str(junit), "PYTHONUNBUFFERED": "1"},
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=subprocess.STDOUT,

@@ -6,9 +6,9 @@ To move a step to the other suite, change its second column. Steps start in the 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from pathlib import PurePath
 
+from tests.simulations.catalog import SIMULATIONS, Simulation
 from tools.runner.step import Step, Suite
 
 PYTEST = 'python -m pytest -q --junitxml="$JUNIT"'
@@ -53,11 +53,11 @@ def build_python_step(version: str, suite: Suite) -> Step:
     return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
 
 
-def build_search_step(name: str, module: str, count: int, *options: str, serial: bool = False) -> Step:
-    """Build a step that runs ``count`` seeds which no earlier day has run. Its log begins with the command."""
-    first_seed = datetime.now(UTC).toordinal() * count
-    command = " ".join([f"python -m tests.{module} --first {first_seed} --seeds {count}", *options])
-    return Step(name, "full", f"set -x; {command}", serial)
+def build_search_step(simulation: Simulation) -> Step:
+    """Build the step that runs seeds which no earlier day has run."""
+    jobs = 2 if simulation.name == "operations" else 1
+    command = f"make simulate-{simulation.name} FIRST=today SEEDS={simulation.nightly_seeds} JOBS={jobs}"
+    return Step(f"search-{simulation.name}", "full", command, serial=simulation.name in ("members", "operations"))
 
 
 def build_launcher_step(framework: str) -> Step:
@@ -139,37 +139,22 @@ STEPS = [
         Part("manual-types", "full", "docs/test_types.py"),
         Part("search", "full", "testing/explore/test_search.py"),
     ),
-    # Explorers: CI runs fixed seeds, and the full suite derives its seeds from the date.
-    Step("explore-cluster", "ci", "python -m tests.cluster.explore --seeds 60"),
-    Step("explore-store", "ci", "python -m tests.store.explore --seeds 1000"),
-    Step("explore-actors", "ci", "python -m tests.actors.explore --seeds 300"),
-    Step("explore-remoting", "ci", "python -m tests.remoting.explore --seeds 100"),
-    Step("explore-powercut", "ci", "python -m tests.powercut.explore --seeds 1000"),
-    Step("explore-fuzz", "ci", "python -m tests.powercut.fuzz --seeds 4000"),
-    Step("explore-kills", "ci", "python -m tests.powercut.kill --kills 30"),
-    Step("explore-members", "ci", "python -m tests.store.members --runs 3"),
-    Step("explore-repeat", "ci", "python -m tests.actors.repeat --runs 2 --jobs 1"),
-    Step("more-differential", "full", "python -m tests.differential.explore --first 60"),
-    build_search_step("more-cluster", "cluster.explore", 240),
-    build_search_step("more-store", "store.explore", 3000),
-    build_search_step("more-actors", "actors.explore", 1700),
-    build_search_step("more-remoting", "remoting.explore", 400),
-    build_search_step("more-restarts", "actors.restarts.explore", 500),
-    build_search_step("operations", "operations.explore", 5, "--jobs 2", serial=True),
-    build_search_step("more-powercut", "powercut.explore", 9000),
-    build_search_step("more-fuzz", "powercut.fuzz", 26000),
-    Step("more-kills", "full", "python -m tests.powercut.kill --seed 1 --kills 100"),
-    Step("more-members", "full", "python -m tests.store.members --runs 10", serial=True),
-    Step("more-repeat", "full", "python -m tests.actors.repeat --first 2 --runs 5 --jobs 1"),
-    # Planted bugs: a few for each explorer in CI, and all in the full suite.
+    # Simulations: CI runs fixed seeds, and the full suite derives its seeds from the date.
+    *(
+        Step(f"simulate-{name}", "ci", f"python -m tests.simulations {name}")
+        for name in ("cluster", "store", "actors", "shuffle", "remoting", "powercut", "corruption", "kills", "members")
+    ),
+    *map(build_search_step, SIMULATIONS.values()),
+    Step("differential", "full", "python -m tests.differential.replay --first 60"),
+    # Planted bugs: a few for each simulation in CI, and all in the full suite.
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),
     Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
     Step("mutants-actors", "ci", f"{MUTANTS} actors --only late_reply_delivered stop_order"),
     Step("mutants-remoting", "ci", f"{MUTANTS} remoting --only answers_are_mixed_up dialled_once"),
     Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
     *(
-        Step(f"all-mutants-{explorer}", "full", f"{MUTANTS} {explorer}")
-        for explorer in ("cluster", "store", "actors", "remoting", "powercut", "differential", "operations")
+        Step(f"all-mutants-{suite}", "full", f"{MUTANTS} {suite}")
+        for suite in ("cluster", "store", "actors", "remoting", "powercut", "differential", "operations")
     ),
     # Other versions of runtimes, tools and Python.
     *split_tests(
@@ -190,17 +175,15 @@ STEPS = [
     build_launcher_step("airflow"),
     build_launcher_step("dagster"),
     Step("postgres", "full", f"{PYTEST} -m '' tests/actors/durable/test_postgres.py"),
-    # Long runs. `make prove-NAME` runs some of them with many more seeds.
     *split_tests(
         "prove",
-        f"PROVE_COUNT=5000 CHAOS_TIMES=10 {PYTEST} -m 'prove and not e2e'",
+        f"CHAOS_TIMES=10 {PYTEST} -m 'prove and not e2e'",
         Part("machines", "full", "e2e/test_machines.py", serial=True),
         Part("services", "full", "e2e/test_service_matrix.py", serial=True),
         Part("members", "full", "e2e/test_high_availability.py", serial=True),
         Part("traffic", "full", "e2e/test_traffic.py e2e/test_neighbours.py", serial=True),
         Part("faults", "full", "e2e/test_faults.py e2e/test_docker_faults.py", serial=True),
         Part("cluster", "full", "cluster", serial=True),
-        Part("scheduler", "full", "scheduler"),
         Part("forks", "full", "testing/test_fork_outcomes.py"),
         Part("other", "full", ".", serial=True),
     ),

@@ -9,7 +9,7 @@ from actors import Actor, Down, Keyed, Limits, Mailbox, System, child
 from actors.remoting import peer
 from actors.testing import MemoryNetwork, SharedMemoryStore
 from tests.actors.restarts.accounts import Account, Book, ListEntries, Locate, Note
-from tests.actors.restarts.explore import SECRET, explore
+from tests.actors.restarts.simulation import SECRET, run_seed
 
 
 class Systems:
@@ -55,7 +55,7 @@ async def measure_stop(system):
 @pytest.mark.parametrize("seed", range(8))
 def test_rolling_restarts_under_load_fail_no_ask(seed):
     """SEMANTICS 24.6"""
-    assert explore(seed) > 50
+    assert run_seed(seed)["handled messages"] > 50
 
 
 async def test_concurrent_first_asks_share_one_dial():

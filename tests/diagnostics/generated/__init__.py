@@ -1,5 +1,5 @@
 """Seeded situations for ``podium why``.
 
 ``scenario`` draws a healthy application, a function of ``faults`` breaks one field of one object, and ``check`` judges
-the answers: ``python -m tests.diagnostics.generated --first 1000 --seeds 100``.
+the answers. ``simulation`` is the entry point of ``make simulate-why``.
 """

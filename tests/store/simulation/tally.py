@@ -64,8 +64,5 @@ class EventTally(Counter[str]):
     def happened(self, event: str) -> None:
         self[event] += 1
 
-    def rows(self) -> list[str]:
-        return [f"{self[event]:>12,}  {event}" for event in EVENT_NAMES]
-
     def missing(self) -> list[str]:
         return [event for event in EVENT_NAMES if not self[event]]

@@ -1,6 +1,6 @@
 """A seeded workload of supervised actors, checked against the library's guarantees under every order of callbacks.
 
-``explore(seed)`` runs it on a deterministic loop with shuffled callbacks and raises ``Violation``. Its core is a
+``simulate(seed)`` runs it on a deterministic loop with shuffled callbacks and raises ``Violation``. Its core is a
 supervisor with three workers, which crash, fail to start, and own timers and children. Several scenarios run
 concurrently: messages into small mailboxes, late replies, watched actors being killed, a stream whose consumer crashes,
 restart limits, failing starts, registered names, a monitored group, a pool, a topic, stored state under power cuts, a
@@ -27,7 +27,11 @@ LIMIT_SECONDS = 3600.0
 """In virtual time. A run that takes longer is considered hanging."""
 
 
-def explore(seed: int) -> Ledger:
+def run_seed(seed: int) -> dict[str, int]:
+    return {"handled messages": len(simulate(seed).handled)}
+
+
+def simulate(seed: int) -> Ledger:
     """Run one seed and check the invariants. Raises ``Violation``."""
     loop = DeterministicLoop(seed, shuffle=True)
     unhandled: list[str] = []
@@ -104,7 +108,7 @@ def _check_idle_state(scene: Scene) -> None:
 
 def _check_nothing_left(system: System) -> None:
     loop = asyncio.get_running_loop()
-    assert isinstance(loop, DeterministicLoop), "the exploration runs on a deterministic loop"
+    assert isinstance(loop, DeterministicLoop), "the simulation runs on a deterministic loop"
     resources = {
         "tasks": _list_other_task_names(),
         "timers": list(range(loop.timers() - 1)),  # one is the time limit of this run

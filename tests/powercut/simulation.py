@@ -1,4 +1,4 @@
-"""``python -m tests.powercut.explore --seeds N [--first K]``: simulates two power cuts of a log for each seed.
+"""Simulates two power cuts of a log for each seed.
 
 The second cut often happens during the recovery from the first. A quarter of the logs have an older format at the
 beginning and are upgraded meanwhile.
@@ -6,13 +6,11 @@ beginning and are upgraded meanwhile.
 
 from __future__ import annotations
 
-import argparse
 import asyncio
 import os
 import random
-import shutil
-import sys
 import tempfile
+from functools import cache
 from pathlib import Path
 
 from orchestrator.store.errors import LogError, LogFailed
@@ -28,11 +26,10 @@ CHECKPOINT_BYTES = 30_000
 """Small enough that checkpoints happen in every run."""
 OLDER_FORMAT_SHARE = 0.25
 """The share of seeds that begin with a log of an older format."""
-PROGRESS_SEEDS = 1_000
-MEMORY_FOLDER = "/dev/shm"
+MEMORY_FOLDER = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 
 
-async def run_seed(seed: int, vfs: PowerCutVfs, folder: Path) -> int:
+async def cut_power(seed: int, vfs: PowerCutVfs, folder: Path) -> int:
     """Simulate one log with its power cuts. Returns the number of acknowledged appends. Raises ``Violation``."""
     rng = random.Random(seed)
     path = str(folder / "store.db")
@@ -80,37 +77,11 @@ async def _open_and_verify(workload: Workload, log: SqliteLog) -> None:
         raise Violation(str(error)) from error
 
 
-def explore(first: int, seeds: int) -> int:
-    """Run the seeds and return the exit code."""
-    parent = MEMORY_FOLDER if os.access(MEMORY_FOLDER, os.W_OK) else None
-    vfs = PowerCutVfs(SimulatedDisk(random.Random(0)))
-    appends = 0
-    with tempfile.TemporaryDirectory(prefix="podium-powercut-", dir=parent) as root, asyncio.Runner() as runner:
-        for seed in range(first, first + seeds):
-            folder = Path(root) / "log"
-            folder.mkdir()
-            try:
-                appends += runner.run(run_seed(seed, vfs, folder))
-            except Exception as error:
-                description = error if isinstance(error, Violation) else repr(error)
-                print(f"seed {seed}: {description}")
-                print(f"replay: python -m tests.powercut.explore --first {seed} --seeds 1")
-                return 1
-            shutil.rmtree(folder)
-            if (seed - first + 1) % PROGRESS_SEEDS == 0:
-                print(f"{seed - first + 1} seeds", flush=True)
-    print(f"{seeds * CUTS} cuts, {appends} acknowledged appends, 0 lost, 0 corrupt")
-    print(f"{seeds} passed, 0 failed")
-    return 0
+@cache
+def _register_vfs() -> PowerCutVfs:
+    return PowerCutVfs(SimulatedDisk(random.Random(0)))
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seeds", type=int, default=5_000)
-    parser.add_argument("--first", type=int, default=0)
-    options = parser.parse_args()
-    return explore(options.first, options.seeds)
-
-
-if __name__ == "__main__":
-    sys.exit(main())
+def run_seed(seed: int) -> dict[str, int]:
+    with tempfile.TemporaryDirectory(prefix="podium-powercut-", dir=MEMORY_FOLDER) as folder:
+        return {"cuts": CUTS, "acknowledged appends": asyncio.run(cut_power(seed, _register_vfs(), Path(folder)))}

@@ -1,16 +1,14 @@
-"""Seeded rolling restarts of three systems under load: ``python -m tests.actors.restarts.explore --seeds N``.
+"""Seeded rolling restarts of three systems under load.
 
 The systems share a store, and packets take 0 to 50 ms. No ask may fail within its default timeout, and every ask and
 tell must be handled exactly once. A system finishes the requests of its own clients before it stops, as a web server
 does, while the other systems keep sending.
 """
 
-import argparse
 import asyncio
 import itertools
 import logging
 import random
-import sys
 from collections import defaultdict
 from contextlib import AsyncExitStack
 
@@ -114,28 +112,9 @@ async def restart_under_load(seed):
     return sum(map(len, stored.values()))
 
 
-def explore(seed):
-    """Run one seed, and return the number of handled messages. Raises ``AssertionError``."""
-    return run(restart_under_load(seed), seed=seed)
-
-
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.partition(":")[0])
-    parser.add_argument("--seeds", type=int, default=100)
-    parser.add_argument("--first", type=int, default=0)
-    options = parser.parse_args()
+def prepare_process():
     logging.disable(logging.CRITICAL)
-    handled = 0
-    for seed in range(options.first, options.first + options.seeds):
-        try:
-            handled += explore(seed)
-        except AssertionError as violation:
-            print(f"seed {seed}: {violation}")
-            print(f"replay: python -m tests.actors.restarts.explore --first {seed} --seeds 1")
-            return 1
-    print(f"{options.seeds} passed, 0 failed, {handled} messages")
-    return 0
 
 
-if __name__ == "__main__":
-    sys.exit(main())
+def run_seed(seed):
+    return {"handled messages": run(restart_under_load(seed), seed=seed)}

@@ -1,15 +1,18 @@
 """A seeded workload of three nodes on an unreliable network, and the guarantees that must hold.
 
 Senders tell and ask actors of other nodes, which have small mailboxes, crash and are watched. Connections are cut,
-reset, and dialled from both sides. ``explore(seed)`` raises ``AssertionError`` if a guarantee is broken.
+reset, and dialled from both sides. ``simulate(seed)`` raises ``AssertionError`` if a guarantee is broken.
 """
 
 from __future__ import annotations
 
 import asyncio
+import logging
 import random
 from collections import defaultdict
 from typing import Any
+
+import structlog
 
 from actors import (
     Actor,
@@ -31,7 +34,7 @@ from actors.testing import MemoryNetwork, run
 NODES = ("a", "b", "c")
 SENDERS = ("a1", "a2", "b1", "b2", "c1", "c2")
 """Two per node."""
-SECRET = Secret(b"the nodes of an exploration")
+SECRET = Secret(b"the nodes of a simulation")
 LIMITS = Limits(
     window_bytes=1500,
     outbox_frames=10,
@@ -229,6 +232,14 @@ def check_guarantees(scenario: RemotingScenario) -> None:
             assert peer.owed <= LIMITS.window_bytes // 4, f"{name} owes credit to {peer.node}: {peer}"
 
 
-def explore(seed: int) -> Ledger:
+def simulate(seed: int) -> Ledger:
     """Run one seed. Raises ``AssertionError`` if a guarantee is broken."""
     return run(_run_scenario(seed), seed=seed)
+
+
+def prepare_process() -> None:
+    structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
+
+
+def run_seed(seed: int) -> dict[str, int]:
+    return {"answers": simulate(seed).answers}

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import pytest
 
-from tests.remoting.exploration import explore
+from tests.remoting.simulation import simulate
 
 
 @pytest.mark.parametrize("seed", range(3))
 def test_the_promises_of_remoting_hold_for_a_seed(seed: int) -> None:
-    ledger = explore(seed)
+    ledger = simulate(seed)
     assert ledger.answers > 10
     assert sum(map(len, ledger.handled.values())) > 50
     assert any(reason == ["disconnected"] for reason in ledger.downs.values())
 
 
 def test_a_seed_repeats_its_run() -> None:
-    assert explore(3).handled == explore(3).handled
+    assert simulate(3).handled == simulate(3).handled

@@ -1,13 +1,11 @@
-"""Random sequences of operations on three machines: ``python -m tests.operations.explore --seeds N [--first K]``.
+"""Plays a random sequence of operations on three machines. Needs root.
 
-Needs root. Prints one line for each seed, and exits with status 1 if a seed fails. The data directories of a failed
-seed are kept, with the file ``transcript``, which has every command and its output. A seed determines the operations,
-but not their timing.
+The data directories of a failed seed are kept, with the file ``transcript``, which has every command and its output.
+A seed determines the operations, but not their timing.
 """
 
 from __future__ import annotations
 
-import argparse
 import random
 import shutil
 import subprocess
@@ -42,39 +40,22 @@ def play_sequence(seed: int, folder: Path) -> None:
     check_site(site)
 
 
-def run_seed(seed: int) -> bool:
-    """Play a sequence in namespaces of its own, and print the result. Return whether the sequence has passed."""
+def run_seed(seed: int) -> dict[str, int]:
+    """Play a sequence in namespaces of its own."""
     folder, started_at = Path(tempfile.mkdtemp(prefix=f"podium-operations-{seed}-")), time.monotonic()
     folder.chmod(0o755)
-    command = [*NAMESPACES, sys.executable, "-m", __spec__.name, "--first", str(seed), "--play-in", str(folder)]
+    command = [*NAMESPACES, sys.executable, "-m", __name__, str(seed), str(folder)]
     result = subprocess.run(command, capture_output=True, text=True)
     plan = ", ".join(map(str, draw_plan(seed)))
     if result.returncode == 0:
         shutil.rmtree(folder)
         print(f"passed {seed} in {time.monotonic() - started_at:.0f} s: {plan}", flush=True)
-        return True
+        return {"sequences": 1}
     (folder / "traceback").write_text(result.stderr)
     stage = (result.stdout.splitlines() or ["at the start"])[-1]
     error = result.stderr.rpartition("\n    ")[2].partition("\n")[2].strip()
-    print(f"seed {seed}: {stage}: {error}\n  plan: {plan}\n  files: {folder}", flush=True)
-    return False
-
-
-def main() -> int:
-    parser = argparse.ArgumentParser(description=(__doc__ or "").partition(":")[0])
-    parser.add_argument("--seeds", type=int, default=5)
-    parser.add_argument("--first", type=int, default=0)
-    parser.add_argument("--jobs", type=int, default=1)
-    parser.add_argument("--play-in", type=Path, help=argparse.SUPPRESS)
-    options = parser.parse_args()
-    if options.play_in:
-        play_sequence(options.first, options.play_in)
-        return 0
-    with ThreadPoolExecutor(options.jobs) as pool:
-        results = list(pool.map(run_seed, range(options.first, options.first + options.seeds)))
-    print(f"{results.count(True)} passed, {results.count(False)} failed")
-    return 0 if all(results) else 1
+    raise AssertionError(f"{stage}: {error}\n  plan: {plan}\n  files: {folder}")
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    play_sequence(int(sys.argv[1]), Path(sys.argv[2]))
