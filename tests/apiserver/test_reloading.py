@@ -12,7 +12,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.reloading import CHECK_SECONDS
 from orchestrator.client.protocol import Identity
-from tests.apiserver.authentication.test_bootstrap_tokens import review_token
+from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.harness import ApiServerHarness, start_api_server
 
 RELOAD_SECONDS = CHECK_SECONDS + 0.1

@@ -8,7 +8,7 @@ from orchestrator.cli.profile import PROFILE_PATH, list_busiest_actors
 from orchestrator.cli.profile.flame_graph import render_flame_graph
 from orchestrator.cli.remote.access import load_access
 from orchestrator.cli.remote.connection import ApiConnection
-from tests.cli.test_against_a_daemon import PodiumCli
+from tests.cli.podium_cli import PodiumCli
 
 STACKS = [
     {"actor": "store", "frames": [0], "seconds": 1.0},

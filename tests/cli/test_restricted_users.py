@@ -9,7 +9,7 @@ import pytest
 
 from orchestrator.cli.live.snapshot import NODES, PODS, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
-from tests.cli.test_against_a_daemon import WEB, PodiumCli
+from tests.cli.podium_cli import WEB, PodiumCli
 from tests.cli.test_inner_loop import read_archive
 from tests.grants import build_binding, build_cluster_role
 

@@ -16,10 +16,11 @@ from pathlib import Path
 
 import pytest
 
+from orchestrator.apiserver.http.routing import CORE_RESOURCES
 from orchestrator.cli.main import index_commands, main
 from orchestrator.cli.remote.access import load_access
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
-from tests.apiserver.http.test_route_access import CORE_RESOURCES, ROUTES, RULES
+from tests.apiserver.http.route_access import ROUTES, RULES
 
 MARKER = "zq7marker4xk"
 MARKER_FORMS = [MARKER.encode(), *(b64encode(MARKER[start : start + 9].encode()) for start in range(3))]

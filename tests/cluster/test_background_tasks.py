@@ -40,7 +40,7 @@ from orchestrator.store.archive.retention import ArchiveRetention
 from tests.csi.driver import DirectoryDriver, fake_mount
 from tests.e2e.containerd import IMAGE as CRI_IMAGE
 from tests.e2e.containerd import run_containerd
-from tests.e2e.test_member_changes import members  # noqa: F401
+from tests.e2e.members import members  # noqa: F401
 from tests.kubelet.devices.plugin import FakeDevicePlugin
 from tests.kubelet.runtime.test_docker import image  # noqa: F401 - a fixture
 from tests.polling import wait_until

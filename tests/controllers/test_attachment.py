@@ -18,7 +18,7 @@ from orchestrator.client.kinds import (
 from orchestrator.controllers.volumes.attachment import OUT_OF_SERVICE, UNMOUNT_SECONDS, AttachDetachController
 from orchestrator.kubelet.csi.volume_spec import attachment_name
 from tests.controllers.harness import ControllerHarness, bare_pod
-from tests.controllers.test_volumes import claim, node
+from tests.controllers.volume_builders import claim, node
 
 DRIVER = "disks.example.com"
 IN_USE = f"kubernetes.io/csi/{DRIVER}^disk-1"

@@ -8,7 +8,7 @@ from orchestrator.controllers.api.garbage_collector import GarbageCollector
 from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
 from tests.controllers.harness import ControllerHarness, replicaset
-from tests.controllers.test_volumes import volume
+from tests.controllers.volume_builders import volume
 
 
 async def create_owned(

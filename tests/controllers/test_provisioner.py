@@ -17,7 +17,7 @@ from orchestrator.controllers.volumes.local_path import LOCAL_PATH_PROVISIONER
 from orchestrator.controllers.volumes.provisioner import NODE_RETRY_SECONDS, build_default_storage_class
 from tests.controllers.harness import ControllerHarness
 from tests.controllers.machines import BASE, Machine, add_nodes, start_provisioner
-from tests.controllers.test_volumes import claim, get_claim_binding, pod_with_claim, volume
+from tests.controllers.volume_builders import claim, get_claim_binding, pod_with_claim, volume
 from tests.e2e.workloads import deployment
 
 LEGACY_DIRECTORY = "default-data-pvc-1"

@@ -22,8 +22,8 @@ from orchestrator.scheduler.volumes.info import read_claim_info, read_volume_inf
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
 from tests.controllers.harness import ControllerHarness, bare_pod
 from tests.controllers.machines import Machine, start_provisioner
-from tests.controllers.test_volumes import claim, get_claim_binding, get_volume_phase, pod_with_claim, volume
 from tests.controllers.views import view
+from tests.controllers.volume_builders import claim, get_claim_binding, get_volume_phase, pod_with_claim, volume
 
 ATTRIBUTES_CLASS = {"metadata": {"name": "fast"}, "driverName": "disks.example.com", "parameters": {"iops": "9"}}
 RESERVATION = {"namespace": "default", "name": "data"}

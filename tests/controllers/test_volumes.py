@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
@@ -25,52 +23,9 @@ from orchestrator.controllers.volumes.protection import (
     VolumeProtectionController,
 )
 from orchestrator.controllers.volumes.provisioner import build_default_storage_class
-from tests.controllers.harness import ControllerHarness, bare_pod
+from tests.controllers.harness import ControllerHarness
 from tests.controllers.machines import Machine, start_provisioner
-
-
-def claim(name: str = "data", size: str = "1Gi", **spec: Any) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolumeClaim",
-        "metadata": {"name": name, "namespace": "default"},
-        "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}, **spec},
-        "status": {"phase": "Pending"},
-    }
-
-
-def volume(name: str, size: str = "1Gi", labels: dict[str, str] | None = None, **spec: Any) -> Object:
-    return {
-        "apiVersion": "v1",
-        "kind": "PersistentVolume",
-        "metadata": {"name": name, "labels": labels or {}},
-        "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "capacity": {"storage": size},
-            "hostPath": {"path": f"/{name}"},
-            "persistentVolumeReclaimPolicy": "Retain",
-            **spec,
-        },
-    }
-
-
-def node(name: str) -> Object:
-    labels = {"kubernetes.io/hostname": name}
-    return {"apiVersion": "v1", "kind": "Node", "metadata": {"name": name, "labels": labels}, "spec": {}}
-
-
-def pod_with_claim(name: str = "user", **spec: Any) -> Object:
-    return bare_pod(name, {}, volumes=[{"name": "v", "persistentVolumeClaim": {"claimName": "data"}}], **spec)
-
-
-async def get_claim_binding(harness: ControllerHarness, name: str = "data") -> tuple[str, str]:
-    """The phase of the claim, and its volume."""
-    stored_claim = await harness.client.get(PERSISTENTVOLUMECLAIMS, name, "default")
-    return stored_claim["status"]["phase"], stored_claim["spec"].get("volumeName", "")
-
-
-async def get_volume_phase(harness: ControllerHarness, name: str) -> str:
-    return str((await harness.client.get(PERSISTENTVOLUMES, name))["status"]["phase"])
+from tests.controllers.volume_builders import claim, get_claim_binding, get_volume_phase, node, pod_with_claim, volume
 
 
 async def test_a_claim_gets_the_smallest_volume_that_is_large_enough() -> None:

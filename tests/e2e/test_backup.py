@@ -10,8 +10,8 @@ import yaml
 
 from orchestrator.daemon.datadir import inspect_data_dir
 from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
-from tests.e2e.test_join import wait_for_output
 from tests.e2e.test_upgrade import find_source_tree, release_tree  # noqa: F401
 from tests.polling import block_until
 from tests.store import etcd

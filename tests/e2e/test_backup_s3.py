@@ -9,7 +9,7 @@ import tempfile
 import pytest
 
 from orchestrator.cluster.host.ports import find_free_ports
-from tests.cli.backup.test_command import SECRET, create_keys, original, podium, read_keys  # noqa: F401
+from tests.cli.backup.harness import SECRET, create_keys, original, podium, read_keys  # noqa: F401
 from tests.e2e.binaries import skip_unavailable
 from tests.polling import block_until
 

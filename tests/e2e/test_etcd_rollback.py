@@ -19,8 +19,8 @@ from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.store.etcd_backend.encoding import encode_key
-from tests.e2e.test_join import wait_for_output
-from tests.e2e.test_member_changes import Members
+from tests.e2e.joining import wait_for_output
+from tests.e2e.members import Members
 from tests.polling import wait_until
 from tests.store.etcd import run_etcd_cluster
 from tests.store.test_etcd_operation import call_etcd

@@ -15,8 +15,8 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.containerd import Containerd, start_containerd
 from tests.e2e.daemon import Daemon
+from tests.e2e.load_generator import LoadGenerator
 from tests.e2e.space import NamespaceClient
-from tests.e2e.test_load import LoadGenerator
 
 pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="containerd needs root")]
 

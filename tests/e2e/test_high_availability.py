@@ -15,8 +15,8 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.daemon import CommandFailed
+from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import NEAR, create_machines
-from tests.e2e.test_join import wait_for_output
 from tests.polling import block_until
 
 pytestmark = pytest.mark.prove

@@ -8,14 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from orchestrator.daemon import datadir
-from tests.e2e import test_member_changes
 from tests.e2e.daemon import CommandFailed
-from tests.e2e.test_join import wait_for_output
-from tests.e2e.test_member_changes import SECONDS
+from tests.e2e.joining import wait_for_output
+from tests.e2e.members import SECONDS, members
 from tests.polling import block_until
 
 pytestmark = pytest.mark.e2e
-members = test_member_changes.members
+__all__ = ["members"]  # a fixture
 REJOIN = "`podium token create --control-plane` at .* keeps (its|the) volumes"
 
 

@@ -5,27 +5,15 @@ from __future__ import annotations
 import json
 import re
 import sys
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 
 from tests.e2e import workloads
-from tests.e2e.daemon import CommandFailed
-from tests.e2e.machines import NEAR, Machine, create_machines
-from tests.polling import block_until
+from tests.e2e.joining import BALANCER, FIREWALL, SETTINGS, stop_daemon, wait_for_output
+from tests.e2e.machines import create_machines
 
 pytestmark = pytest.mark.e2e
-BALANCER = f"{NEAR}.200"
-SETTINGS = f"{{loadBalancerAddresses: {BALANCER}, images: {{web: [python3, -m, http.server, '8080']}}}}"
-FIREWALL = """
-iptables -P FORWARD DROP
-iptables -P INPUT DROP
-iptables -A INPUT -i lo -j ACCEPT
-iptables -A INPUT -i eth0 -j ACCEPT
-iptables -A INPUT -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT
-"""
-"""Drops what Docker and ufw drop."""
 PODS = """
 apiVersion: v1
 kind: Pod
@@ -47,18 +35,6 @@ kind: Service
 metadata: {name: near}
 spec: {type: LoadBalancer, selector: {app: near}, ports: [{port: 80, targetPort: 8080, nodePort: 30080}]}
 """
-
-
-def wait_for_output(command: Callable[[], str], text: str, seconds: float = 20.0) -> None:
-    """Repeat a command until its output contains ``text``."""
-
-    def check_output() -> bool:
-        output = command()
-        if text not in output:
-            raise LookupError(output)
-        return True
-
-    block_until(check_output, timeout_seconds=seconds, description=repr(text), retry_on=(CommandFailed, LookupError))
 
 
 def test_pods_of_two_machines_talk_and_the_server_reaches_both(tmp_path: Path) -> None:
@@ -136,7 +112,3 @@ def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Pa
         finally:
             stop_daemon(other, node_dir)
             stop_daemon(server, server_dir)
-
-
-def stop_daemon(machine: Machine, data_dir: Path) -> None:
-    machine.podium("down", "--data-dir", str(data_dir), "--grace-period", "1")

@@ -13,8 +13,8 @@ from typing import NamedTuple
 
 import pytest
 
+from tests.e2e.joining import SETTINGS, stop_daemon, wait_for_output
 from tests.e2e.machines import Machine, create_machines
-from tests.e2e.test_join import SETTINGS, stop_daemon, wait_for_output
 
 pytestmark = pytest.mark.prove
 POD = """

@@ -12,7 +12,7 @@ import pytest
 from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, build_node_affinity
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import CommandFailed
-from tests.e2e.test_member_changes import SECONDS, members  # noqa: F401
+from tests.e2e.members import SECONDS, members  # noqa: F401
 from tests.polling import block_until
 
 pytestmark = pytest.mark.e2e

@@ -9,9 +9,9 @@ import pytest
 from orchestrator.cluster.incarnation.record import read_incarnation_record
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import COMMAND, CommandFailed
+from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
 from tests.e2e.releases import CURRENT_TREE, install_release
-from tests.e2e.test_join import wait_for_output
 from tests.polling import block_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1200)]

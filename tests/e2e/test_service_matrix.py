@@ -18,9 +18,9 @@ from typing import NamedTuple
 import pytest
 
 from tests.e2e import images, source_probe
+from tests.e2e.joining import FIREWALL
 from tests.e2e.machine_engines import start_machine_engine
 from tests.e2e.machines import NEAR, Machine, add_ipv6_addresses, create_machines
-from tests.e2e.test_join import FIREWALL
 from tests.polling import block_until
 
 pytestmark = pytest.mark.prove

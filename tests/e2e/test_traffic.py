@@ -18,8 +18,8 @@ from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
+from tests.e2e.load_generator import MIN_RATE, LoadGenerator
 from tests.e2e.space import NamespaceClient
-from tests.e2e.test_load import MIN_RATE, LoadGenerator
 
 pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
 INGRESS = {

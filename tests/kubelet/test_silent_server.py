@@ -26,7 +26,7 @@ from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from orchestrator.store.protocol import Refusal
 from tests.client.fake import FakeApi
 from tests.kubelet.pod_builders import manifest
-from tests.kubelet.test_slow_runtime import SlowRuntime
+from tests.kubelet.slow_runtime import SlowRuntime
 
 TIMEOUT_SECONDS = 15.0
 

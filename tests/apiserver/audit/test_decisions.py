@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.apiserver.http.route_access import make_audited_config, read_events
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.apiserver.http.test_route_access import make_audited_config, read_events
 from tests.grants import build_binding
 from tests.http.limits.clients import settle
 

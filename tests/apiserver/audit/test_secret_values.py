@@ -4,8 +4,8 @@ import json
 
 import pytest
 
+from tests.apiserver.http.route_access import make_audited_config, read_events
 from tests.apiserver.http.secured_server import start_secured_server
-from tests.apiserver.http.test_route_access import make_audited_config, read_events
 
 pytestmark = pytest.mark.real_loop
 VAULT = "/api/v1/namespaces/default/secrets/vault?fieldManager=test"

@@ -3,21 +3,15 @@
 from __future__ import annotations
 
 import base64
-from typing import Any
 
 import pytest
 
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.client.protocol import Verb
-from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
+from tests.apiserver.authentication.token_review import review_token
+from tests.apiserver.harness import ApiServerHarness, start_api_server
 
 TOKEN = "abcdef.0123456789abcdef"
-
-
-async def review_token(api: ApiServerHarness, token: str) -> Any:
-    token_review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": token}}
-    return body_of(await api.ask(request(Verb.CREATE, "tokenreviews", body=token_review, namespace="")))["status"]
 
 
 async def create_token_secret(api: ApiServerHarness, kind: str = "bootstrap.kubernetes.io/token", **data: str) -> None:

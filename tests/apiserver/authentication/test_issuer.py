@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from orchestrator.apiserver.authentication.configuration import load_authentication_config
 from orchestrator.apiserver.config import ServerConfig
-from tests.apiserver.authentication.test_bootstrap_tokens import review_token
+from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import start_api_server
 

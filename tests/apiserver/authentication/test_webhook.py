@@ -7,7 +7,7 @@ import pytest
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
-from tests.apiserver.authentication.test_bootstrap_tokens import review_token
+from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import start_api_server
 

@@ -9,13 +9,9 @@ from orchestrator.apiserver.authorization.rbac import (
     find_uncovered_permissions,
 )
 from orchestrator.client.protocol import Identity
+from tests.apiserver.authorization.rules import rule
 
 JANE = Identity("jane", ("dev", "system:authenticated"))
-
-
-def rule(verbs: str, groups: str, resources: str, *names: str) -> dict[str, Any]:
-    fields: dict[str, Any] = {"verbs": verbs.split(), "apiGroups": groups.split(","), "resources": resources.split()}
-    return fields | ({"resourceNames": list(names)} if names else {})
 
 
 def build_authorizer(*rules: dict[str, Any], namespace: str = "", subject: str = "jane") -> RbacAuthorizer:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apiserver.authorization import webhook
-from tests.apiserver.authorization.test_rbac import rule
+from tests.apiserver.authorization.rules import rule
 from tests.apiserver.authorization.test_webhook import as_remote_user, config_with_webhook
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import body_of, config_map, start_api_server

@@ -16,7 +16,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.documents.server_documents import Document, find_api_document
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import install_crd
-from tests.apiserver.http.test_server import start_http_server
+from tests.apiserver.http.harness import start_http_server
 from tests.apiserver.reads.test_selectable_fields import WIDGETS
 
 pytestmark = pytest.mark.real_loop

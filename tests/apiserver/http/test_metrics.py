@@ -18,7 +18,7 @@ from orchestrator.apiserver.http.metrics import group_samples
 from orchestrator.apiserver.http.request_metrics import MAX_SERIES, RequestLabels, RequestMetrics
 from orchestrator.client.credentials import create_tls_context
 from orchestrator.client.kubeconfig import parse_kubeconfig
-from tests.apiserver.http.test_server import open_http_session
+from tests.apiserver.http.harness import open_http_session
 
 pytestmark = pytest.mark.real_loop
 

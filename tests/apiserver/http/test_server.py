@@ -5,48 +5,20 @@ import gzip
 import io
 import json
 import zlib
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from typing import Any
 
-import aiohttp
 import pytest
 from yarl import URL
 
-from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.encoding.bodies import MAX_BODY_BYTES
 from orchestrator.apiserver.http.encoding.gzip_stream import FLUSH_BLOCK
 from orchestrator.apiserver.http.server import STOP_SECONDS
-from orchestrator.ui.routes import list_ui_routes
 from tests.api.custom.definitions import definition
-from tests.apiserver.harness import ApiServerHarness, config_map, install_crd, start_api_server
+from tests.apiserver.harness import config_map, install_crd
+from tests.apiserver.http.harness import TABLE, fetch, open_http_session, start_http_server
 from tests.cluster.objects import deployment
 
 pytestmark = pytest.mark.real_loop
-TABLE = {"Accept": "application/json;as=Table;v=v1;g=meta.k8s.io"}
-
-
-@asynccontextmanager
-async def open_http_session() -> AsyncIterator[aiohttp.ClientSession]:
-    """Open a session with an HTTP server that authorizes every request."""
-    async with start_http_server() as (session, _):
-        yield session
-
-
-@asynccontextmanager
-async def start_http_server() -> AsyncIterator[tuple[aiohttp.ClientSession, ApiServerHarness]]:
-    config = ServerConfig(authorize=False)
-    async with (
-        start_api_server(config) as api,
-        api.serve_http(config, extra_routes=list_ui_routes()) as port,
-        aiohttp.ClientSession(f"http://127.0.0.1:{port}") as session,
-    ):
-        yield session, api
-
-
-async def fetch(session: aiohttp.ClientSession, path: str, method: str = "GET", **options: Any) -> tuple[int, Any]:
-    async with session.request(method, path, **options) as response:
-        return response.status, json.loads(await response.read())
 
 
 async def test_an_object_travels_as_json() -> None:

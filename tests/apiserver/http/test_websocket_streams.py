@@ -7,7 +7,7 @@ import pytest
 
 from orchestrator.apiserver.http.websocket_streams import offered_subprotocols
 from tests.apiserver.harness import config_map
-from tests.apiserver.http.test_server import fetch, open_http_session, start_http_server
+from tests.apiserver.http.harness import fetch, open_http_session, start_http_server
 
 pytestmark = pytest.mark.real_loop
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"

@@ -18,81 +18,19 @@ from orchestrator.apimachinery.encoded import encode
 from orchestrator.cli import last_start
 from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.restore import compute_revision_bump
-from orchestrator.cli.main import main
 from orchestrator.cluster.config import ClusterConfig, load
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.daemon.datadir import LOG_FILE, DataDirKind, inspect_data_dir
 from orchestrator.daemon.kubeconfig_files import publish_kubeconfig, record_copy
-from orchestrator.pki.key_directory import KeyDirectory
-from orchestrator.store.backup import read_snapshot_values, save_offline
-from orchestrator.store.commands import encode_command
-from orchestrator.store.log.encryption import EncryptedLog, load_keys
+from orchestrator.store.log.encryption import load_keys
 from orchestrator.store.log.sqlite_log import SqliteLog
-from orchestrator.store.proposals import to_command
-from orchestrator.store.protocol import Batch, Change
-from orchestrator.store.raft.entry import HardState, LogEntry
+from tests.cli.backup.harness import SECRET, archive, create_keys, original, podium, read_keys, write_file, write_log
 from tests.e2e.daemon import COMMAND
 
+__all__ = ["archive", "original", "podium"]  # fixtures
+
 pytestmark = pytest.mark.slow
-
-SECRET = "core/secrets/default/password"
-
-
-def write_log(data_dir, keys, keyring=None, parts=(b"plain text",)):
-    """Write a log with one entry for each key, as a member leaves it that has crashed before it learned of a commit."""
-
-    async def append_entries():
-        log = EncryptedLog(SqliteLog(data_dir / LOG_FILE), keyring)
-        await log.open()
-        commands = [to_command(Batch([Change(key, parts)]), 0) for key in keys]
-        entries = [LogEntry(index, 1, encode_command(command)) for index, command in enumerate(commands, 1)]
-        await log.append(HardState(1, 1, 0), entries)
-        await log.close()
-
-    asyncio.run(append_entries())
-
-
-def read_keys(data_dir, keyring=None):
-    snapshot = data_dir.with_name("snapshot")
-    asyncio.run(save_offline(str(data_dir / LOG_FILE), snapshot, keyring))
-    return sorted(value.key for value in read_snapshot_values(snapshot)[0])
-
-
-def create_keys(data_dir):
-    (data_dir / "pki/ca.key").unlink()
-    KeyDirectory(data_dir / "pki").renew([], time.time())
-
-
-def write_file(path, text):
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
-
-
-@pytest.fixture
-def podium(capsys):
-    def run_podium(*arguments, code=0):
-        assert main(list(map(str, arguments))) == code, capsys.readouterr()
-        output = capsys.readouterr()
-        return output.out + output.err
-
-    return run_podium
-
-
-@pytest.fixture
-def original(tmp_path):
-    data_dir = tmp_path / "original"
-    write_log(data_dir, [SECRET])
-    write_file(data_dir / "pki/ca.key", "authority")
-    (data_dir / "pki/ca.key").chmod(0o600)
-    write_file(data_dir / "claims/data/file", "precious")
-    return data_dir
-
-
-@pytest.fixture
-def archive(podium, original, tmp_path):
-    podium("backup", "create", tmp_path / "archive", "--volumes", "--data-dir", original)
-    return tmp_path / "archive"
 
 
 def test_a_crashed_cluster_is_restored_with_state_keys_and_volumes(podium, original, tmp_path, monkeypatch):

@@ -12,7 +12,7 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 
 from orchestrator.cluster.backup_policy import RETENTION_WARNING
-from tests.cli.backup.test_command import create_keys, original, podium  # noqa: F401
+from tests.cli.backup.harness import create_keys, original, podium  # noqa: F401
 from tests.e2e.test_backup_s3 import isolate_sdk
 
 pytestmark = pytest.mark.slow

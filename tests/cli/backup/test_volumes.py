@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.cli.backup.test_command import archive, original, podium, write_file  # noqa: F401
+from tests.cli.backup.harness import archive, original, podium, write_file  # noqa: F401
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import pytest
 from orchestrator.cli.main import main
 from orchestrator.cli.remote.impersonation import apply_impersonation
 from orchestrator.client.kubeconfig import ClusterAccess
-from tests.cli.test_against_a_daemon import PodiumCli
+from tests.cli.podium_cli import PodiumCli
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 

@@ -11,7 +11,7 @@ from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, RESTORE
 from orchestrator.client.nodes.volumes import VolumeDirectory
 from orchestrator.cluster.incarnation.machines import AUDIT_SECONDS, NodeRecorder, VolumeAuditor
 from orchestrator.cluster.incarnation.record import read_incarnation_record, update_incarnation_record
-from tests.controllers.test_volumes import volume
+from tests.controllers.volume_builders import volume
 from tests.degradations import read_causes
 from tests.harness import InformerHarness
 

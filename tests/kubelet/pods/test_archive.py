@@ -28,7 +28,7 @@ from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from tests.degradations import read_causes
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pod_builders import container, manifest
-from tests.kubelet.test_slow_runtime import SlowRuntime
+from tests.kubelet.slow_runtime import SlowRuntime
 
 RULES = (
     Rule(Behaviour(run_seconds=1.0), image="once"),

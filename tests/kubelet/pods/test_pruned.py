@@ -11,7 +11,7 @@ from orchestrator.client.kinds import PODS
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.runtime import RunState
 from tests.kubelet.pod_builders import container, manifest
-from tests.kubelet.test_slow_runtime import CRASH, SlowRuntimeHarness
+from tests.kubelet.slow_runtime import CRASH, SlowRuntimeHarness
 
 ONCE = Rule(Behaviour(run_seconds=1.0), image="once*")
 SETUP = container("setup", "once:1")

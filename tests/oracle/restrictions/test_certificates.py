@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 import pytest
 
 from orchestrator.pki.certificates import make_ca
-from tests.apiserver.authorization.test_rbac import rule
+from tests.apiserver.authorization.rules import rule
 from tests.oracle.restrictions.caller import (
     SIGNING_REQUESTS,
     build_object,

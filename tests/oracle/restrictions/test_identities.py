@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.apiserver.authorization.test_rbac import rule
+from tests.apiserver.authorization.rules import rule
 from tests.oracle.cases import NAMESPACE
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.apiserver.authorization.test_rbac import rule
+from tests.apiserver.authorization.rules import rule
 from tests.oracle.cases import NAMESPACE
 from tests.oracle.restrictions.caller import (
     CLUSTER_BINDINGS,

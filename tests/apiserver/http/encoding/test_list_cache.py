@@ -10,7 +10,7 @@ from orchestrator.api.schema import load_schema
 from orchestrator.apiserver.http.encoding.json_cache import JsonCache
 from orchestrator.apiserver.http.encoding.list_cache import MIN_BYTES, ListCache
 from orchestrator.client.protocol import Request, Target, Verb
-from tests.apiserver.http.test_server import TABLE, fetch, open_http_session
+from tests.apiserver.http.harness import TABLE, fetch, open_http_session
 
 pytestmark = pytest.mark.real_loop
 SECRETS = "/api/v1/namespaces/default/secrets"

@@ -19,7 +19,7 @@ from orchestrator.apiserver.http.encoding.metrics_protobuf import (
     prefers_protobuf,
 )
 from orchestrator.client.metrics.components import Histogram
-from tests.apiserver.http.test_server import open_http_session
+from tests.apiserver.http.harness import open_http_session
 
 
 def read_fields(message):

@@ -16,7 +16,7 @@ from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, parse_med
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import config_map
-from tests.apiserver.http.test_server import open_http_session
+from tests.apiserver.http.harness import open_http_session
 
 pytestmark = pytest.mark.real_loop
 MAPS = "/api/v1/namespaces/default/configmaps"
