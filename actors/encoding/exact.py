@@ -55,12 +55,13 @@ def _mapping_form(cls: type) -> Form:
     )
 
 
-def _clock_form(cls: type[datetime] | type[time]) -> Form:
-    return Form(
-        cls,
-        lambda value: [value.replace(tzinfo=None).isoformat(), value.fold, value.tzinfo],
-        lambda text, fold, zone: cls.fromisoformat(text).replace(fold=fold, tzinfo=zone),
-    )
+def _split_datetime(value: datetime) -> list[Any]:
+    return [datetime.combine(value, value.time()).isoformat(), value.fold, value.tzinfo]  # faster than ``replace``
+
+
+def _join_datetime(text: str, fold: int, zone: tzinfo | None) -> datetime:
+    naive = datetime.fromisoformat(text)
+    return naive.replace(fold=fold, tzinfo=zone) if fold else datetime.combine(naive, naive.time(), zone)
 
 
 _ADDRESS_CLASSES = [f"IPv{version}{kind}" for version in (4, 6) for kind in ("Address", "Network", "Interface")]
@@ -72,8 +73,12 @@ FORMS: dict[str, Form] = {
     },
     **{name: _text_form(getattr(ipaddress, name)) for name in _ADDRESS_CLASSES},
     "Path": _text_form(type(Path())),
-    "datetime": _clock_form(datetime),
-    "time": _clock_form(time),
+    "datetime": Form(datetime, _split_datetime, _join_datetime),
+    "time": Form(
+        time,
+        lambda value: [value.replace(tzinfo=None).isoformat(), value.fold, value.tzinfo],
+        lambda text, fold, zone: time.fromisoformat(text).replace(fold=fold, tzinfo=zone),
+    ),
     "date": Form(date, lambda value: [value.isoformat()], date.fromisoformat),
     "timedelta": Form(timedelta, lambda value: [value.days, value.seconds, value.microseconds], timedelta),
     "timezone": Form(timezone, lambda value: value.__getinitargs__(), timezone),
