@@ -90,7 +90,7 @@ class Cache:
         self.revision = 0
         """The cache includes all changes up to this revision."""
         self.synced = False
-        """Whether the first list is complete. Until then, an object that is not here may still exist."""
+        """Whether the kind has been listed, or is known to be empty. If not, a missing object may still exist."""
         self.relisted_at = 0.0
         """When the objects were last listed again, in Unix seconds. The state may have gone back at that time."""
         self._views: dict[str, View] = {}

@@ -78,7 +78,7 @@ class Informer(Reflector):
         return WatchQuery(self._cache.kind)
 
     async def _replace_objects(self, listing: Listing) -> None:
-        if self._cache.synced:
+        if self._cache.statistics().relists:
             self._cache.relisted_at = self.context.clock.time()
         self._notify_subscribers(self._cache.replace(listing.items, listing.revision))
         for waiting in self._sync_waiters:

@@ -1,8 +1,14 @@
-"""The caches of a process. The first request for a kind starts its informer."""
+"""The caches of a process. The first request for a kind starts its informer, unless the kind has no objects.
+
+The informer of a kind that is known to be empty is dormant: it has no actor and no watch, and its empty cache counts as
+``synced``. From the first object until the informer has listed it, the cache is not ``synced``, so that controllers and
+the scheduler do not act on later changes of other kinds without that object.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping
+import asyncio
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 
 import msgspec
 
@@ -24,10 +30,12 @@ SYNC_SECONDS = 60.0
 
 
 class _InformerEntry(msgspec.Struct):
+    name: str
     cache: MutableCache
     subscriptions: Subscriptions
     informer: Ref[InformerRequest] | None = None
-    starting: bool = False
+    is_dormant: bool = False
+    start_lock: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
 
 class Informers:
@@ -41,13 +49,18 @@ class Informers:
         """The paths of actors that have a subscription."""
         self.on_subscribe: Callable[[Kind], None] = lambda kind: None
         """Is called with the kind of each new subscription."""
+        self._names: set[str] = set()
+        self.may_begin_dormancy = True
+        self._empty_prefixes: set[str] = set()
+        """The ``Kind.prefix`` of each kind that is known to have no objects."""
+        self._has_woken = asyncio.Event()
 
     async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> Cache:
         """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet."""
         feed = self._get_or_create_entry(kind)
         for name, function in (indexes or {}).items():
             feed.cache.add_index(name, function)
-        if not feed.starting:
+        if feed.informer is None and not feed.is_dormant:
             await self._start_informer(feed)
         return feed.cache
 
@@ -61,9 +74,22 @@ class Informers:
         feed.subscriptions.add(ref, keys, tag)
         self._subscribers.add(ref.path)
         self.on_subscribe(kind)
-        if feed.informer is not None:
-            feed.informer.tell_nowait(Subscribed(ref.path))
+        self._notify_new_subscriber(feed, ref)
         return cache
+
+    async def notify_of_first_object(self, kind: Kind, ref: Ref[Enqueue]) -> None:
+        """Send ``ref`` one ``Enqueue`` without keys as soon as ``kind`` has an object."""
+        await self.cache(kind)
+        entry = self._entries[kind]
+        entry.subscriptions.add_first_object_waiter(ref)
+        self._notify_new_subscriber(entry, ref)
+
+    def _notify_new_subscriber(self, entry: _InformerEntry, ref: Ref[Enqueue]) -> None:
+        if entry.informer is None:
+            if not entry.subscriptions.flush():
+                self._wake_informer(entry)  # The informer retries until the mailbox has room.
+        elif entry.cache.synced:  # Otherwise the first list notifies all subscribers.
+            entry.informer.tell_nowait(Subscribed(ref.path))
 
     async def synced(self, kind: Kind, *, timeout_seconds: float = SYNC_SECONDS) -> Cache:
         """Wait until the first list of ``kind`` is complete and return the cache. Raises ``AskTimeout``."""
@@ -78,6 +104,8 @@ class Informers:
         feed = self._entries.get(kind)
         if feed is not None and feed.informer is not None:
             feed.informer.tell_nowait(RequestProgress())
+        elif feed is not None:
+            self._wake_informer(feed)
 
     hasten = DeprecatedAlias("request_progress")
 
@@ -100,25 +128,71 @@ class Informers:
     def statistics(self) -> dict[str, CacheStatistics]:
         return {kind.label: feed.cache.statistics() for kind, feed in self._entries.items()}
 
+    def has_informer(self, name: str) -> bool:
+        """Whether a running or dormant informer has this actor name."""
+        return name in self._names
+
     def _get_or_create_entry(self, kind: Kind) -> _InformerEntry:
         entry = self._entries.get(kind)
         if entry is None:
+            name = f"informer-{kind.label}"
+            if name in self._names:
+                name = f"{name}-{kind.version}"  # Another version of the kind already has an informer.
+            self._names.add(name)
             cache = MutableCache(kind)
-            entry = self._entries[kind] = _InformerEntry(cache, Subscriptions(cache))
+            entry = self._entries[kind] = _InformerEntry(name, cache, Subscriptions(cache))
+            cache.synced = entry.is_dormant = kind.prefix in self._empty_prefixes
         return entry
 
-    async def _start_informer(self, entry: _InformerEntry) -> None:
+    async def _start_informer(self, entry: _InformerEntry) -> Ref[InformerRequest]:
+        """Start the informer unless it runs. If the start fails, the next caller tries again."""
         cache, subscriptions, client = entry.cache, entry.subscriptions, self._client
-        kind = cache.kind
-        name = f"informer-{kind.label}"
-        resource = (kind.group, kind.resource)
-        if resource in [
-            (other.group, other.resource) for other, other_entry in self._entries.items() if other_entry.starting
-        ]:
-            name = f"{name}-{kind.version}"  # Another version of the kind already has an informer.
-        entry.starting = True
-        try:
-            entry.informer = await self._spawn(lambda: Informer(client, cache, subscriptions), name)
-        finally:
-            entry.starting = entry.informer is not None  # If the start failed, the next caller tries again.
-        entry.informer.tell_nowait(Subscribed(""))
+        async with entry.start_lock:
+            if entry.informer is None:
+                entry.informer = await self._spawn(lambda: Informer(client, cache, subscriptions), entry.name)
+            return entry.informer
+
+    # Dormancy
+
+    def begin_dormancy(self, empty_prefixes: Iterable[str]) -> None:
+        """Start no informers for these kinds.
+
+        The caller must run ``start_woken_informers``, and call ``record_first_object`` or ``end_dormancy``.
+        """
+        if self.may_begin_dormancy:
+            self.may_begin_dormancy = False
+            self._empty_prefixes = set(empty_prefixes)
+
+    def record_first_object(self, prefix: str) -> None:
+        self._empty_prefixes.discard(prefix)
+        for kind, entry in self._entries.items():
+            if not entry.cache.revision and kind.prefix == prefix:
+                entry.subscriptions.mark_unsynced()
+                self._wake_informer(entry)
+
+    def end_dormancy(self) -> None:
+        """Let every informer follow its kind itself from now on."""
+        self.may_begin_dormancy = False
+        self._empty_prefixes.clear()
+        for entry in self._entries.values():
+            self._wake_informer(entry)
+
+    async def open_all_watches(self, timeout_seconds: float) -> None:
+        """End the dormancy, and wait until those informers have tried to watch their kinds. Raises ``ActorError``."""
+        self.end_dormancy()
+        for informer in await self._start_missing_informers():
+            await informer.ask(WaitForSync(), timeout_seconds)
+
+    async def start_woken_informers(self) -> None:
+        """Run until cancelled."""
+        while await self._has_woken.wait():
+            self._has_woken.clear()
+            await self._start_missing_informers()
+
+    def _wake_informer(self, entry: _InformerEntry) -> None:
+        entry.is_dormant = False
+        self._has_woken.set()
+
+    async def _start_missing_informers(self) -> list[Ref[InformerRequest]]:
+        missing = [entry for entry in self._entries.values() if entry.informer is None and not entry.is_dormant]
+        return [await self._start_informer(entry) for entry in missing]

@@ -130,6 +130,7 @@ class Subscriptions:
         self._owner_subscribers: list[Subscriber] = []
         """The subscribers with ``OwnerKeys``; ``_plain_subscribers`` holds the rest."""
         self._by_owner: dict[str, list[Subscriber]] = {}
+        self._first_object_waiters: dict[str, Ref[Enqueue]] = {}
 
     def add(self, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> None:
         """Notify ``ref`` of every object in the cache and of all later changes."""
@@ -141,6 +142,16 @@ class Subscriptions:
         else:
             self._classify_subscriber(subscriber)
         subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
+
+    def add_first_object_waiter(self, ref: Ref[Enqueue]) -> None:
+        """Notify ``ref`` once, without keys, when the cache has an object."""
+        self._first_object_waiters[ref.path] = ref
+
+    def mark_unsynced(self) -> None:
+        """Declare the cache incomplete. Every subscriber is notified when it is complete again."""
+        self._cache.synced = False
+        for subscriber in self._subscribers.values():
+            subscriber._notified = False
 
     def list_paths(self) -> list[str]:
         return [path for path, _ in self._subscribers]
@@ -184,6 +195,10 @@ class Subscriptions:
         for subscriber in self._subscribers.values():
             if subscriber._pending or (cache.synced and not subscriber._notified):
                 delivered &= subscriber.flush(cache)
+        if self._first_object_waiters and len(cache):
+            message, waiters = Enqueue(cache.kind.label, [], [], cache.revision), self._first_object_waiters
+            self._first_object_waiters = {path: ref for path, ref in waiters.items() if not ref.tell_nowait(message)}
+            delivered &= not self._first_object_waiters
         return delivered
 
     def __len__(self) -> int:

@@ -45,6 +45,7 @@ from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, format_worker_node_name
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
+from orchestrator.controllers.framework.dormant import DormantController
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
@@ -280,7 +281,13 @@ class ComponentFactory:
             "enforced": lambda: self.get_factory("policies") is not None,
         }
         options = {name: available_options[name] for name in entry.options}
-        return lambda: entry.controller(client, self.informers, recorder, **options)
+
+        def create_controller() -> Actor:
+            return entry.controller(client, self.informers, recorder, **options)
+
+        if entry.triggers:
+            return partial(DormantController, create_controller, entry.triggers, self.informers)
+        return create_controller
 
     async def ask_node_about_volume(self, node: View, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Send the provisioner's request to the kubelet of ``node``. Raises ``ActorError``."""

@@ -55,6 +55,7 @@ from orchestrator.cluster.disk_policy import build_disk_policy
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
 from orchestrator.cluster.incarnation.gate import EtcdIncarnationGate, IncarnationGate, record_cluster_id
 from orchestrator.cluster.keys import Pki
+from orchestrator.cluster.kind_monitor import KIND_MONITOR_PATH, KindMonitor
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.members import ranges
 from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
@@ -198,7 +199,8 @@ class ClusterRuntime:
         await self.stop_pods()
         if self.config.member:
             # Members may have stopped already. Requests that need a majority would then wait until their timeout, so
-            # stop the server first: they fail at once.
+            # stop the server first: they fail at once. The monitor would react by starting the dormant informers.
+            await self.system.stop_actor(self.system.ref(KIND_MONITOR_PATH))
             await self.system.stop_actor(self.system.ref("server"))
         await self.system.stop()
         if self._ports is not None:
@@ -228,6 +230,7 @@ class ClusterRuntime:
         except StatusError as error:
             if not is_admission_refusal(error):  # A daemon tries again after a refusal.
                 raise
+        await system.spawn(build_component_spec(partial(KindMonitor, self.store, self.informers), KIND_MONITOR_PATH))
         await self._allocate_address_ranges()
         self.node_factory.update_shared_config(**self.node_overrides)
         await self.network.prepare(system)

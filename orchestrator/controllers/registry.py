@@ -6,10 +6,12 @@ To add a controller, see docs/development/add-a-controller.md.
 from __future__ import annotations
 
 from importlib import import_module
+from types import ModuleType
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from orchestrator.client import kinds
 from orchestrator.client.protocol import Identity
 
 if TYPE_CHECKING:
@@ -39,11 +41,15 @@ class ControllerEntry(msgspec.Struct, frozen=True):
     account: str
     options: tuple[str, ...] = ()
     """Constructor arguments that ``orchestrator/cluster/components.py`` supplies."""
+    triggers: tuple[kinds.Kind, ...] = ()
+    """The controller has no work, and is not loaded, until one of these kinds has an object. Empty: it always runs."""
+
+    def import_module(self) -> ModuleType:
+        return import_module(f"orchestrator.controllers.{self.class_path.partition(':')[0]}")
 
     @property
     def controller(self) -> type[Controller]:
-        module, _, name = self.class_path.partition(":")
-        controller_class: type[Controller] = getattr(import_module(f"orchestrator.controllers.{module}"), name)
+        controller_class: type[Controller] = getattr(self.import_module(), self.class_path.partition(":")[2])
         return controller_class
 
     @property
@@ -69,17 +75,20 @@ CONTROLLERS: list[ControllerEntry] = [
         "accounts.token_secrets:TokenSecretController",
         "serviceaccount-token-controller",
         ("certificate", "key_feed"),
+        triggers=(kinds.SECRETS,),
     ),
     ControllerEntry(
         "customresourcedefinition",
         "api.crd:CrdController",
         "custom-resource-definition-controller",
+        triggers=(kinds.CUSTOMRESOURCEDEFINITIONS,),
     ),
     ControllerEntry(
         "certificate-signing",
         "accounts.certificate_signing:CertificateSigningController",
         "certificate-controller",
         ("sign", "kubelet_of"),
+        triggers=(kinds.CERTIFICATESIGNINGREQUESTS,),
     ),
     ControllerEntry(
         "trust-bundle",
@@ -87,9 +96,14 @@ CONTROLLERS: list[ControllerEntry] = [
         "kube-apiserver-serving-clustertrustbundle-publisher",
         ("certificate", "key_feed"),
     ),
-    ControllerEntry("token-cleaner", "accounts.expiry:BootstrapTokenCleaner", "token-cleaner"),
     ControllerEntry(
-        "podcertificaterequest-cleaner", "accounts.expiry:PodCertificateRequestCleaner", "podcertificaterequestcleaner"
+        "token-cleaner", "accounts.expiry:BootstrapTokenCleaner", "token-cleaner", triggers=(kinds.SECRETS,)
+    ),
+    ControllerEntry(
+        "podcertificaterequest-cleaner",
+        "accounts.expiry:PodCertificateRequestCleaner",
+        "podcertificaterequestcleaner",
+        triggers=(kinds.PODCERTIFICATEREQUESTS,),
     ),
     ControllerEntry(
         "apiservice-registration",
@@ -101,21 +115,43 @@ CONTROLLERS: list[ControllerEntry] = [
         "validatingadmissionpolicy-status",
         "api.policy_types:PolicyTypeCheckController",
         "validatingadmissionpolicy-status-controller",
+        triggers=(kinds.VALIDATINGADMISSIONPOLICIES,),
     ),
     ControllerEntry(
         "storage-version-migrator",
         "api.storage_migration:StorageMigrationController",
         "storage-version-migrator-controller",
+        triggers=(kinds.STORAGEVERSIONMIGRATIONS,),
     ),
-    ControllerEntry("deployment", "workloads.deployment:DeploymentController", "deployment-controller"),
-    ControllerEntry("replicaset", "workloads.replicaset:ReplicaSetController", "replicaset-controller"),
     ControllerEntry(
-        "replicationcontroller", "workloads.replicationcontroller:ReplicationManager", "replication-controller"
+        "deployment",
+        "workloads.deployment:DeploymentController",
+        "deployment-controller",
+        triggers=(kinds.DEPLOYMENTS,),
     ),
-    ControllerEntry("statefulset", "workloads.statefulset:StatefulSetController", "statefulset-controller"),
-    ControllerEntry("daemonset", "workloads.daemonset:DaemonSetController", "daemon-set-controller"),
-    ControllerEntry("job", "jobs.job:JobController", "job-controller"),
-    ControllerEntry("cronjob", "jobs.cronjob:CronJobController", "cronjob-controller"),
+    ControllerEntry(
+        "replicaset",
+        "workloads.replicaset:ReplicaSetController",
+        "replicaset-controller",
+        triggers=(kinds.REPLICASETS,),
+    ),
+    ControllerEntry(
+        "replicationcontroller",
+        "workloads.replicationcontroller:ReplicationManager",
+        "replication-controller",
+        triggers=(kinds.REPLICATIONCONTROLLERS,),
+    ),
+    ControllerEntry(
+        "statefulset",
+        "workloads.statefulset:StatefulSetController",
+        "statefulset-controller",
+        triggers=(kinds.STATEFULSETS,),
+    ),
+    ControllerEntry(
+        "daemonset", "workloads.daemonset:DaemonSetController", "daemon-set-controller", triggers=(kinds.DAEMONSETS,)
+    ),
+    ControllerEntry("job", "jobs.job:JobController", "job-controller", triggers=(kinds.JOBS, kinds.PODS)),
+    ControllerEntry("cronjob", "jobs.cronjob:CronJobController", "cronjob-controller", triggers=(kinds.CRONJOBS,)),
     ControllerEntry(
         "clusterrole-aggregation",
         "accounts.role_aggregation:RoleAggregationController",
@@ -132,6 +168,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "services.network_policy:NetworkPolicyWarningController",
         "network-policy-controller",
         ("enforced",),
+        triggers=(kinds.NETWORKPOLICIES,),
     ),
     ControllerEntry("service-cidr", "services.service_ranges:ServiceCidrController", "service-cidrs-controller"),
     ControllerEntry("ip-address", "services.ip_addresses:IpAddressController", "ip-address-controller"),
@@ -147,41 +184,95 @@ CONTROLLERS: list[ControllerEntry] = [
     ),
     ControllerEntry("node-ipam", "nodes.pod_ranges:NodeIpamController", "node-controller", ("second_pool",)),
     ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycleController", "node-controller"),
-    ControllerEntry("taint-eviction", "nodes.taint_eviction:TaintEvictionController", "node-controller"),
-    ControllerEntry("pod-garbage-collector", "nodes.pod_gc:PodGarbageCollector", "pod-garbage-collector"),
-    ControllerEntry("disruption", "workloads.disruption:DisruptionController", "disruption-controller"),
-    ControllerEntry("stale-disruption", "nodes.stale_disruption:StaleDisruptionController", "disruption-controller"),
-    ControllerEntry("resourcequota", "accounts.resource_quota:ResourceQuotaController", "resourcequota-controller"),
     ControllerEntry(
-        "ttl-after-finished", "jobs.ttl_after_finished:TtlAfterFinishedController", "ttl-after-finished-controller"
+        "taint-eviction", "nodes.taint_eviction:TaintEvictionController", "node-controller", triggers=(kinds.PODS,)
+    ),
+    ControllerEntry("pod-garbage-collector", "nodes.pod_gc:PodGarbageCollector", "pod-garbage-collector"),
+    ControllerEntry(
+        "disruption",
+        "workloads.disruption:DisruptionController",
+        "disruption-controller",
+        triggers=(kinds.PODDISRUPTIONBUDGETS,),
+    ),
+    ControllerEntry(
+        "stale-disruption",
+        "nodes.stale_disruption:StaleDisruptionController",
+        "disruption-controller",
+        triggers=(kinds.PODS,),
+    ),
+    ControllerEntry(
+        "resourcequota",
+        "accounts.resource_quota:ResourceQuotaController",
+        "resourcequota-controller",
+        triggers=(kinds.RESOURCEQUOTAS,),
+    ),
+    ControllerEntry(
+        "ttl-after-finished",
+        "jobs.ttl_after_finished:TtlAfterFinishedController",
+        "ttl-after-finished-controller",
+        triggers=(kinds.JOBS,),
     ),
     ControllerEntry(
         "horizontal-pod-autoscaler",
         "workloads.autoscaler:AutoscalerController",
         "horizontal-pod-autoscaler",
         ("measure", "read_metrics"),
+        triggers=(kinds.HORIZONTALPODAUTOSCALERS,),
     ),
-    ControllerEntry("volume-binder", "volumes.binder:VolumeBinder", "persistent-volume-binder"),
+    ControllerEntry(
+        "volume-binder",
+        "volumes.binder:VolumeBinder",
+        "persistent-volume-binder",
+        triggers=(kinds.PERSISTENTVOLUMECLAIMS, kinds.PERSISTENTVOLUMES),
+    ),
     ControllerEntry(
         "volume-provisioner",
         "volumes.provisioner:VolumeProvisioner",
         "persistent-volume-binder",
         ("base_path", "ask_node", "started_at", "list_missing_nodes", "serves_local_path"),
+        triggers=(kinds.PERSISTENTVOLUMECLAIMS, kinds.PERSISTENTVOLUMES),
     ),
-    ControllerEntry("ephemeral-volume", "volumes.ephemeral:EphemeralVolumeController", "ephemeral-volume-controller"),
-    ControllerEntry("volume-attachment", "volumes.attachment:AttachDetachController", "attachdetach-controller"),
-    ControllerEntry("resource-claim", "devices.claims:ResourceClaimController", "resource-claim-controller"),
+    ControllerEntry(
+        "ephemeral-volume",
+        "volumes.ephemeral:EphemeralVolumeController",
+        "ephemeral-volume-controller",
+        triggers=(kinds.PODS,),
+    ),
+    ControllerEntry(
+        "volume-attachment",
+        "volumes.attachment:AttachDetachController",
+        "attachdetach-controller",
+        triggers=(kinds.PERSISTENTVOLUMES, kinds.VOLUMEATTACHMENTS, kinds.CSIDRIVERS),
+    ),
+    ControllerEntry(
+        "resource-claim",
+        "devices.claims:ResourceClaimController",
+        "resource-claim-controller",
+        triggers=(kinds.RESOURCECLAIMS, kinds.PODS),
+    ),
     ControllerEntry(
         "device-taint-eviction",
         "devices.taint_eviction:DeviceTaintEvictionController",
         "device-taint-eviction-controller",
+        triggers=(kinds.RESOURCECLAIMS, kinds.DEVICETAINTRULES),
     ),
-    ControllerEntry("claim-protection", "volumes.protection:ClaimProtectionController", "pvc-protection-controller"),
-    ControllerEntry("volume-protection", "volumes.protection:VolumeProtectionController", "pv-protection-controller"),
+    ControllerEntry(
+        "claim-protection",
+        "volumes.protection:ClaimProtectionController",
+        "pvc-protection-controller",
+        triggers=(kinds.PERSISTENTVOLUMECLAIMS,),
+    ),
+    ControllerEntry(
+        "volume-protection",
+        "volumes.protection:VolumeProtectionController",
+        "pv-protection-controller",
+        triggers=(kinds.PERSISTENTVOLUMES,),
+    ),
     ControllerEntry(
         "attributes-protection",
         "volumes.protection:AttributesClassProtectionController",
         "volumeattributesclass-protection-controller",
+        triggers=(kinds.VOLUMEATTRIBUTESCLASSES,),
     ),
 ]
 """In start order: controllers that others depend on come first."""

@@ -236,6 +236,7 @@ async def serve_cluster(
         report_start_outcome(ready_fd, {"url": record.url})
         if ready_fd is None:
             print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
+        await _import_dormant_controllers()
         await control.wait_for_request()
         cluster.node_factory.keep_containers = control.keeps_pods
         if control.stop_signal:
@@ -277,6 +278,15 @@ async def _start_daemon_actors(cluster: ClusterRuntime, directory: Path, control
     await spawn_incarnation_actors(cluster, directory)
     await apply_startup_objects(cluster)
     await cluster.wait_for_pod_statuses()
+
+
+async def _import_dormant_controllers() -> None:
+    """Import the controllers between requests. When a controller wakes, an upgrade may have replaced its files."""
+    from orchestrator.controllers.registry import CONTROLLERS
+
+    for entry in CONTROLLERS:
+        await asyncio.sleep(0)
+        entry.import_module()
 
 
 def _record_start(config: ClusterConfig, directory: Path, record: DaemonRecord) -> None:

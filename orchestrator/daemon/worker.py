@@ -17,7 +17,7 @@ from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
-from orchestrator.cluster.placement import KUBELET_PREFIX
+from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
 from orchestrator.cluster.renewal import KeyRenewer
 from orchestrator.cluster.specs import RESTARTS, build_component_spec
 from orchestrator.cluster.status_report import WORKER_REPORTER, WorkerReporter
@@ -97,6 +97,8 @@ def member(worker: Worker, part: str) -> Actor:
     components, faults = worker
     factory = components.get_factory(part)
     assert factory is not None, "only what the cluster has is placed"
+    if part in CONTROLLERS_BY_PART:
+        CONTROLLERS_BY_PART[part].import_module()  # When the controller wakes, an upgrade may have replaced its files.
     if faults is None or not part.startswith(KUBELET_PREFIX):
         return factory()
     node = part.removeprefix(KUBELET_PREFIX)

@@ -230,6 +230,8 @@ class WatchReply(msgspec.Struct, frozen=True, array_like=True):
     watch: int
     revision: int
     """The store's revision when the watch began."""
+    empty_prefixes: tuple[str, ...] = ()
+    """The prefixes of ``Watch.first_of`` that had no key at that revision."""
 
 
 DEFAULT_WATCH_CREDIT = 64
@@ -259,6 +261,11 @@ class Watch(Ask[WatchReply], wire_name="orchestrator.store.protocol.Watch"):
     """A label that the subscriber chooses. Every frame of this watch carries it."""
     repeats: bool = True
     """Send a progress frame (an empty ``Changes``) even if the revision has not changed since the previous frame."""
+    first_of: tuple[str, ...] = ()
+    """Instead of changes, send one event for each of these prefixes that is empty now, when it gets its first key.
+
+    The event's key is the prefix, and it has no parts. It is sent before the other watchers get that commit.
+    """
 
 
 class Event(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -27,7 +27,13 @@ from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
 from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.interned import intern_changes
 from orchestrator.store.mvcc.machine import ApplyResult, StateMachine, error_code_for
-from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision, read_keys, read_range
+from orchestrator.store.mvcc.reading import (
+    RevisionUnavailable,
+    check_revision,
+    read_keys,
+    read_range,
+    select_empty_prefixes,
+)
 from orchestrator.store.mvcc.recent_changes import read_recent_changes
 from orchestrator.store.mvcc.retention import DEFAULT_RETENTION, CompactionPlanner, Retention
 from orchestrator.store.mvcc.snapshot import dump_snapshot
@@ -401,7 +407,8 @@ class Store(Actor):
             raise Refused(error_code_for(error.refusal), str(error), (error.requested, error.limit)) from None
         missed = self._state_machine.history.records_after(after) if watch.revision else []
         self.context.watch(watch.subscriber)
-        return WatchReply(self._watches.open(watch, current, missed), current)
+        empty_prefixes = select_empty_prefixes(self._state_machine, watch.first_of)
+        return WatchReply(self._watches.open(watch, current, missed, empty_prefixes), current, empty_prefixes)
 
     def _handle_keep_alive(self, lease_id: int) -> Any:
         self._process_due_ticks()

@@ -314,6 +314,19 @@ async def revisions_go_on_after_a_restart(running: RunningStore) -> None:
     assert (await write(running, put("a/3"))).revision == 3
 
 
+async def the_first_key_of_an_empty_prefix_is_announced_once_before_its_commit(running: RunningStore) -> None:
+    await write(running, put("a/1"))
+    stream = await subscribe(running)
+    await running.store.ask(Watch(stream.ref, "a/"))
+    reply = await running.store.ask(Watch(stream.ref, first_of=("a/", "b/", "c/")))
+    assert reply.empty_prefixes == ("b/", "c/")
+    await running.store.ask(Txn([], [put("a/2"), put("b/x/1"), put("b/x/2")]))
+    assert await stream.events(2) == [("created", "b/", 2), ("created", "a/2", 2)]
+    await write(running, put("b/3"))
+    await write(running, put("c/1"))
+    assert await stream.events(1) == [("created", "c/", 4)]
+
+
 GUARANTEES: list[Callable[[RunningStore], Awaitable[None]]] = [
     a_write_that_is_answered_can_be_read,
     each_change_of_a_batch_has_its_own_outcome,
@@ -327,6 +340,7 @@ GUARANTEES: list[Callable[[RunningStore], Awaitable[None]]] = [
     a_compacted_revision_is_refused,
     a_watch_sees_every_change_once_in_order,
     a_watch_begins_at_an_old_revision,
+    the_first_key_of_an_empty_prefix_is_announced_once_before_its_commit,
     a_batch_comes_as_one_frame,
     watchers_of_the_same_get_the_same,
     a_watch_of_one_key_sees_no_other,

@@ -5,6 +5,7 @@
 | ``controller`` | ``Controller``, the class to subclass; performs the actions of a ``plan`` |
 | ``actions`` | the actions that a ``plan`` may return |
 | ``reconciler`` | the actor under it: queue of keys, workers, retries, writes |
+| ``dormant`` | loads a built-in controller when the first object of its kinds appears |
 | ``time_slice`` | measures the workers, and pauses them so that other components can run |
 | ``status_pacer`` | merges status updates that follow each other closely |
 | ``outcome`` | what a reconcile returns: done, requeue, retry |

@@ -43,6 +43,8 @@ class FreshnessTracker:
         if cache is not None and revision > cache.revision:
             expected = self._expected.setdefault(key, {})
             expected[label] = max(revision, expected.get(label, 0))
+            if not cache.revision:  # The revision of a dormant informer does not advance by itself.
+                self._informers.request_progress(cache.kind)
 
     def record_lost_response(self, key: str) -> None:
         """Record that a write of ``key`` got no response: its next reconcile waits until the caches catch up with the

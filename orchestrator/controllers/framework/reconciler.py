@@ -92,6 +92,8 @@ class Reconciler(Actor):
         self._reported_generations: dict[str, tuple[str, int]] = {}
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
         self._running_workers = 0
+        self._required_caches: tuple[Cache, ...] = ()
+        """The caches of ``watches`` and ``reads``. Workers run only while all of them are complete."""
         self._synced = False
         self._catching_up = False
         """True after a restart, while the caches may still lack writes of the previous instance."""
@@ -179,6 +181,7 @@ class Reconciler(Actor):
         watches = list_results(self.watches(), WatchedKind, f"{type(self).__name__}.watches", "a WatchedKind")
         for kind, indexes in [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]:
             self.caches[kind.label] = await self.informers.cache(kind, indexes)
+        self._required_caches = tuple(self.caches.values())
         # Key functions read from the caches, so all caches must exist before the first subscription calls one.
         for kind in reads:
             await self.informers.subscribe(kind, self_ref, no_keys, tag="reads")
@@ -209,7 +212,7 @@ class Reconciler(Actor):
 
     def _start_workers_if_synced(self) -> None:
         """Start the workers once all caches are complete: before that, a missing object may just not be listed yet."""
-        self._synced = not self._catching_up and all(map(_is_synced, self.caches.values()))
+        self._synced = not self._catching_up and all(map(_is_synced, self._required_caches))
         for _ in range(len(self.queue)):
             self._start_worker()
 
@@ -223,6 +226,9 @@ class Reconciler(Actor):
         """Process keys until none is ready, and let the rest of the process run between two keys."""
         try:
             while len(self.queue):
+                if not all(map(_is_synced, self._required_caches)):  # A kind has just got its first object.
+                    self._synced = False
+                    return
                 if pause := self._time_slice.compute_pause():
                     await self.context.clock.sleep(pause)
                 elif (item := self.queue.pop()) is not None:

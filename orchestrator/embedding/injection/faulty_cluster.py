@@ -6,6 +6,7 @@ import asyncio
 import socket
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, assert_never, cast
 
 import msgspec
@@ -77,6 +78,8 @@ MAX_RECENT_FAULTS = 100
 """The maximum number of recent faults that are kept for a test's failure report."""
 FAULT_SECONDS = 600.0
 """Time limit, on the cluster's clock, for putting one fault into effect."""
+OPEN_WATCH_SECONDS = 5.0
+"""How long a fault waits for the watch of an informer that was dormant."""
 UNMATCHED_MESSAGE = "a fault never matched a request"
 
 log = Log(name="orchestrator.embedding")
@@ -271,7 +274,8 @@ class FaultyCluster(ClusterRuntime):
         await self.store.ask(protocol.Batch([protocol.Change(key, (None, None, None))]))
 
     def is_actor_path(self, path: str) -> bool:
-        return path in self.system.cells
+        parent, _, name = path.partition("/")
+        return path in self.system.cells or (parent == "informers" and self.informers.has_informer(name))
 
     def node_names(self) -> list[str]:
         return self._list_node_names()
@@ -300,6 +304,9 @@ class FaultyCluster(ClusterRuntime):
                 raise NoSuchNode(name, self._list_node_names())
         if self._idle is not None:
             await self._idle.wake(RECOVERY_SECONDS)
+        if _can_hit_informers(fault):
+            with suppress(ActorError):  # An earlier fault may have stopped the API server.
+                await self.informers.open_all_watches(OPEN_WATCH_SECONDS)
         done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
         self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
         if isinstance(fault, FailPod):
@@ -427,6 +434,13 @@ def _needs_simulated_nodes(fault: Fault) -> bool:
     if isinstance(fault, FailPod):
         return fault.effect in ("kill-node", "power-off")
     return isinstance(fault, PowerOff | ClockSkew | FailPull)
+
+
+def _can_hit_informers(fault: Fault) -> bool:
+    """Such a fault must find the informers running, and must not be used up by the requests of their start."""
+    if isinstance(fault, Kill | FailStarts):
+        return fault.path.startswith("informers")
+    return isinstance(fault, Drop | Delay | Late | Refuse | TimeOut | Outage | Lag | CutWatches)
 
 
 def _lasts_until_healed(fault: Fault) -> bool:

@@ -43,10 +43,14 @@ class DeviceFeed:
         """Finished writes that the cache may not show yet: the revision to wait for, the work, and its error."""
         self.changed: dict[str, dict[str, None]] = {kind.label: {} for kind in DEVICE_KINDS}
         """The keys that the engine has not seen yet, by the label of their kind."""
-        self.ready = False
-        """True once the caches of claims and devices have synced. Until then no pod is scheduled."""
+        self._has_started = False
         self._took_over = False
         """The cache has every allocation of an earlier scheduler. Until then no device is allocated."""
+
+    @property
+    def ready(self) -> bool:
+        """Whether the caches of claims and devices are complete. Otherwise no pod is scheduled."""
+        return self._has_started and all(cache.synced for cache in self._caches.values())
 
     async def start(self) -> None:
         for kind in DEVICE_KINDS:
@@ -57,7 +61,7 @@ class DeviceFeed:
         deadline = self._context.clock.monotonic() + TAKE_OVER_SECONDS
         await self._wait_until(lambda: self._took_over or self._context.clock.monotonic() > deadline)
         await self._wait_until(lambda: all(cache.synced for cache in self._caches.values()))
-        self.ready = True
+        self._has_started = True
         self._mark_all_changed()
 
     async def _fence_previous_scheduler(self) -> None:

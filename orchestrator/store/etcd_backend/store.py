@@ -47,7 +47,13 @@ from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
 from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.history import ChangeRecord
 from orchestrator.store.mvcc.machine import error_code_for
-from orchestrator.store.mvcc.reading import RevisionUnavailable, check_revision, read_keys, read_range
+from orchestrator.store.mvcc.reading import (
+    RevisionUnavailable,
+    check_revision,
+    read_keys,
+    read_range,
+    select_empty_prefixes,
+)
 from orchestrator.store.mvcc.recent_changes import read_recent_changes
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, DEFAULT_RETENTION, Retention
 from orchestrator.store.mvcc.snapshot import dump_snapshot
@@ -410,7 +416,9 @@ class EtcdStore(Actor):
         missed = machine.history.records_after(after) if watch.revision else []
         self._publish_deferred()
         self.context.watch(watch.subscriber)
-        return WatchReply(self._watches.open(watch, machine.revision, missed), machine.revision)
+        empty_prefixes = select_empty_prefixes(machine, watch.first_of)
+        number = self._watches.open(watch, machine.revision, missed, empty_prefixes)
+        return WatchReply(number, machine.revision, empty_prefixes)
 
     async def _compact_to(self, revision: int) -> CompactReply:
         await self._await_read_barrier()

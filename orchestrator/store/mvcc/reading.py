@@ -41,6 +41,10 @@ def read_keys(machine: StateMachine, query: Get) -> GetReply:
     return GetReply(query.revision, [history.value_at(key, query.revision, live.get(key)) for key in query.keys])
 
 
+def select_empty_prefixes(machine: StateMachine, prefixes: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple([prefix for prefix in prefixes if not machine.tree.count(prefix)])
+
+
 def read_range(machine: StateMachine, query: Range) -> RangeReply:
     """Reads one page of a range. The cost depends on the keys of the page, not on the rest of the range."""
     page = _read_page(machine, query)

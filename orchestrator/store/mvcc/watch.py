@@ -15,7 +15,7 @@ from actors import Ref
 from orchestrator.store.mvcc.history import ChangeRecord
 from orchestrator.store.mvcc.record_events import RecordEvents
 from orchestrator.store.mvcc.watcher_groups import WatcherGroup, WatcherGroupIndex, WatchFilter
-from orchestrator.store.protocol import Changes, Event, Refusal, Watch, WatchEnded, WatchFrame, encode_events
+from orchestrator.store.protocol import Changes, Event, Refusal, Value, Watch, WatchEnded, WatchFrame, encode_events
 
 MAX_BUFFERED_EVENTS = 16_384
 """The most events that may wait for one watcher's credit.
@@ -94,16 +94,23 @@ class WatchRegistry:
         self._stalled: dict[int, Watcher] = {}
         self._groups: WatcherGroupIndex[Watcher] = WatcherGroupIndex()
         self._watchers: dict[int, Watcher] = {}
+        # For each watch with ``first_of``, by number: the prefixes that are still empty.
+        self._empty_prefixes: dict[int, tuple[str, ...]] = {}
         self._last_number = 0
 
     def __len__(self) -> int:
         return len(self._watchers)
 
-    def open(self, watch: Watch, revision: int, missed: Iterable[ChangeRecord]) -> int:
+    def open(
+        self, watch: Watch, revision: int, missed: Iterable[ChangeRecord], empty_prefixes: tuple[str, ...] = ()
+    ) -> int:
         """Begins a watch at the store's ``revision``. ``missed``: the earlier records that it asks for."""
         self._last_number += 1
         number = self._last_number
         watcher = self._watchers[number] = Watcher(number, watch, revision)
+        if watch.first_of:
+            self._empty_prefixes[number] = empty_prefixes
+            return number
         prefix = "" if watch.key else watch.prefix
         filter = WatchFilter(prefix, watch.key, tuple(sorted(watch.fields.items())), watch.previous)
         watcher.group = self._groups.join(filter, number, watcher)
@@ -119,6 +126,7 @@ class WatchRegistry:
     def close(self, number: int) -> None:
         """Removes a watch. Nothing more is sent for it."""
         self._stalled.pop(number, None)
+        self._empty_prefixes.pop(number, None)
         watcher = self._watchers.pop(number, None)
         if watcher is not None and watcher.group is not None:
             self._groups.leave(watcher.group, number)
@@ -145,6 +153,10 @@ class WatchRegistry:
 
     def publish(self, records: list[ChangeRecord], revision: int) -> None:
         """Sends the changes of one commit to the watchers."""
+        for number in tuple(self._empty_prefixes):
+            for record in records:
+                if record.value.key.startswith(self._empty_prefixes[number]):
+                    self._announce_first_key(self._watchers[number], record.value)
         events_by_filter: dict[WatchFilter, tuple[WatcherGroup[Watcher], list[Event]]] = {}
         for record in records:
             record_events = RecordEvents(record)
@@ -157,6 +169,16 @@ class WatchRegistry:
                     entry[1].append(event)
         for group, events in events_by_filter.values():
             self._send_to_group(group, events, revision)
+
+    def _announce_first_key(self, watcher: Watcher, value: Value) -> None:
+        prefixes, revision = self._empty_prefixes[watcher.number], value.mod_revision
+        filled = list(filter(value.key.startswith, prefixes))
+        self._empty_prefixes[watcher.number] = tuple([prefix for prefix in prefixes if prefix not in filled])
+        watcher.revision = revision
+        self._buffer_events(
+            watcher, [Event(False, True, Value(prefix, (), revision, revision, 1)) for prefix in filled]
+        )
+        self._flush_buffered(watcher)
 
     def send_progress(self, revision: int) -> None:
         """Sends a progress frame to each watcher that wants them and was sent nothing since the last round."""
