@@ -90,6 +90,7 @@ nav:
       - reference/volumes.md
       - reference/certificates.md
       - reference/access.md
+      - reference/limits.md
       - reference/metrics.md
       - reference/feature-gates.md
       - reference/conformance.md

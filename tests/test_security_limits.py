@@ -1,4 +1,4 @@
-"""The tables of limits in ``docs/concepts/security.md`` agree with the code."""
+"""The tables of limits in ``docs/reference/limits.md`` agree with the code."""
 
 import importlib
 from pathlib import Path
@@ -11,9 +11,9 @@ UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "ms": 0.001, "min": 60, "h": 
 
 
 def read_limit_rows():
-    """The value, the constant and the test file of each row of the section "Limits"."""
-    section = (ROOT / "docs/concepts/security.md").read_text().partition("\n## Limits\n")[2].partition("\n## ")[0]
-    lines = [line for line in section.splitlines() if line.startswith("| ") and not line.startswith("| limit |")]
+    """The value, the constant and the test file of each row."""
+    page = (ROOT / "docs/reference/limits.md").read_text()
+    lines = [line for line in page.splitlines() if line.startswith("| ") and not line.startswith("| limit |")]
     rows = [[cell.strip(" `") for cell in line.strip("|").split(" | ")] for line in lines]
     return [pytest.param(value, constant, test_file, id=constant) for _, value, _, constant, test_file in rows]
 

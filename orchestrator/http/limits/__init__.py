@@ -1,4 +1,4 @@
-"""The limits that all servers place on their clients' connections. ``docs/concepts/security.md`` lists the values.
+"""The limits that all servers place on their clients' connections. ``docs/reference/limits.md`` lists the values.
 
 | module, in reading order | contents |
 |---|---|
