@@ -33,7 +33,6 @@ def rfc3339_micro(seconds: float) -> str:
     return f"{_format_whole_second(whole)[:-1]}.{fraction:06d}Z"
 
 
-@lru_cache(CACHE_SIZE)
 def is_clock_unset(now: float) -> bool:
     """Whether a Unix time is so early that it comes from a machine that has booted without knowing the time."""
     return now < UNSET_CLOCK_SECONDS
@@ -44,6 +43,7 @@ def predates_clock_change(timestamp: float, now: float) -> bool:
     return timestamp > now + MAX_CLOCK_SKEW_SECONDS
 
 
+@lru_cache(CACHE_SIZE)
 def parse_time(text: str) -> float:
     """Parse an RFC 3339 timestamp to Unix seconds. Raises ``ValueError``."""
     if len(text) < 20 or text[10] not in "Tt" or (moment := datetime.fromisoformat(text.upper())).tzinfo is None:
