@@ -17,7 +17,7 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.groups.autoscaling import METRICS
 from orchestrator.api.schema import PRERELEASE_APIS, Resource
-from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
+from orchestrator.apimachinery.encoded import EncodedObject, Object, encode, encode_part
 from orchestrator.apiserver.offloading import iter_slices
 from orchestrator.client.protocol import Response
 
@@ -33,6 +33,8 @@ class VersionConversion:
     version: str
     to_stored: Convert
     from_stored: Convert
+    uses_metadata: bool = True
+    """Whether ``from_stored`` reads or changes the metadata, whose managed fields are most of a typical object."""
 
 
 EVENT_FIELDS = (
@@ -206,6 +208,7 @@ def _build_custom_conversion(resource: CustomResource) -> VersionConversion:
         stored.version,
         lambda obj: {**obj, "apiVersion": stored.api_version},
         resource.convert_stored,
+        uses_metadata=False,
     )
 
 
@@ -223,7 +226,17 @@ def stored_resource(schema: ResourceCatalog, resource: Resource) -> Resource:
 
 def convert_stored_object(conversion: VersionConversion | None, encoded: EncodedObject) -> EncodedObject:
     """A stored object in the version that ``conversion`` converts to."""
-    return encoded if conversion is None else encode(conversion.from_stored(encoded.decode()), encoded.revision)
+    if conversion is None:
+        return encoded
+    if conversion.uses_metadata:
+        return encode(conversion.from_stored(encoded.decode()), encoded.revision)
+    obj = encoded.decode_rest()
+    if encoded.status:
+        obj["status"] = encoded.decode_status()
+    obj = conversion.from_stored(obj)
+    obj.pop("metadata", None)
+    status = obj.pop("status", None)
+    return EncodedObject(encoded.metadata, encode_part(status), encode_part(obj), encoded.revision)
 
 
 async def convert_response(resource: Resource, response: Response) -> Response:
