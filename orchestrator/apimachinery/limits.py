@@ -80,7 +80,7 @@ class GrowthCounter:
 
     def count_copy(self, value: Any) -> None:
         """Count a value that is about to be copied. Raises ``LimitError``."""
-        values, depth = measure_document(value)
+        values, depth = measure_document(value) if isinstance(value, (dict, list)) else (1, 0)
         if depth > MAX_DEPTH + MANAGED_FIELDS_DEPTH:
             raise TooDeep
         size = len(msgspec.json.encode(value))

@@ -41,6 +41,7 @@ class CelValidator:
         self._schema = schema
         self._has_rules = has_rules(schema)
         self._rules: RuleTree | None = None
+        self._root = Path()
 
     def validate(self, new: Any, old: Any) -> list[FieldError]:
         """The rules that ``new`` violates. ``old`` is None for a new object."""
@@ -50,7 +51,7 @@ class CelValidator:
             from orchestrator.api.custom.rules import RuleTree
 
             self._rules = RuleTree(self._schema, self._schema, root=True)
-        return _ValidationRun(self._rules, new, old).collect_errors(Path())
+        return _ValidationRun(self._rules, new, old).collect_errors(self._root)
 
 
 def validate_default_by_rules(schema: Object, path: Path) -> list[FieldError]:

@@ -10,9 +10,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.custom.value_validation import JUNCTORS, MAX_INTEGER, validate_unique_lists, validate_value
+from orchestrator.api.custom.formats import get_format_check
+from orchestrator.api.custom.value_validation import (
+    JUNCTORS,
+    MAX_INTEGER,
+    VALUE_MICROSECONDS,
+    compile_pattern,
+    validate_unique_lists,
+    validate_value,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
+from orchestrator.apimachinery.work_budget import charge_work
 
 ValidityTest = Callable[[Any], bool]
 
@@ -93,8 +102,23 @@ def _has_distinct_keys(items: list[Any], keys: list[str]) -> bool:
 
 
 def _compile_string_test(schema: Object) -> ValidityTest:
-    if schema.get("pattern") or schema.get("format"):
-        return lambda value: value.__class__ is str and next(validate_value(value, schema, _ROOT), None) is None
+    test = _compile_plain_string_test(schema)
+    if schema.get("pattern"):
+        test = _add_text_check(test, compile_pattern(schema["pattern"]))
+    if check_format := get_format_check(schema.get("format") or ""):
+        test = _add_text_check(test, check_format)
+    return test
+
+
+def _add_text_check(test: ValidityTest, check_text: Callable[[str], object]) -> ValidityTest:
+    def is_valid_string(value: Any) -> bool:
+        charge_work(VALUE_MICROSECONDS)
+        return test(value) and bool(check_text(value))
+
+    return is_valid_string
+
+
+def _compile_plain_string_test(schema: Object) -> ValidityTest:
     minimum, maximum = _get_bounds(schema, "minLength", "maxLength")
     if schema.get("enum") is None:
         return lambda value: value.__class__ is str and minimum <= len(value) <= maximum

@@ -270,7 +270,7 @@ def _validate_string(value: str, schema: Object, path: Path) -> Iterator[FieldEr
         unit = "byte" if maximum == 1 else "bytes"
         yield FieldError(Fault.TOO_LONG, str(path), "<value omitted>", f"may not be more than {maximum} {unit}")
     pattern = schema.get("pattern")
-    if pattern and not _compile_pattern(pattern)(value):
+    if pattern and not compile_pattern(pattern)(value):
         yield _build_constraint_error(path, value, f"match '{pattern}'")
     name = schema.get("format")
     check = get_format_check(name) if name else None
@@ -281,7 +281,7 @@ def _validate_string(value: str, schema: Object, path: Path) -> Iterator[FieldEr
 
 
 @lru_cache(MAX_PATTERNS)
-def _compile_pattern(pattern: str) -> Callable[[str], bool]:
+def compile_pattern(pattern: str) -> Callable[[str], bool]:
     """Returns a test for texts. An invalid pattern, which an old definition may have, matches everything."""
     from orchestrator.api.cel.errors import EvaluationError
     from orchestrator.api.cel.library.patterns import make_regex_matcher
