@@ -405,7 +405,7 @@ class HttpServer(Actor):
         bodiless = Request(verb, path.target, b"", kind, options)
         if verb in (Verb.GET, Verb.LIST, Verb.WATCH):
             return bodiless
-        async with self._bodies.admit(request, exchange.user, bodiless):
+        async with await self._bodies.admit(request, exchange.user, bodiless):
             raw = await read_body(request)
             if kind is not None:
                 body = await self._offloader.run(patch_to_msgpack, raw, kind)

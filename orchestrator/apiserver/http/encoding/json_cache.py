@@ -172,8 +172,7 @@ def _encode_non_metadata_fields(rest: bytes) -> tuple[bytes, bytes]:
 def escape_like_go(text: bytes) -> bytes:
     """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
     for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
-        if char in text:
-            text = text.replace(char, escape)
+        text = text.replace(char, escape)
     return text
 
 

@@ -98,7 +98,8 @@ async def build_http_response(
     http_response = await offloader.run(build_document_response, response.code, body, view, headers)
     if response.flow is not None:
         http_response.headers.update(zip(FLOW_HEADERS, response.flow, strict=True))
-    add_warning_headers(http_response, response.warnings)
+    if response.warnings:
+        add_warning_headers(http_response, response.warnings)
     return http_response
 
 

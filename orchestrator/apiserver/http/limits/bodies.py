@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import zlib
 from collections.abc import AsyncIterator
-from contextlib import ExitStack, asynccontextmanager
+from contextlib import AbstractAsyncContextManager, ExitStack, asynccontextmanager, nullcontext
 from random import Random
 
 import msgspec
@@ -61,14 +61,16 @@ class BodyGate:
         self._user_turns = TurnQueue(MAX_USER_LARGE_BODIES, MAX_WAITING_BODIES)
         self._shared_turns = TurnQueue(MAX_LARGE_BODIES, MAX_WAITING_BODIES)
 
-    @asynccontextmanager
-    async def admit(self, request: web.BaseRequest, identity: Identity, write: Request) -> AsyncIterator[None]:
-        """A context in which to read and decode the body that ``write`` lacks. Raises ``WriteRefused`` or
-        TooManyRequests."""
+    async def admit(
+        self, request: web.BaseRequest, identity: Identity, write: Request
+    ) -> AbstractAsyncContextManager[None]:
+        """Returns a context in which to read and decode the body that ``write`` lacks. The call and the context raise
+        ``WriteRefused`` or TooManyRequests."""
         await self._authorize(identity, write)
-        if _has_small_body(request):
-            yield
-            return
+        return nullcontext() if _has_small_body(request) else self._admit_large_body(identity, write)
+
+    @asynccontextmanager
+    async def _admit_large_body(self, identity: Identity, write: Request) -> AsyncIterator[None]:
         with ExitStack() as releases:
             await self._user_turns.acquire(identity.user)
             releases.callback(self._user_turns.release, identity.user)
@@ -142,6 +144,8 @@ async def _receive_body(request: web.BaseRequest, max_bytes: int) -> bytes:
         body += chunk
         if len(body) > max_bytes:
             raise errors.too_large(f"limit is {max_bytes}")
+        if request.content.at_eof():
+            break
     return bytes(body)
 
 
