@@ -56,11 +56,12 @@ class EncodedObject(msgspec.Struct, frozen=True, array_like=True, gc=False):
 
 def encode(obj: Object, revision: int = 0) -> EncodedObject:
     """Encode ``obj`` in three parts, without ``metadata.resourceVersion``."""
-    metadata = obj.get("metadata") or {}
+    rest = dict(obj)
+    metadata = rest.pop("metadata", None) or {}
     if "resourceVersion" in metadata:
-        metadata = {key: value for key, value in metadata.items() if key != "resourceVersion"}
-    status = obj.get("status")
-    rest = {key: value for key, value in obj.items() if key not in ("metadata", "status")}
+        metadata = dict(metadata)
+        del metadata["resourceVersion"]
+    status = rest.pop("status", None)
     return EncodedObject(_encode(metadata), EMPTY if status is None else _encode(status), _encode(rest), revision)
 
 

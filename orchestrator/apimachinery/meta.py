@@ -308,7 +308,7 @@ def _validate_changed_parts(new: Object, old: Object, path: Path, errors: list[F
     """Validate only the changed parts; unchanged parts are accepted even if newer rules would reject them."""
     for key, check in _UPDATE_VALIDATORS:
         value = new.get(key)
-        if value and value is not old.get(key):
+        if value and value != old.get(key):
             errors.extend(check(value, path.child(key)))
 
 

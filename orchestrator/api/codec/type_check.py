@@ -93,7 +93,7 @@ def _compile_object_test(type: Type) -> ConformanceTest:
             if expected is str:
                 if item.__class__ is not str or not item:
                     return False
-            elif not (expected or compile_field(key))(item):
+            elif expected is not _accept_any and not (expected or compile_field(key))(item):
                 return False
         return True
 

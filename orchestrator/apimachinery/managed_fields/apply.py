@@ -105,13 +105,14 @@ def update_managed_fields(
     if not changed and not removed:
         return _encode_entries(entries)
     own_entry = ManagedFieldsEntry(manager or "unknown", "Update", version, subresource, changed, rfc3339(now))
+    own_identity = own_entry.identity
     for identity, entry in list(entries.items()):
-        retained = entry.fields if identity == own_entry.identity else difference(entry.fields, changed)
+        retained = entry.fields if identity == own_identity else difference(entry.fields, changed)
         _set_entry_fields(entries, identity, entry, difference(retained, removed))
     if changed:
-        before = entries.get(own_entry.identity)
-        fields = union(before.fields, changed) if before is not None else changed
-        entries[own_entry.identity] = msgspec.structs.replace(own_entry, fields=fields)
+        if (before := entries.get(own_identity)) is not None:
+            own_entry = msgspec.structs.replace(own_entry, fields=union(before.fields, changed))
+        entries[own_identity] = own_entry
         _merge_oldest_updates(entries)
     return _encode_entries(entries)
 
@@ -137,10 +138,9 @@ _UNTRACKED = frozenset(key[2:] for key in _STRIPPED["f:metadata"] if key != ".")
 
 
 def _strip_untracked_fields(obj: Object) -> Object:
-    """The object without the fields that no manager can own, so that they are not compared."""
-    bare = {key: value for key, value in obj.items() if key not in ("apiVersion", "kind")}
-    bare["metadata"] = {key: value for key, value in (obj.get("metadata") or {}).items() if key not in _UNTRACKED}
-    return bare
+    """The object without the values that no manager can own, so that a comparison ignores them."""
+    metadata = {key: value for key, value in (obj.get("metadata") or {}).items() if key not in _UNTRACKED}
+    return {**obj, "apiVersion": "", "kind": "", "metadata": metadata}
 
 
 def apply(
@@ -252,13 +252,13 @@ class _ApplyOperation:
     def run(self, own_entry: ManagedFieldsEntry, entries: _Entries, force: bool) -> Object:
         before = entries.get(own_entry.identity)
         entries[own_entry.identity] = own_entry
-        new = self.layout.merge(self.live, self.applied)
+        new = merged = self.layout.merge(self.live, self.applied)
         if before is not None and before.fields:
-            new = self._prune_abandoned_fields(new, before.fields, own_entry.fields, entries)
-        changed, removed = _diff_fields(self.live, new, self.type, self.reset)
-        self._take_ownership(own_entry, entries, new, (changed, removed), force)
+            new = self._prune_abandoned_fields(merged, before.fields, own_entry.fields, entries)
+        if len(entries) > 1 or new is not merged:  # Comparing also finds a pruned list that did not match its type.
+            self._take_ownership(own_entry, entries, new, force)
         _set_entry_fields(entries, own_entry.identity, own_entry, difference(own_entry.fields, _STRIPPED))
-        if not changed and not removed and new == self.live and own_entry.identity in entries:
+        if new == self.live and own_entry.identity in entries:
             time = "" if before is None else before.time  # only an apply that changes the object has a time
             entries[own_entry.identity] = msgspec.structs.replace(entries[own_entry.identity], time=time)
         result = dict(new)
@@ -286,17 +286,10 @@ class _ApplyOperation:
         abandoned = intersection(difference(everything, remaining), named(before))
         return self.layout.remove(merged, abandoned) or {}
 
-    def _take_ownership(
-        self,
-        own_entry: ManagedFieldsEntry,
-        entries: _Entries,
-        new: Object,
-        diff: tuple[FieldSet, FieldSet],
-        force: bool,
-    ) -> None:
+    def _take_ownership(self, own_entry: ManagedFieldsEntry, entries: _Entries, new: Object, force: bool) -> None:
         """Remove the changed fields from all other managers. Raises a conflict if they own any, unless forced."""
         conflicts: dict[tuple[str, str, str, str], FieldSet] = {}
-        foreign_diff = diff
+        diff = foreign_diff = _diff_fields(self.live, new, self.type, self.reset)
         if not self.resets_all_versions and {entry.version for entry in entries.values()} != {self.version}:
             foreign_diff = _diff_fields(self.live, new, self.type, {})
         for identity, entry in entries.items():
@@ -434,10 +427,10 @@ def _parse_entry_time(time: str) -> float:
 
 def _merge_oldest_updates(entries: _Entries) -> None:
     """Keep at most ``MAX_UPDATE_MANAGERS`` Update entries: merge the oldest into one entry per API version."""
+    if len(entries) <= MAX_UPDATE_MANAGERS:
+        return
     updates = [entry for entry in entries.values() if entry.operation == "Update"]
     excess = len(updates) - MAX_UPDATE_MANAGERS
-    if excess <= 0:
-        return
     updates.sort(key=lambda entry: (_parse_entry_time(entry.time), entry.identity))
     first: dict[str, ManagedFieldsEntry] = {}
     for entry in updates:

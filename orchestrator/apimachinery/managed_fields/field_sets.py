@@ -90,8 +90,11 @@ def difference(left: FieldSet, right: FieldSet) -> FieldSet:
 
 def _difference_node(left: FieldSet, right: FieldSet) -> FieldSet | None:
     """The difference of two nodes; None if it is empty."""
-    member = is_member(left) and not is_member(right)
-    children = {key: node for key, node in left.items() if key != "."}
+    if not left:
+        return None if is_member(right) else MEMBER
+    member = "." in left and not is_member(right)
+    children = dict(left)
+    children.pop(".", None)
     rest = difference(children, right) if children else children
     if not rest:
         return MEMBER if member else None
@@ -102,7 +105,7 @@ def _difference_node(left: FieldSet, right: FieldSet) -> FieldSet | None:
 
 def remove_subtrees(left: FieldSet, right: FieldSet) -> FieldSet:
     """Returns ``left`` without the members of ``right`` and without all their descendants."""
-    if not left or not right:
+    if left.keys().isdisjoint(right):
         return left
     result: FieldSet = {}
     for key, node in left.items():

@@ -228,6 +228,20 @@ class MapLayout(Layout):
         return result
 
 
+class LeafMapLayout(MapLayout):
+    """The layout of a map whose values are leaves, such as labels. Its keys alone determine its fields."""
+
+    __slots__ = ()
+
+    def all_fields(self, value: Any) -> FieldSet:
+        return {".": MEMBER, **self.owned_fields(value, None)} if value else MEMBER
+
+    def owned_fields(self, value: Any, path: str | None) -> FieldSet:
+        if value and not isinstance(value, dict):
+            return _handle_type_mismatch(value, path, "map")
+        return {f"f:{name}": MEMBER for name in value or ()}
+
+
 def _add_declared_members(child: ChildField, node: FieldSet) -> FieldSet:
     inner = child.layout.add_declared_parents(node)
     return {".": MEMBER, **inner} if child.struct and "." not in inner else inner
@@ -269,8 +283,8 @@ class ListLayout(Layout):
             return "v:" + _encode_json(item).decode()
         if self._single_key and item.__class__ is dict:
             value = item.get(self._single_key)
-            if value.__class__ is str and value.isascii() and value.isprintable() and not _needs_escape(value):
-                return f'{self._prefix}"{value}"}}'
+            if value.__class__ is str:
+                return f"{self._prefix}{_encode_json(value).decode()}}}"
         if not isinstance(item, dict):
             description = "a null element" if item is None else "non-map elements"
             raise LayoutError(f"associative list with keys may not have {description}")
@@ -415,10 +429,6 @@ def allows_unknown_fields(shape: Shape) -> bool:
     return shape.preserve_unknown or (shape.structural and not shape.fields)
 
 
-def _needs_escape(text: str) -> bool:
-    return '"' in text or "\\" in text
-
-
 def _format_key(key: str) -> str:
     return format_path((key,))
 
@@ -435,6 +445,8 @@ def _compile_layout(shape: Shape, typed: bool) -> Layout:
             return LEAF
         if shape.kind == "object" and not shape.fields and shape.preserve_unknown:
             return DEDUCED
+        if shape.kind == "map" and get_layout(shape.items, typed) is LEAF:
+            return LeafMapLayout(shape, typed)
         return MapLayout(shape, typed)
     if shape.kind == "list" and (shape.list_type == "set" or (shape.list_type == "map" and shape.list_map_keys)):
         return ListLayout(shape, typed)

@@ -22,6 +22,8 @@ _NUMBERS: Final = frozenset(("int32", "int64", "number"))
 _UNTYPED: Final = frozenset(("time", "micro_time", "quantity"))
 """Kinds for which any scalar passes here. An int-or-string has no type in OpenAPI, so every value passes."""
 _MAPS: Final = frozenset(("object", "map"))
+_MATCHING_SCALARS: Final = frozenset((("string", str), ("int32", int), ("int64", int), ("boolean", bool)))
+"""The most frequent pairs of a kind and a class that need no further check."""
 _GO: Final = {str: "string", bool: "bool", int: "int64", float: "float64", list: "[]interface {}"}
 
 
@@ -37,7 +39,7 @@ def describe_type_mismatches(value: Any, shape: Shape) -> str:
 
 def _find_mismatches(value: Any, shape: Shape) -> _Mismatches:
     kind = shape.kind
-    if value is None or (kind == "string" and value.__class__ is str):
+    if value is None or (kind, value.__class__) in _MATCHING_SCALARS:
         return []
     if kind in _MAPS:
         return _find_map_mismatches(value, shape)
@@ -64,6 +66,8 @@ def _find_map_mismatches(value: Any, shape: Shape) -> _Mismatches:
         if inner is None:
             if not allows_unknown_fields(shape):
                 mismatches.append((f".{name}", "field not declared in schema"))
+        elif (inner.kind, item.__class__) in _MATCHING_SCALARS:
+            continue
         elif inner_mismatches := _find_mismatches(item, inner):
             mismatches += [(f".{name}{path}", text) for path, text in inner_mismatches]
         if len(mismatches) >= MAX_MISMATCHES:

@@ -86,11 +86,8 @@ class KindChecks:
 
     def reserve_allocations(self, write: Write) -> Callable[[], None] | None:
         """Reserve a Service's addresses and ports. Returns a function that releases them; None if there are none."""
-        resource = write.resource
-        if resource.kind == "Service" and not resource.group and not write.call.subresource:
-            assert write.new is not None
-            return reserve_addresses_and_ports(self._allocator, write.key, write.new, write.old)
-        return None
+        assert write.new is not None
+        return reserve_addresses_and_ports(self._allocator, write.key, write.new, write.old)
 
 
 def _set_phase_transition_time(write: Write) -> None:

@@ -82,9 +82,11 @@ def _compute_indexed_fields(write: Write, stored_resource: Resource, new: Object
 
 def _encode_reusing_spec(new: Object, old: Object, current: Value) -> EncodedObject:
     """Encode ``new``. If its fields other than metadata and status are shared with ``old``, their bytes are reused."""
-    if any(new.get(key) is not old.get(key) for key in new.keys() | old.keys() if key not in ("metadata", "status")):
-        return encode(new)
-    metadata = {key: value for key, value in new["metadata"].items() if key != "resourceVersion"}
+    for key in new.keys() | old.keys():
+        if key not in ("metadata", "status") and new.get(key) is not old.get(key):
+            return encode(new)
+    metadata = dict(new["metadata"])
+    metadata.pop("resourceVersion", None)
     return EncodedObject(encode_part(metadata), encode_part(new.get("status")), current.parts[2])
 
 

@@ -74,6 +74,10 @@ class WriteProfile(NamedTuple):
         return isinstance(self.resource, CustomResource) and self.resource.needs_conversion
 
     @property
+    def writes_service(self) -> bool:
+        return self.resource.kind == "Service" and not self.resource.group and not self.subresource
+
+    @property
     def reinvokes_webhooks(self) -> bool:
         return any(plugin.again is not None for plugin in self.plugins)
 

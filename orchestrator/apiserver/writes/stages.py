@@ -181,7 +181,7 @@ class WritePipeline:
             WriteStage(self._assign_name_and_uid, action.prepares),
             pure_stage(self._prepare_for_storage, action.prepares),
             WriteStage(self._kind_checks.check_write, action.prepares, thread_safe=profile.resource.group == RBAC),
-            WriteStage(self._reserve_allocations, action.prepares),
+            WriteStage(self._reserve_allocations, action.prepares and profile.writes_service),
             pure_stage(self._convert_to_stored_version, action.encodes and profile.has_other_stored_version),
             WriteStage(self._fetch_claim_permissions, is_claim, self._needs_claim_permission_fetch),
             WriteStage(self._check_claim_permissions, is_claim),
