@@ -165,7 +165,6 @@ class MutableCache(Cache):
 
     def __init__(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> None:
         super().__init__(kind)
-        self._qualified_names: dict[str, str] = {}
         self._all_indexes: IndexSelection = ()
         self._spec_and_status_indexes: IndexSelection = ()
         """The indexes whose values may change although the metadata has not."""
@@ -184,24 +183,16 @@ class MutableCache(Cache):
                     f"not {_get_qualified_name(function)}"
                 )
             return
+        selection, qualified_name = ((len(self._functions), name, function),), _get_qualified_name(function)
         self._functions[name] = function
-        self._qualified_names[name] = _get_qualified_name(function)
         self._indexes[name] = {}
-        self._all_indexes = self._select_indexes_except(set())
-        self._spec_and_status_indexes = self._select_indexes_except(_METADATA_INDEX_NAMES)
-        self._status_indexes = self._select_indexes_except(_METADATA_INDEX_NAMES | _SPEC_INDEX_NAMES)
+        self._all_indexes += selection
+        if qualified_name not in _METADATA_INDEX_NAMES:
+            self._spec_and_status_indexes += selection
+            if qualified_name not in _SPEC_INDEX_NAMES:
+                self._status_indexes += selection
         for key, view in self._views.items():
             self._add_to_new_index(name, function, key, view)
-
-    def _select_indexes_except(self, origins: set[str]) -> IndexSelection:
-        numbered = enumerate(self._functions.items())
-        return tuple(
-            [
-                (position, name, function)
-                for position, (name, function) in numbered
-                if self._qualified_names[name] not in origins
-            ]
-        )
 
     def put(self, encoded: EncodedObject, before: View | None = None) -> Change | None:
         """Store a created or updated object. Returns None if the cache has this revision or a later one.
@@ -328,7 +319,7 @@ class MutableCache(Cache):
 
     def _add_to_new_index(self, name: str, function: Index, key: str, view: View) -> None:
         """Add a view to the newest index."""
-        values = tuple(function(view))
+        values = self._intern_if_shared(name, function(view))
         view.indexed = (*view.indexed, values)
         for value in values:
             self._indexes[name].setdefault(value, {})[key] = None

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from functools import cached_property
+
 import msgspec
 
 from orchestrator.client.protocol import Target
 
 
-class Kind(msgspec.Struct, frozen=True):
+class Kind(msgspec.Struct, frozen=True, dict=True):
     """A served resource. ``kind`` is empty while only the resource's name is known, before discovery."""
 
     group: str
@@ -20,12 +22,12 @@ class Kind(msgspec.Struct, frozen=True):
     def api_version(self) -> str:
         return f"{self.group}/{self.version}" if self.group else self.version
 
-    @property
+    @cached_property
     def label(self) -> str:
         """A name that is unique within a cluster, such as ``pods`` or ``deployments.apps``."""
         return f"{self.resource}.{self.group}" if self.group else self.resource
 
-    @property
+    @cached_property
     def prefix(self) -> str:
         """The prefix of this kind's keys in the store, such as ``core/pods/``."""
         return f"{self.group or 'core'}/{self.resource}/"

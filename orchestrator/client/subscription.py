@@ -141,7 +141,8 @@ class Subscriptions:
             self._classify_subscribers()
         else:
             self._classify_subscriber(subscriber)
-        subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
+        if len(self._cache):
+            subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
 
     def add_first_object_waiter(self, ref: Ref[Enqueue]) -> None:
         """Notify ``ref`` once, without keys, when the cache has an object."""

@@ -217,7 +217,7 @@ class View:
 
     @property
     def spec(self) -> Object:
-        spec: Object = self.rest.get("spec") or {}
+        spec: Object = self.parts.decode(self.encoded.rest).get("spec") or {}
         return spec
 
     @property

@@ -46,6 +46,7 @@ from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, 
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
 from orchestrator.controllers.framework.dormant import DormantController
+from orchestrator.controllers.registry import ControllerEntry
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
@@ -260,6 +261,16 @@ class ComponentFactory:
         entry = CONTROLLERS_BY_PART[part]
         client = self.client_for(entry.identity)
         recorder = self.get_recorder("controllers").with_source(component=entry.event_source)
+        options = self._select_controller_options(entry) if entry.options else {}
+
+        def create_controller() -> Actor:
+            return entry.controller(client, self.informers, recorder, **options)
+
+        if entry.triggers:
+            return partial(DormantController, create_controller, entry.triggers, self.informers)
+        return create_controller
+
+    def _select_controller_options(self, entry: ControllerEntry) -> dict[str, Any]:
         available_options: dict[str, Any] = {
             "certificate": self._pki.ca_certificate if self._pki else "",
             "key_feed": self._pki.feed if self._pki and self._pki.snapshot else None,
@@ -280,14 +291,7 @@ class ComponentFactory:
             "first_port": self.network.read_lowest_bindable_port,
             "enforced": lambda: self.get_factory("policies") is not None,
         }
-        options = {name: available_options[name] for name in entry.options}
-
-        def create_controller() -> Actor:
-            return entry.controller(client, self.informers, recorder, **options)
-
-        if entry.triggers:
-            return partial(DormantController, create_controller, entry.triggers, self.informers)
-        return create_controller
+        return {name: available_options[name] for name in entry.options}
 
     async def ask_node_about_volume(self, node: View, request: ManageVolumeDirectory) -> VolumeDirectory:
         """Send the provisioner's request to the kubelet of ``node``. Raises ``ActorError``."""

@@ -57,22 +57,19 @@ from orchestrator.cluster.incarnation.gate import EtcdIncarnationGate, Incarnati
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.kind_monitor import KIND_MONITOR_PATH, KindMonitor
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
-from orchestrator.cluster.members import ranges
 from orchestrator.cluster.members.connector import CONNECTOR_NAME, PeerConnector, PeerSettings
 from orchestrator.cluster.members.node_proxies import MemberNodeProxies
 from orchestrator.cluster.metrics import UsageCollector
-from orchestrator.cluster.network.machine_ranges import build_reached_networks_annotation
 from orchestrator.cluster.nodes.fleet import SimulatedNodeManager
 from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
 from orchestrator.cluster.placement import KUBELET_PREFIX, format_controller_part, format_worker_node_name
 from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
 from orchestrator.cluster.status_report import StatusReportBuilder, StatusReporter
 from orchestrator.controllers.registry import CONTROLLERS
+from orchestrator.controllers.volumes.default_class import build_default_storage_class
 from orchestrator.kubelet.messages import KubeletRequest
-from orchestrator.store.log.encryption import EncryptedLog, load_keys
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
-from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.mvcc.retention import DEFAULT_RETENTION
 from orchestrator.store.protocol import MemberList, MembershipRequest, SkipRevisions, StoreRequest
 from orchestrator.store.replication.group import MemberLost
@@ -291,8 +288,6 @@ class ClusterRuntime:
         classes = (await self.client.list(STORAGECLASSES)).objects()
         own_classes = [entry for entry in classes if BUILT_IN_LABEL not in (entry["metadata"].get("labels") or ())]
         if not own_classes and not find_newest_default(classes, DEFAULT_CLASS_ANNOTATIONS):
-            from orchestrator.controllers.volumes.provisioner import build_default_storage_class
-
             try:
                 await self.client.create(STORAGECLASSES, build_default_storage_class())
             except StatusError as error:
@@ -301,6 +296,10 @@ class ClusterRuntime:
 
     async def _allocate_address_ranges(self) -> None:
         """Let a member take ranges for its pods and nodes that no other machine of the cluster has."""
+        if not self.config.member:
+            return
+        from orchestrator.cluster.members import ranges
+
         if ranges.needs_ranges(self.config):
             record = await ranges.allocate_ranges(self.store, self.client, self.config)
             self.config = replace(self.config, pod_cidr=",".join(record.pod_ranges))
@@ -454,6 +453,8 @@ class ClusterRuntime:
 
     def _build_routing_annotations(self) -> dict[str, str]:
         """The annotations that tell other machines which address ranges they reach through this machine."""
+        from orchestrator.cluster.network.machine_ranges import build_reached_networks_annotation
+
         bridge, network = self.node_factory.pod_bridge, self.network
         networks = (bridge and bridge.ipv4, network.node_network, bridge and bridge.ipv6, network.node_ipv6_network)
         # The nodes of a restored member still have the address of the original machine, which "" replaces.
@@ -662,5 +663,9 @@ class ClusterRuntime:
         if self.memory is not None:
             return self.memory
         assert self.config.data_dir is not None
+        # Imported late: only a data directory needs SQLite.
+        from orchestrator.store.log.encryption import EncryptedLog, load_keys
+        from orchestrator.store.log.sqlite_log import SqliteLog
+
         keys = load_keys(self.config.encryption_keys) if self.config.encryption_keys else None
         return EncryptedLog(SqliteLog(self.config.data_dir / "store" / "log.sqlite"), keys)

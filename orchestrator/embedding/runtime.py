@@ -18,7 +18,6 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
-from orchestrator.embedding.blocked_loop import BlockedLoopGuard
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
@@ -30,6 +29,7 @@ from orchestrator.kubelet.runtime.behaviour import Rule
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, Retention
 
 if TYPE_CHECKING:
+    from orchestrator.embedding.blocked_loop import BlockedLoopGuard
     from orchestrator.embedding.https_server import EmbeddedServer
 
 VIRTUAL_TIME_RETENTION = Retention(check_seconds=COMPACT_MAX_SECONDS)
@@ -80,6 +80,8 @@ class EmbeddedRuntime(FaultyCluster):
         with self.let_time_pass():
             await super().__aenter__()
         if self._listener is not None:
+            from orchestrator.embedding.blocked_loop import BlockedLoopGuard
+
             self._guard = BlockedLoopGuard(self.system, self._listener, self._list_connection_descriptors)
         if self._auto_advance:
             from orchestrator.embedding.virtual_time.auto_advance import advance_time_for_clients

@@ -13,8 +13,9 @@ from orchestrator.client.kinds import (
     STORAGECLASSES,
 )
 from orchestrator.controllers.volumes.binder import VolumeBinder
+from orchestrator.controllers.volumes.default_class import build_default_storage_class
 from orchestrator.controllers.volumes.local_path import LOCAL_PATH_PROVISIONER
-from orchestrator.controllers.volumes.provisioner import NODE_RETRY_SECONDS, build_default_storage_class
+from orchestrator.controllers.volumes.provisioner import NODE_RETRY_SECONDS
 from tests.controllers.harness import ControllerHarness
 from tests.controllers.machines import BASE, Machine, add_nodes, start_provisioner
 from tests.controllers.volume_builders import claim, get_claim_binding, pod_with_claim, volume

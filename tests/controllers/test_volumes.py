@@ -14,6 +14,7 @@ from orchestrator.client.kinds import (
     VOLUMEATTRIBUTESCLASSES,
 )
 from orchestrator.controllers.volumes.binder import VolumeBinder
+from orchestrator.controllers.volumes.default_class import build_default_storage_class
 from orchestrator.controllers.volumes.protection import (
     ATTRIBUTES_FINALIZER,
     CLAIM_FINALIZER,
@@ -22,7 +23,6 @@ from orchestrator.controllers.volumes.protection import (
     ClaimProtectionController,
     VolumeProtectionController,
 )
-from orchestrator.controllers.volumes.provisioner import build_default_storage_class
 from tests.controllers.harness import ControllerHarness
 from tests.controllers.machines import Machine, start_provisioner
 from tests.controllers.volume_builders import claim, get_claim_binding, get_volume_phase, node, pod_with_claim, volume

@@ -78,7 +78,7 @@ class DefaultObjectReconciler:
         obsolete = [object_key(FLOW_GROUP, "flowschemas", "", name) for name in OBSOLETE]
         stored_values = (await self._storage.get([*wanted, *obsolete])).values
         timestamp = rfc3339(self._context.clock.time())
-        changes = []
+        changes, cause = [], encode_cause(None, "bootstrap")
         for (key, obj), value in zip(wanted.items(), stored_values, strict=False):
             new = (
                 self._prepare_new_object(obj, timestamp)
@@ -87,7 +87,7 @@ class DefaultObjectReconciler:
             )
             if new is not None:
                 expect = 0 if value is None else value.mod_revision
-                changes.append(Change(key, encode(new).parts(), expect=expect, cause=encode_cause(None, "bootstrap")))
+                changes.append(Change(key, encode(new).parts(), expect=expect, cause=cause))
         return changes + plan_flow_control_updates(
             [value for value in stored_values if value and value.key.startswith(FLOW_GROUP)]
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import cached_property
 from pathlib import Path
 from sys import intern
 from typing import TYPE_CHECKING, Any
@@ -89,7 +90,7 @@ class NodeFactory:
         """Whether each pod has a network interface of its own."""
         return self._host is None or self._host.has_pod_interfaces
 
-    @property
+    @cached_property
     def claims_folder(self) -> Path:
         """The directory of dynamically provisioned volumes. Simulated nodes have none."""
         return (self._config.data_dir or Path("/var/lib/podium")).absolute() / CLAIMS_DIRECTORY

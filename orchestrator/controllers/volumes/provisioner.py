@@ -59,7 +59,6 @@ from orchestrator.controllers.volumes.matching import (
 )
 from orchestrator.controllers.volumes.placement import choose_holders, may_be_unused
 
-DEFAULT_CLASS = "standard"
 MAX_PREFIX_LENGTH = 200
 """The most characters of namespace and claim in a directory's name, which may have 255 with the volume's name."""
 NODE_RETRY_SECONDS = 5.0
@@ -71,19 +70,6 @@ AskNode = Callable[[View, ManageVolumeDirectory], Awaitable[VolumeDirectory]]
 
 class PlacementError(Exception):
     """The directory of a volume cannot be created, found or removed at present."""
-
-
-def build_default_storage_class() -> Object:
-    """The StorageClass ``standard`` of a new cluster."""
-    metadata = {"name": DEFAULT_CLASS, "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
-    return {
-        "apiVersion": "storage.k8s.io/v1",
-        "kind": "StorageClass",
-        "metadata": metadata,
-        "provisioner": LOCAL_PROVISIONER,
-        "reclaimPolicy": "Delete",
-        "volumeBindingMode": "Immediate",
-    }
 
 
 def needs_provisioning(claim: View) -> bool:

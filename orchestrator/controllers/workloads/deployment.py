@@ -25,12 +25,16 @@ from orchestrator.controllers.framework.ownership import (
 from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
 from orchestrator.controllers.workloads import deployment_revisions as revisions
 from orchestrator.controllers.workloads import deployment_status as statuses
-from orchestrator.controllers.workloads.deployment_plan import DeploymentPlan, ReplicaSetChange, plan_deployment
+from orchestrator.controllers.workloads.deployment_plan import DeploymentPlan, ReplicaSetChange, plan_step
 from orchestrator.controllers.workloads.rollout import ROLLING, has_lost_availability, spec_replicas
 
 
 def get_deployment_selector(view: View) -> Selector:
     return from_label_selector(view.spec.get("selector") or {})
+
+
+def _is_recreated(deployment: View) -> bool:
+    return bool((deployment.spec.get("strategy") or {}).get("type", ROLLING) != ROLLING)
 
 
 class DeploymentController(Controller, kind=DEPLOYMENTS):
@@ -56,7 +60,7 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
             return ()
         owner = self.cache(REPLICASETS).get_key(owner_key(old, REPLICASETS))
         deployment = self.cache(self.kind).get_key(owner_key(owner, self.kind)) if owner is not None else None
-        if deployment is None or (deployment.spec.get("strategy") or {}).get("type", ROLLING) == ROLLING:
+        if deployment is None or not _is_recreated(deployment):
             return ()
         return (deployment.key,)
 
@@ -78,9 +82,8 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
         if rollback := revisions.plan_rollback(deployment, claimed.owned):
             return await self._roll_back(key, deployment, rollback)
         now = self.now()
-        planned = plan_deployment(
-            deployment, claimed.owned, old_pods_run=self._has_running_old_pods(deployment, claimed.owned), now=now
-        )
+        old_pods_run = _is_recreated(deployment) and self._has_running_old_pods(deployment, claimed.owned)
+        planned = plan_step(deployment, claimed.owned, old_pods_run=old_pods_run, now=now)
         return await self._execute_plan(key, deployment, planned, now)
 
     def _has_running_old_pods(self, deployment: View, replicasets: list[View]) -> bool:

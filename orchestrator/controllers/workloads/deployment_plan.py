@@ -59,7 +59,7 @@ def plan_deployment(deployment: View, replicasets: Sequence[View], *, old_pods_r
     ``replicasets`` are the ReplicaSets that the Deployment owns. ``old_pods_run`` says whether pods of an older
     template still run.
     """
-    planned = _plan_step(deployment, replicasets, old_pods_run=old_pods_run, now=now)
+    planned = plan_step(deployment, replicasets, old_pods_run=old_pods_run, now=now)
     if planned.create is not None or planned.scales:
         return planned
     return msgspec.structs.replace(planned, reason=_explain_waiting(deployment, replicasets, old_pods_run))
@@ -86,7 +86,8 @@ def _explain_waiting(deployment: View, replicasets: Sequence[View], old_pods_run
     return Reason(text, "maxUnavailable", awaited=f"replicaset/{new.name}" if new else "")
 
 
-def _plan_step(deployment: View, replicasets: Sequence[View], *, old_pods_run: bool, now: float) -> DeploymentPlan:
+def plan_step(deployment: View, replicasets: Sequence[View], *, old_pods_run: bool, now: float) -> DeploymentPlan:
+    """The plan without its ``reason``, which only a diagnosis needs."""
     rollout_bounds = compute_bounds(deployment)
     new = revisions.find_new_replicaset(deployment, replicasets)
     old = [view for view in replicasets if view is not new]

@@ -124,7 +124,9 @@ class Rollback(msgspec.Struct, frozen=True):
 
 def plan_rollback(deployment: View, replicasets: Sequence[View]) -> Rollback | None:
     """The rollback that the deprecated annotation requests, if any. The revision 0 stands for the previous revision."""
-    requested = deployment.annotations.get(ROLLBACK_TO, "")
+    requested = deployment.annotations.get(ROLLBACK_TO)
+    if requested is None:
+        return None
     if not re.fullmatch(r"[+-]?[0-9]{1,18}", requested) or deployment.spec.get("paused") or deployment.deleting:
         return None
     annotations = {name: value for name, value in deployment.annotations.items() if name != ROLLBACK_TO}

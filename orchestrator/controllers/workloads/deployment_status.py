@@ -39,14 +39,15 @@ def compute_status(
 
 
 def _count_replicas(new: View | None, replicasets: Sequence[View]) -> dict[str, int]:
-    available = sum(read_status_count(view, "availableReplicas") for view in replicasets)
-    return {
-        "replicas": sum(read_status_count(view, "replicas") for view in replicasets),
-        "updatedReplicas": read_status_count(new, "replicas") if new is not None else 0,
-        "readyReplicas": sum(read_status_count(view, "readyReplicas") for view in replicasets),
-        "availableReplicas": available,
-        "unavailableReplicas": max(0, total_replicas(replicasets) - available),
-    }
+    counts = {"replicas": 0, "updatedReplicas": 0, "readyReplicas": 0, "availableReplicas": 0}
+    for view in replicasets:
+        status = view.status
+        for name in ("replicas", "readyReplicas", "availableReplicas"):
+            counts[name] += status.get(name, 0)
+    if new is not None:
+        counts["updatedReplicas"] = read_status_count(new, "replicas")
+    counts["unavailableReplicas"] = max(0, total_replicas(replicasets) - counts["availableReplicas"])
+    return counts
 
 
 def make_condition(type: str, status: str, reason: str, message: str, now: float) -> Object:

@@ -21,8 +21,7 @@ from orchestrator.kubelet.runtime.image_user import check_user
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, MachineInfo, Sandbox
 from orchestrator.kubelet.volumes.payload import FileDefaults, build_source_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
-from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
-from orchestrator.kubelet.volumes.volumes import build_mount_error
+from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager, build_mount_error
 
 TOKEN_VOLUME = "kube-api-access-"
 """The prefix of the volume that admission adds to every pod. It is not checked, because that would cost each simulated

@@ -12,6 +12,7 @@ from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirec
 from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, FindLogins, Sandbox, SandboxConfig
 
 MAX_QUANTITIES = 1024
@@ -158,3 +159,8 @@ def _memory_limit(container: Container) -> int:
 @lru_cache(MAX_QUANTITIES)
 def _parse_quantity_value(quantity: str) -> int:
     return int(Quantity.parse(quantity).value())
+
+
+def build_mount_error(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFailure:
+    reason = failure.message if isinstance(failure, RuntimeFailure) else str(failure)
+    return RuntimeFailure("FailedMount", f'MountVolume.SetUp failed for volume "{volume}" : {reason}')

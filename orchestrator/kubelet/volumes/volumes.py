@@ -35,6 +35,7 @@ from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL, RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
 from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.volume_manager import build_mount_error
 
 log = Log(name="orchestrator.kubelet")
 
@@ -251,11 +252,6 @@ class PodVolumes:
 
     def _volume_path(self, uid: str, name: str) -> Path:
         return self._root / uid / "volumes" / name
-
-
-def build_mount_error(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFailure:
-    reason = failure.message if isinstance(failure, RuntimeFailure) else str(failure)
-    return RuntimeFailure("FailedMount", f'MountVolume.SetUp failed for volume "{volume}" : {reason}')
 
 
 def _create_empty_dir(folder: Path, group: int | None, mode: int | None) -> None:

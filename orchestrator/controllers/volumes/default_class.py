@@ -1,0 +1,21 @@
+"""The default StorageClass, which a cluster creates before the provisioner is loaded."""
+
+from __future__ import annotations
+
+from orchestrator.api.volumes import LOCAL_PROVISIONER
+from orchestrator.apimachinery.encoded import Object
+
+DEFAULT_CLASS = "standard"
+
+
+def build_default_storage_class() -> Object:
+    """The StorageClass ``standard`` of a new cluster."""
+    metadata = {"name": DEFAULT_CLASS, "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    return {
+        "apiVersion": "storage.k8s.io/v1",
+        "kind": "StorageClass",
+        "metadata": metadata,
+        "provisioner": LOCAL_PROVISIONER,
+        "reclaimPolicy": "Delete",
+        "volumeBindingMode": "Immediate",
+    }
