@@ -120,11 +120,12 @@ def check_cluster_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any
 
 def read_features(flags: Mapping[str, Any], *, apiserver_only: bool = True) -> Features:
     """The version, gates and resources that the flags select. Raises FlagError."""
-    from orchestrator.api.features import apis, gates, support
     from orchestrator.api.features.selection import Features
 
     if not any(flags.get(flag) for flag in FEATURE_FLAGS):
         return Features()
+    from orchestrator.api.features import apis, gates, support
+
     with _attribute_errors_to("emulated-version"):
         minor = gates.parse_version(flags.get("emulated-version") or f"1.{DEFAULT_MINOR}")
     with _attribute_errors_to("feature-gates"):

@@ -211,13 +211,12 @@ async def serve_cluster(
     handle_signals(control.request_stop)
     directory = config.data_dir
     assert directory is not None
+    cluster_class = _choose_cluster_class(config)  # Imports the components while the child process creates the keys.
     wait_for_keys()
     check = await check_succession(config)
     pki, kubeconfigs = _load_keys(config, directory), KubeconfigPublisher(directory)
     place = config.place if config.member else choose_placement(config.place, config.nodes, measure_free_cores)
-    cluster = _choose_cluster_class(config)(
-        replace(config, place=place), pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig)
-    )
+    cluster = cluster_class(replace(config, place=place), pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
     cluster.is_daemon = True
     with explain_start_errors(cluster.system, directory, StartError):
         if not await start_cluster(cluster, control, check):
