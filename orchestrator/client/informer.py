@@ -33,10 +33,16 @@ class RetryFlush(Tell, wire_name="orchestrator.client.informer.Flush"):
 
 
 class Informer(Reflector):
-    """Keeps ``cache`` up to date and notifies ``subscriptions``. Only this actor changes them, and they outlive it."""
+    """Keeps ``cache`` up to date and notifies ``subscriptions``. Only this actor changes them, and they outlive it.
 
-    def __init__(self, client: Client, cache: MutableCache, subscriptions: Subscriptions) -> None:
-        super().__init__(client)
+    ``first_client`` makes the first attempt to list and watch, in place of ``client``.
+    """
+
+    def __init__(
+        self, client: Client, cache: MutableCache, subscriptions: Subscriptions, first_client: Client | None = None
+    ) -> None:
+        super().__init__(first_client or client)
+        self._later_client = client
         self._cache = cache
         self._subscriptions = subscriptions
         self._progress_requested = False
@@ -71,6 +77,7 @@ class Informer(Reflector):
 
     async def _list_and_watch(self) -> None:
         await super()._list_and_watch()
+        self._client = self._later_client
         if self._progress_requested:
             await self._request_progress()
 

@@ -9,10 +9,11 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping
+from contextlib import suppress
 
 import msgspec
 
-from actors import Ref
+from actors import ActorError, Ref
 from actors.deprecation.members import DeprecatedAlias
 from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCache
 from orchestrator.client.client import Client
@@ -35,6 +36,7 @@ class _InformerEntry(msgspec.Struct):
     subscriptions: Subscriptions
     informer: Ref[InformerRequest] | None = None
     is_dormant: bool = False
+    first_client: Client | None = None
     start_lock: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
 
@@ -49,6 +51,8 @@ class Informers:
         """The paths of actors that have a subscription."""
         self.on_subscribe: Callable[[Kind], None] = lambda kind: None
         """Is called with the kind of each new subscription."""
+        self.waking_client = client
+        """Opens the watch of an informer that wakes. Fault injection treats that watch as already open."""
         self._names: set[str] = set()
         self.may_begin_dormancy = True
         self._empty_prefixes: set[str] = set()
@@ -146,10 +150,14 @@ class Informers:
 
     async def _start_informer(self, entry: _InformerEntry) -> Ref[InformerRequest]:
         """Start the informer unless it runs. If the start fails, the next caller tries again."""
-        cache, subscriptions, client = entry.cache, entry.subscriptions, self._client
+
+        def create_informer() -> Informer:
+            first_client, entry.first_client = entry.first_client, None
+            return Informer(self._client, entry.cache, entry.subscriptions, first_client)
+
         async with entry.start_lock:
             if entry.informer is None:
-                entry.informer = await self._spawn(lambda: Informer(client, cache, subscriptions), entry.name)
+                entry.informer = await self._spawn(create_informer, entry.name)
             return entry.informer
 
     # Dormancy
@@ -171,28 +179,35 @@ class Informers:
                 self._wake_informer(entry)
 
     def end_dormancy(self) -> None:
-        """Let every informer follow its kind itself from now on."""
+        """Let every informer follow its kind itself from now on, as after the loss of its watch."""
         self.may_begin_dormancy = False
         self._empty_prefixes.clear()
         for entry in self._entries.values():
-            self._wake_informer(entry)
+            entry.is_dormant = False
+        self._has_woken.set()
 
-    async def open_all_watches(self, timeout_seconds: float) -> None:
-        """End the dormancy, and wait until those informers have tried to watch their kinds. Raises ``ActorError``."""
-        self.end_dormancy()
-        for informer in await self._start_missing_informers():
-            await informer.ask(WaitForSync(), timeout_seconds)
+    async def open_watches(self, is_wanted: Callable[[str], bool], timeout_seconds: float) -> None:
+        """Wake informers by name, and wait for their first lists and watches."""
+
+        async def open_watch(entry: _InformerEntry) -> None:
+            self._wake_informer(entry)
+            with suppress(ActorError):  # The informer keeps trying.
+                await (await self._start_informer(entry)).ask(WaitForSync(), timeout_seconds)
+
+        entries = [entry for entry in self._entries.values() if entry.informer is None and is_wanted(entry.name)]
+        async with asyncio.TaskGroup() as group:
+            for entry in entries:
+                group.create_task(open_watch(entry))
 
     async def start_woken_informers(self) -> None:
         """Run until cancelled."""
         while await self._has_woken.wait():
             self._has_woken.clear()
-            await self._start_missing_informers()
+            for entry in list(self._entries.values()):
+                if entry.informer is None and not entry.is_dormant:
+                    await self._start_informer(entry)
 
     def _wake_informer(self, entry: _InformerEntry) -> None:
-        entry.is_dormant = False
-        self._has_woken.set()
-
-    async def _start_missing_informers(self) -> list[Ref[InformerRequest]]:
-        missing = [entry for entry in self._entries.values() if entry.informer is None and not entry.is_dormant]
-        return [await self._start_informer(entry) for entry in missing]
+        if entry.is_dormant:
+            entry.is_dormant, entry.first_client = False, self.waking_client
+            self._has_woken.set()

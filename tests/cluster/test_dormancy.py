@@ -8,7 +8,7 @@ from orchestrator.client.metrics.components import collect_local_metrics, list_c
 from orchestrator.controllers import WatchedKind, own_keys
 from orchestrator.controllers.framework.dormant import DormantController
 from orchestrator.controllers.registry import CONTROLLERS
-from orchestrator.embedding.faults import CutWatches, Refuse
+from orchestrator.embedding.faults import CutWatches, Lag, Refuse
 from orchestrator.embedding.verbs import get_runtime
 from tests.cluster.objects import deployment, is_rolled_out
 
@@ -64,6 +64,15 @@ async def test_an_object_that_appears_while_the_monitor_restarts_is_reconciled()
 async def test_a_fault_reaches_the_watch_of_an_empty_kind():
     async with Cluster(nodes=1) as cluster:
         assert await cluster.faults.do(CutWatches(resource="cronjobs"))
+
+
+@pytest.mark.parametrize("fault", [Lag(seconds=1e9, kind="deploy*"), CutWatches(resource="deployments", silent=True)])
+async def test_a_faulty_watch_holds_back_the_first_object(fault):
+    async with Cluster(nodes=1, seed=1) as cluster:
+        await cluster.faults.do(fault)
+        await cluster.apply(deployment())
+        await cluster.advance(5)
+        assert await cluster.list("replicasets") == []
 
 
 async def test_the_start_of_an_informer_does_not_use_up_a_fault():

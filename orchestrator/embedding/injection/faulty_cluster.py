@@ -6,7 +6,8 @@ import asyncio
 import socket
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from fnmatch import fnmatchcase
+from functools import partial
 from typing import TYPE_CHECKING, Any, assert_never, cast
 
 import msgspec
@@ -21,7 +22,7 @@ from orchestrator.client.messages import InformerRequest
 from orchestrator.client.protocol import Identity, Target
 from orchestrator.client.transport import Transport
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.identities import build_node_identity
+from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.membership import PeerTransportConfig
 from orchestrator.cluster.runtime import ClusterRuntime
@@ -58,7 +59,7 @@ from orchestrator.embedding.faults import (
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.embedding.injection.disk import SimulatedDisk
 from orchestrator.embedding.injection.fault_validation import validate_fault
-from orchestrator.embedding.injection.link_transport import LinkTransport
+from orchestrator.embedding.injection.link_transport import LinkTransport, OpenWatchTransport
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.guest import GuestGroup
@@ -178,6 +179,9 @@ class FaultyCluster(ClusterRuntime):
             self.node_factory.simulation.world.machine = self._machine
         if self.rules:
             self._set_behaviours()
+        direct = self.mailboxes.create_transport(ADMIN_IDENTITY)
+        self._waking_transport = OpenWatchTransport(direct, self.links, ADMIN_IDENTITY.user)
+        self.components.informers.waking_client = Client(self._waking_transport)
         self._fault_actor = await system.spawn(FaultActor, self._apply_fault, name=FAULT_ACTOR_PATH)
         await super()._start_components()
 
@@ -304,13 +308,27 @@ class FaultyCluster(ClusterRuntime):
                 raise NoSuchNode(name, self._list_node_names())
         if self._idle is not None:
             await self._idle.wake(RECOVERY_SECONDS)
-        if _can_hit_informers(fault):
-            with suppress(ActorError):  # An earlier fault may have stopped the API server.
-                await self.informers.open_all_watches(OPEN_WATCH_SECONDS)
-        done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
+        done = await self._inject_with_dormant_informers(fault)
         self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
         if isinstance(fault, FailPod):
             await self._arm_pod_fault(fault)
+        return done
+
+    async def _inject_with_dormant_informers(self, fault: Fault) -> bool:
+        """Wake the informers that ``fault`` must reach, without delaying its effect on the running components."""
+        open_watches = partial(self.informers.open_watches, timeout_seconds=OPEN_WATCH_SECONDS)
+        if isinstance(fault, Kill | FailStarts):
+            await open_watches(lambda name: f"informers/{name}" == fault.path)
+        done = await self._fault_actor.ask(fault, timeout=FAULT_SECONDS)
+        if isinstance(fault, Outage):
+            self.informers.end_dormancy()
+        elif isinstance(fault, Lag):
+            await open_watches(lambda name: fnmatchcase(name, f"informer-{fault.kind}"))
+        elif isinstance(fault, CutWatches):
+            earlier_count = len(self._waking_transport.watches)
+            await open_watches(lambda name: True)
+            new_watches = self._waking_transport.watches[earlier_count:]
+            done |= self.links.cut_matching_watches(new_watches, fault.who, fault.resource, silent=fault.silent)
         return done
 
     async def _arm_pod_fault(self, fault: FailPod) -> None:
@@ -434,13 +452,6 @@ def _needs_simulated_nodes(fault: Fault) -> bool:
     if isinstance(fault, FailPod):
         return fault.effect in ("kill-node", "power-off")
     return isinstance(fault, PowerOff | ClockSkew | FailPull)
-
-
-def _can_hit_informers(fault: Fault) -> bool:
-    """Such a fault must find the informers running, and must not be used up by the requests of their start."""
-    if isinstance(fault, Kill | FailStarts):
-        return fault.path.startswith("informers")
-    return isinstance(fault, Drop | Delay | Late | Refuse | TimeOut | Outage | Lag | CutWatches)
 
 
 def _lasts_until_healed(fault: Fault) -> bool:

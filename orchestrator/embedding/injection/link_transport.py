@@ -71,6 +71,11 @@ class LinkTransport:
     async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
         call = ClientCall(self._user, (request,))
         await self._links.apply_stream_faults(call)
+        return await self._open_watch(call, request, subscriber, tag)
+
+    async def _open_watch(
+        self, call: ClientCall, request: Request, subscriber: Ref[WatchFrame], tag: str
+    ) -> LinkSubscription:
         try:
             inner = await self._inner.watch(request, subscriber, tag)
         except StatusError as error:
@@ -82,6 +87,21 @@ class LinkTransport:
 
     async def close(self) -> None:
         await self._inner.close()
+
+
+class OpenWatchTransport(LinkTransport):
+    """For a list and watch that stand for an open watch: they use up no fault of requests, but the watch can be cut."""
+
+    def __init__(self, inner: MailboxTransport, links: SimulatedLinks, user: str) -> None:
+        super().__init__(inner, links, user)
+        self.watches: list[LinkSubscription] = []
+
+    async def request(self, request: Request) -> Response:
+        return await self._inner.request(request)
+
+    async def watch(self, request: Request, subscriber: Ref[WatchFrame], tag: str) -> Subscription:
+        self.watches.append(await self._open_watch(ClientCall(self._user, (request,)), request, subscriber, tag))
+        return self.watches[-1]
 
 
 def _fault_response(verdict: Refuse | TimeOut | None) -> Response:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import random
 from collections import Counter
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from typing import TYPE_CHECKING, Any, Protocol, TypeVar
 
 from actors import Clock, Handle
@@ -131,6 +131,11 @@ class SimulatedLinks:
     def cut_watches(self, who: str, resource: str, *, silent: bool) -> bool:
         """End the matching watches, or for a subresource, the matching streams. False: there was none."""
         candidates = self.list_flowing_streams() if "/" in resource else self._open_watches
+        return self.cut_matching_watches(candidates, who, resource, silent=silent)
+
+    def cut_matching_watches(
+        self, candidates: Iterable[CuttableWatch], who: str, resource: str, *, silent: bool
+    ) -> bool:
         matching = [watch for watch in candidates if matches_call(watch.call, who, "*", resource)]
         for watch in matching:
             self.unregister_watch(watch)
