@@ -47,10 +47,6 @@ class ChildField:
         """True for a declared field of a type, False for a key of a map."""
 
 
-def _has_container(old: Any, new: Any) -> bool:
-    return old.__class__ in _CONTAINERS or new.__class__ in _CONTAINERS
-
-
 class MapLayout(Layout):
     """The layout of an object or map that is merged key by key."""
 
@@ -96,7 +92,7 @@ class MapLayout(Layout):
         return None if flags & POINTER else _ZEROS.get(kind)
 
     def all_fields(self, value: Any) -> FieldSet:
-        if not value:
+        if not value or value.__class__ is not dict:
             return MEMBER
         if not _CONTAINERS.isdisjoint(map(type, value.values())):
             return self._collect_all_fields(value)
@@ -149,6 +145,8 @@ class MapLayout(Layout):
         changed: FieldSet = {}
         removed: FieldSet = {}
         old, new = old or {}, new or {}
+        if old.__class__ is not dict or new.__class__ is not dict:
+            return MEMBER, None  # A custom object has the wrong type here; validation refuses it.
         for name, item in new.items():
             old_item = old.get(name, ABSENT)
             if old_item is item or old_item == item:
@@ -173,8 +171,6 @@ class MapLayout(Layout):
             changed[child.key] = child.layout.all_fields(new) if new.__class__ in _CONTAINERS else MEMBER
         elif new is ABSENT:
             removed[child.key] = child.layout.all_fields(old) if isinstance(old, (dict, list)) else MEMBER
-        elif old.__class__ is not new.__class__ and old and new and _has_container(old, new):
-            changed[child.key] = MEMBER  # A custom object has the wrong type here; validation refuses it.
         elif old != new:
             child_changed, child_removed = child.layout.compare(old, new)
             if child_changed is not None:
@@ -234,7 +230,8 @@ class LeafMapLayout(MapLayout):
     __slots__ = ()
 
     def all_fields(self, value: Any) -> FieldSet:
-        return {".": MEMBER, **self.owned_fields(value, None)} if value else MEMBER
+        fields = self.owned_fields(value, None)
+        return {".": MEMBER, **fields} if fields else MEMBER
 
     def owned_fields(self, value: Any, path: str | None) -> FieldSet:
         if value and not isinstance(value, dict):
@@ -352,6 +349,9 @@ class ListLayout(Layout):
             return MEMBER, None
         changed: FieldSet = {}
         removed: FieldSet = {}
+        old, new = old or [], new or []
+        if old.__class__ is not list or new.__class__ is not list:
+            return MEMBER, None
         olds, news = self.index_elements(old), self.index_elements(new)
         for key, item in news.items():
             old_item = olds.get(key, ABSENT)

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from orchestrator.api.openapi.custom_types import build_type_from_openapi
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.managed_fields.apply import (
@@ -162,3 +163,23 @@ def test_old_updates_are_merged_into_one() -> None:
 def test_an_object_without_managed_fields_stays_untracked() -> None:
     live = deployment(replicas=1)
     assert update_managed_fields(live, deployment(replicas=2), TYPE, "me", version="apps/v1", now=NOW) == []
+
+
+@pytest.mark.parametrize(
+    ("schema", "empty_value", "wrong_value"),
+    [
+        ({"type": "object", "properties": {"a": {"type": "string"}}}, {}, ["a"]),
+        ({"type": "object", "properties": {"a": {"type": "string"}}}, {}, "a"),
+        ({"type": "object", "additionalProperties": {"type": "string"}}, {}, ["a"]),
+        ({"type": "array", "x-kubernetes-list-type": "set", "items": {"type": "string"}}, [], 5),
+    ],
+)
+def test_a_custom_value_of_the_wrong_type_is_tracked_so_that_validation_can_refuse_it(schema, empty_value, wrong_value):
+    shape = build_type_from_openapi({"type": "object", "properties": {"spec": schema}})
+
+    def write_spec(live, value, manager):
+        entries = update_managed_fields(live, {"spec": value}, shape, manager, version="example.com/v1", now=NOW)
+        return {"metadata": {"managedFields": entries}, "spec": value}
+
+    for live in (None, write_spec(None, empty_value, "you")):
+        assert fields_by_manager(write_spec(live, wrong_value, "me")) == {"me": {"f:spec": {}}}
