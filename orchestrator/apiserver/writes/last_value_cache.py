@@ -7,6 +7,8 @@ nothing changes, only after a fresh read (``queue``).
 
 from __future__ import annotations
 
+from collections import OrderedDict
+
 import msgspec
 
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
@@ -42,7 +44,7 @@ class LastValueCache:
     __slots__ = ("_specs", "_values")
 
     def __init__(self) -> None:
-        self._values: dict[str, Value] = {}
+        self._values: OrderedDict[str, Value] = OrderedDict()
         self._specs = PartDecoder(MAX_SPECS, MAX_TOTAL_SPEC_BYTES)
 
     def __len__(self) -> int:
@@ -58,7 +60,7 @@ class LastValueCache:
             value = cached
         self._values[value.key] = value
         if len(self._values) > MAX_VALUES:
-            del self._values[next(iter(self._values))]
+            self._values.popitem(last=False)
 
     def drop(self, key: str) -> None:
         self._values.pop(key, None)

@@ -11,6 +11,7 @@ repeat their apply as soon as they see its own watch event.
 from __future__ import annotations
 
 import hashlib
+from collections import OrderedDict
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -23,7 +24,7 @@ from orchestrator.apiserver.writes.write import Write
 from orchestrator.client.protocol import PatchType
 
 MAX_NO_OPS = 32_768
-"""The most requests that are remembered, about 400 bytes each. The oldest entry is evicted first."""
+"""The most requests that are remembered, about 450 bytes each. The oldest entry is evicted first."""
 MAX_WARNING_CHARACTERS = 1024
 """A request with longer warnings is not remembered."""
 
@@ -46,7 +47,7 @@ class NoOpCache:
     def __init__(self, mirror: ObjectMirror, *, enabled: bool) -> None:
         self._mirror = mirror
         self._enabled = enabled
-        self._no_ops: dict[tuple[str, int, str], NoOp] = {}
+        self._no_ops: OrderedDict[tuple[str, int, str], NoOp] = OrderedDict()
 
     def skip_stages(self, write: Write) -> bool:
         """Complete a write that is known to change nothing. Returns False if the write has to run its stages."""
@@ -87,7 +88,7 @@ class NoOpCache:
     def _remember(self, write: Write, no_op: NoOp) -> None:
         self._no_ops[write.key, write.plan.serial, write.call.manager] = no_op
         if len(self._no_ops) > MAX_NO_OPS:
-            del self._no_ops[next(iter(self._no_ops))]
+            self._no_ops.popitem(last=False)
 
 
 def _is_idempotent_apply(write: Write) -> bool:
