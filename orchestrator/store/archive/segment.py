@@ -33,6 +33,8 @@ SYNCHRONOUS = "NORMAL"
 """A power cut may lose the last changes, which are then fetched from the store again, but cannot corrupt the file."""
 BLOCK_CHANGES = 256
 """New changes are added to the last block until it has this many. Reading a block takes about a millisecond."""
+INSERT_ROWS = 64
+"""The rows of one statement that adds to an index."""
 MAX_CHARACTER = "\U0010ffff"
 """Sorts after every key."""
 
@@ -149,10 +151,16 @@ class ArchiveSegment:
         data = self._blocks.pack(self._open_block, _block_associated_data(first))
         self._open_database.execute("INSERT OR REPLACE INTO blocks VALUES (?, ?, ?)", (first, timestamp, data))
         keys = {change.value.key for change in changes}
-        self._open_database.executemany("INSERT OR IGNORE INTO keys VALUES (?)", [(key,) for key in keys])
-        self._open_database.executemany(
-            "INSERT OR IGNORE INTO changes VALUES (?, ?)", [(_hash_key(key), first) for key in keys]
-        )
+        self._insert_missing_rows("keys", [(key,) for key in keys])
+        self._insert_missing_rows("changes", [(_hash_key(key), first) for key in keys])
+
+    def _insert_missing_rows(self, table: str, rows: list[tuple[str | int, ...]]) -> None:
+        """Inserts many rows with each statement, because each statement takes the GIL away from the event loop."""
+        placeholders = f"({','.join('?' * len(rows[0]))})"
+        statement = f"INSERT OR IGNORE INTO {table} VALUES {','.join([placeholders] * INSERT_ROWS)}"
+        padded_rows = rows + [rows[-1]] * INSERT_ROWS  # One prepared statement then fits every group of rows.
+        for start in range(0, len(rows), INSERT_ROWS):
+            self._open_database.execute(statement, list(chain(*padded_rows[start : start + INSERT_ROWS])))
 
     def truncate_after(self, through: int) -> None:
         """Hides everything after the revision ``through``."""
