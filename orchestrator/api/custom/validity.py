@@ -8,6 +8,7 @@ messages and the rules for updates.
 from __future__ import annotations
 
 from collections.abc import Callable
+from operator import itemgetter
 from typing import Any
 
 from orchestrator.api.custom.formats import get_format_check
@@ -96,8 +97,8 @@ def _compile_list_test(schema: Object) -> ValidityTest:
 
 def _has_distinct_keys(items: list[Any], keys: list[str]) -> bool:
     try:
-        return len({tuple(map(item.get, keys)) for item in items}) == len(items)
-    except (AttributeError, TypeError):  # An item is no object, or a key is no scalar.
+        return len(set(map(itemgetter(*keys), items))) == len(items)
+    except (KeyError, TypeError):  # An item is no object, or a key is missing or no scalar.
         return False
 
 
@@ -119,6 +120,8 @@ def _add_text_check(test: ValidityTest, check_text: Callable[[str], object]) -> 
 
 
 def _compile_plain_string_test(schema: Object) -> ValidityTest:
+    if schema.keys().isdisjoint(("minLength", "maxLength", "enum")):
+        return lambda value: value.__class__ is str
     minimum, maximum = _get_bounds(schema, "minLength", "maxLength")
     if schema.get("enum") is None:
         return lambda value: value.__class__ is str and minimum <= len(value) <= maximum

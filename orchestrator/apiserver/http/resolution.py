@@ -38,16 +38,18 @@ def resolve_verb(exchange: Exchange, path: ResourcePath, resource: Resource | No
     raise errors.method_not_served()
 
 
-def _list_path_verbs(path: ResourcePath, resource: Resource) -> list[str]:
+def _list_path_verbs(path: ResourcePath, resource: Resource) -> set[str]:
     target = path.target
     if path.is_malformed or (path.has_namespace and not resource.namespaced):
-        return []
-    verbs = list_target_verbs(resource, target)
+        return set()
+    verbs = set(list_target_verbs(resource, target))
     if path.watch:
-        return [verb for verb in verbs if verb == Verb.WATCH]
+        return verbs & {Verb.WATCH}
     if resource.namespaced and not target.namespace:
-        return [verb for verb in verbs if verb in (Verb.LIST, Verb.WATCH)]
-    return [verb for verb in verbs if target.subresource or (verb in OBJECT_VERBS) is bool(target.name)]
+        return verbs & {Verb.LIST, Verb.WATCH}
+    if target.subresource:
+        return verbs
+    return verbs & OBJECT_VERBS if target.name else verbs - OBJECT_VERBS
 
 
 async def authorize_request(exchange: Exchange, path: ResourcePath) -> None:

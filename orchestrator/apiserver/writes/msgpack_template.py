@@ -112,15 +112,16 @@ def extract_placeholders(value: Any, steps: tuple[PathStep, ...], placeholders: 
 def expand_path(value: Any, path: Sequence[str], prefix: Path = ()) -> Iterator[Path]:
     """Yields the concrete paths in ``value`` that match ``path``, in the order in which ``extract_placeholders``
     extracts them."""
-    if len(prefix) == len(path):
-        yield prefix
-    elif path[len(prefix)] == ANY_ELEMENT:
-        for position, item in enumerate(value):
-            yield from expand_path(item, path, (*prefix, position))
-    elif path[len(prefix)] in value:
-        yield from expand_path(value[path[len(prefix)]], path, (*prefix, path[len(prefix)]))
-    else:
-        yield (*prefix, ANY_ELEMENT)  # the field is absent: yield a path that matches nothing
+    for name in path[len(prefix) :]:
+        if name == ANY_ELEMENT:
+            for position, item in enumerate(value):
+                yield from expand_path(item, path, (*prefix, position))
+            return
+        if name not in value:
+            yield (*prefix, ANY_ELEMENT)  # the field is absent: yield a path that matches nothing
+            return
+        value, prefix = value[name], (*prefix, name)
+    yield prefix
 
 
 def compile_template(
@@ -176,12 +177,12 @@ def _split_at_placeholders(
     """
     if path in placeholder_paths:
         parts.append((placeholder_paths[path], ""))
-    elif isinstance(value, dict) and path in ancestors:
+    elif path in ancestors and isinstance(value, dict):
         parts.append(encode_map_header(len(value)))
         for key, item in value.items():
             parts.append(keys.get(key) or _encode(key))
             _split_at_placeholders(item, (*path, key), placeholder_paths, ancestors, keys, parts)
-    elif isinstance(value, list) and path in ancestors:
+    elif path in ancestors and isinstance(value, list):
         parts.append(_encode_list_header(len(value)))
         for position, item in enumerate(value):
             _split_at_placeholders(item, (*path, position), placeholder_paths, ancestors, keys, parts)
