@@ -84,6 +84,7 @@ def test_the_simulated_runtime_supports_every_field() -> None:
 def test_what_a_runtime_cannot_do_is_in_the_manual(name: str) -> None:
     text = MANUAL.read_text()
     section = text[text.index(f"## Fields that the {name} runtime") :].split("\n##")[0]
+    section += text[text.index("## Fields that no real runtime") :].split("\n##")[0]
     fields = (*REAL_RUNTIME_SUPPORT[name].refused, *REAL_RUNTIME_SUPPORT[name].unenforced)
     assert [path for path in fields if f"`{path}`" not in section] == []
 
