@@ -47,7 +47,7 @@ class IpAddressController(Controller, kind=SERVICES):
 
 def build_ip_address(service: str, address: str) -> Object:
     namespace, _, name = service.partition("/")
-    parent = {"group": "", "resource": "services", "namespace": namespace, "name": name}
+    parent = {"resource": "services", "namespace": namespace, "name": name}
     return {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "IPAddress",

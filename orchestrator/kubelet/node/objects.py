@@ -8,6 +8,7 @@ import msgspec
 
 from orchestrator.api.features.declared import DECLARED_FEATURES
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.quantity import canonical_quantity
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.pods.pod import Pod
@@ -77,8 +78,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
 def node_capacity(config: NodeConfig, machine: MachineInfo) -> dict[str, str]:
     return {
         "cpu": _format_cpu(config.settings.cpu_millis or machine.cpu_millis),
-        "memory": f"{(config.settings.memory_bytes or machine.memory_bytes) // 1024}Ki",
-        "ephemeral-storage": f"{machine.storage_bytes // 1024}Ki",
+        "memory": _format_kibibytes(config.settings.memory_bytes or machine.memory_bytes),
+        "ephemeral-storage": _format_kibibytes(machine.storage_bytes),
         "hugepages-1Gi": "0",
         "hugepages-2Mi": "0",
         "pods": str(config.settings.max_pods),
@@ -91,10 +92,15 @@ def node_allocatable(config: NodeConfig, machine: MachineInfo) -> dict[str, str]
     return {
         **node_capacity(config, machine),
         "cpu": _format_cpu(cpu),
-        "memory": f"{memory // 1024}Ki",
-        "ephemeral-storage": str(disk),
+        "memory": _format_kibibytes(memory),
+        "ephemeral-storage": canonical_quantity(str(disk)),
         **config.usable,
     }
+
+
+def _format_kibibytes(size: int) -> str:
+    """The canonical form saves the API server from rewriting the whole Node."""
+    return canonical_quantity(f"{size // 1024}Ki")
 
 
 def pod_placement(config: NodeConfig, machine: MachineInfo, pod: Pod, sandbox: Sandbox | None = None) -> PodPlacement:
@@ -150,6 +156,9 @@ def build_node(config: NodeConfig, machine: MachineInfo, now: float) -> Object:
         spec["podCIDR"] = spec["podCIDRs"][0]
     if config.provider_id:
         spec["providerID"] = config.provider_id
+    status = build_node_status(config, machine, None, now)
+    # Only a patch needs null, to remove a field.
+    status["nodeInfo"] = {name: value for name, value in status["nodeInfo"].items() if value is not None}
     return {
         "apiVersion": "v1",
         "kind": "Node",
@@ -159,7 +168,7 @@ def build_node(config: NodeConfig, machine: MachineInfo, now: float) -> Object:
             "annotations": {"volumes.kubernetes.io/controller-managed-attach-detach": "true", **config.annotations},
         },
         "spec": spec,
-        "status": build_node_status(config, machine, None, now),
+        "status": status,
     }
 
 
