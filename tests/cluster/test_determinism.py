@@ -72,3 +72,10 @@ def test_two_processes_with_other_hashes_tell_the_same_story_of_one_seed(seed: i
 @pytest.mark.slow
 def test_another_seed_is_another_story() -> None:
     assert run_story(1, hash_seed=1) != run_story(2, hash_seed=1)
+
+
+@pytest.mark.slow
+def test_the_first_and_a_later_run_of_a_process_send_the_same_messages() -> None:
+    program = "import runpy\nfor _ in range(2): runpy.run_module('tests.cluster.story', run_name='__main__')"
+    first, later = subprocess.check_output([sys.executable, "-c", program, "1"], cwd=PROGRAM.parents[2]).splitlines()
+    assert first == later

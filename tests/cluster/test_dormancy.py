@@ -5,11 +5,14 @@ import pytest
 from orchestrator import Cluster, Controller
 from orchestrator.client import kinds, requests
 from orchestrator.client.metrics.components import collect_local_metrics, list_components
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.controllers import WatchedKind, own_keys
 from orchestrator.controllers.framework.dormant import DormantController
 from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.embedding.faults import CutWatches, Lag, Refuse
 from orchestrator.embedding.verbs import get_runtime
+from orchestrator.store.protocol import Refusal, WatchEnded
 from tests.cluster.objects import deployment, is_rolled_out
 
 INFORMER = "informers/informer-deployments.apps"
@@ -59,6 +62,25 @@ async def test_an_object_that_appears_while_the_monitor_restarts_is_reconciled()
     async with Cluster(nodes=1) as cluster:
         assert cluster.system.kill("kinds")
         await roll_out(cluster)
+
+
+async def test_all_informers_start_when_a_snapshot_ends_the_watch_of_the_monitor():
+    async with Cluster(nodes=1) as cluster:
+        await cluster.system.ref("kinds").tell(WatchEnded(0, "", Refusal.COMPACTED, "this member got a snapshot"))
+        await cluster.advance(1)
+        assert INFORMER in cluster.system.cells
+
+
+@pytest.mark.slow
+async def test_the_objects_of_an_earlier_run_start_their_controller():
+    async with Cluster(nodes=1) as first:
+        await roll_out(first)
+        log = get_runtime(first).memory
+    second = ClusterRuntime(ClusterConfig(nodes=1, runtime="simulated"))
+    second.memory = log
+    async with second:
+        await second.system.clock.sleep(1)
+        assert CONTROLLER not in list_dormant_controllers(second)
 
 
 async def test_a_fault_reaches_the_watch_of_an_empty_kind():

@@ -93,7 +93,7 @@ class Reconciler(Actor):
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
         self._running_workers = 0
         self._required_caches: tuple[Cache, ...] = ()
-        """The caches of ``watches`` and ``reads``. Workers run only while all of them are complete."""
+        """The caches from before the first reconcile. Workers run only while all of them are complete."""
         self._synced = False
         self._catching_up = False
         """True after a restart, while the caches may still lack writes of the previous instance."""
@@ -181,7 +181,6 @@ class Reconciler(Actor):
         watches = list_results(self.watches(), WatchedKind, f"{type(self).__name__}.watches", "a WatchedKind")
         for kind, indexes in [*reads.items(), *((watched.kind, watched.indexes) for watched in watches)]:
             self.caches[kind.label] = await self.informers.cache(kind, indexes)
-        self._required_caches = tuple(self.caches.values())
         # Key functions read from the caches, so all caches must exist before the first subscription calls one.
         for kind in reads:
             await self.informers.subscribe(kind, self_ref, no_keys, tag="reads")
@@ -212,7 +211,10 @@ class Reconciler(Actor):
 
     def _start_workers_if_synced(self) -> None:
         """Start the workers once all caches are complete: before that, a missing object may just not be listed yet."""
-        self._synced = not self._catching_up and all(map(_is_synced, self._required_caches))
+        caches = self._required_caches or tuple(self.caches.values())
+        self._synced = not self._catching_up and all(map(_is_synced, caches))
+        if self._synced:
+            self._required_caches = caches
         for _ in range(len(self.queue)):
             self._start_worker()
 
