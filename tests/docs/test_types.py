@@ -17,6 +17,8 @@ from tests.e2e.binaries import skip_unavailable
 pytestmark = pytest.mark.slow
 
 PYRIGHT = "pyright@1.1.414"
+LAUNCHERS = str(ROOT / "examples/launchers")
+"""The folder of a module that a guide imports."""
 TILTFILE_PAGE = ROOT / "docs/guides/images.md"
 PAGES = {ROOT / "README.md", *ROOT.glob("docs/getting-started/*.md"), *ROOT.glob("docs/guides/*.md")} - {TILTFILE_PAGE}
 CONTEXT = """
@@ -77,7 +79,8 @@ def check_errors(*command):
     assert [re.search(r"\w+\.py:\d+", line)[0] for line in errors] == EXPECTED_ERRORS, "\n".join(errors) + result.stderr
 
 
-def test_the_examples_pass_mypy(examples):
+def test_the_examples_pass_mypy(examples, monkeypatch):
+    monkeypatch.setenv("MYPYPATH", LAUNCHERS)
     options = ["--config-file=", "--check-untyped-defs", "--follow-imports=silent", "--cache-dir=.cache/mypy-manual"]
     check_errors(sys.executable, "-m", "mypy", *options, examples)
 
@@ -85,5 +88,5 @@ def test_the_examples_pass_mypy(examples):
 def test_the_examples_pass_pyright(examples):
     if not shutil.which("npx"):
         skip_unavailable("needs npx")
-    (examples / "pyrightconfig.json").write_text(json.dumps({"extraPaths": [str(ROOT)]}))
+    (examples / "pyrightconfig.json").write_text(json.dumps({"extraPaths": [str(ROOT), LAUNCHERS]}))
     check_errors("npx", "--yes", PYRIGHT, "--pythonpath", sys.executable, "--project", examples)
