@@ -59,6 +59,8 @@ class Comparison:
             cause = self._compare_leaves(value, decoded)
             return None if cause is None else Difference("", cause)
         for step, member, decoded_member in members:
+            if member is decoded_member:  # Most members are None, enums, empty or small numbers.
+                continue
             difference = self.find_difference(member, decoded_member)
             if difference is not None:
                 return Difference(step + difference.path, difference.cause)
