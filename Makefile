@@ -32,10 +32,10 @@ format: $(DEV) ## format the code
 ##@ More tests (.ci/run runs what CI runs)
 
 test-slow: $(DEV) ## run the tests marked slow
-	@$(BIN)/python -m pytest -q -m "slow and not e2e and not prove" $(ARGS)
+	@$(BIN)/python -m pytest -q -m "slow and not e2e and not nightly" $(ARGS)
 
 test-e2e: $(DEV) ## run the tests with kubectl, helm and Docker, where installed
-	@$(BIN)/python -m pytest -q -m "e2e" $(ARGS)
+	@$(BIN)/python -m pytest -q -m "e2e and not nightly" $(ARGS)
 
 test-examples: $(DEV) ## run the tests of the examples: embedding, and operators with kopf, kr8s, lightkube and kubernetes
 	@$(BIN)/python -m pytest -q -m "" -p tests.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
@@ -182,7 +182,7 @@ prove-powercut: simulate-powercut simulate-kills simulate-corruption
 prove-members: simulate-members
 prove-scheduler: simulate-scheduler simulate-preemption
 prove-chaos prove-placement: prove-%: $(DEV)
-	@$(BIN)/python -m pytest -q -s -m prove tests/cluster/test_$(*:chaos=chaos_real).py
+	@$(BIN)/python -m pytest -q -s -m nightly tests/cluster/test_$(*:chaos=chaos_real).py
 
 $(VENV)/bin/python:
 	@$(PYTHON) -c 'import sys; sys.exit("Podium needs Python 3.11 or newer, found %s: try make PYTHON=python3.11" % sys.version.split()[0]) if sys.version_info < (3, 11) else None'

@@ -12,7 +12,7 @@ from tests.polling import block_until
 
 POOLS = "10.80.0.0/12, 10.96.0.0/12, 10.112.0.0/12"
 IPV6_POOL = "fd00:10::/32"
-DAEMON_MARKS = ("slow", "e2e", "prove", "operators")
+DAEMON_MARKS = ("slow", "e2e", "nightly", "operators")
 
 
 @contextmanager

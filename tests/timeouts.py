@@ -11,7 +11,7 @@ import signal
 
 import pytest
 
-TIMEOUT_SECONDS_BY_MARK = {"prove": 7200, "operators": 3600, "e2e": 600, "slow": 600}
+TIMEOUT_SECONDS_BY_MARK = {"nightly": 7200, "operators": 3600, "e2e": 600, "slow": 600}
 """Other tests have the ``timeout`` of pyproject.toml. A test's own ``timeout`` mark takes precedence."""
 REPEAT_SECONDS = 30
 """The time between alarms, in which the test can clean up."""

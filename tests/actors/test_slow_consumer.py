@@ -32,7 +32,7 @@ async def test_counts_add_up_over_a_second(overflow: Overflow, send: Send) -> No
     check_counts(overflow, send, await flood(Mailbox(overflow=overflow), 1.0, send))
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 @pytest.mark.real_loop
 @CASES
 async def test_counts_add_up_and_memory_stays_flat_for_a_minute(overflow: Overflow, send: Send) -> None:

@@ -272,8 +272,8 @@ def settings(request, runtime):
     ("runtime", "expected"),
     [
         pytest.param("process", "ShimClient._read_frames", marks=pytest.mark.slow),
-        pytest.param("docker", "NetworkContainer.keep_running", marks=pytest.mark.e2e),
-        pytest.param("cri", "RuntimeWatcher._follow_events", marks=pytest.mark.e2e),
+        pytest.param("docker", "NetworkContainer.keep_running", marks=[pytest.mark.nightly, pytest.mark.e2e]),
+        pytest.param("cri", "RuntimeWatcher._follow_events", marks=[pytest.mark.nightly, pytest.mark.e2e]),
     ],
 )
 async def test_each_background_task_restarts_its_actor_and_containers_keep_running(folder, runtime, expected, settings):
@@ -315,6 +315,7 @@ async def test_each_background_task_restarts_its_actor_and_containers_keep_runni
         assert await wait_for_container(client, "old") == container_id
 
 
+@pytest.mark.nightly
 @pytest.mark.e2e
 async def test_each_background_task_of_a_restored_member_restarts_its_actor(folder):
     listen, address = ("127.0.0.1", find_free_port()), f"tcp://127.0.0.1:{find_free_port()}"
@@ -338,6 +339,7 @@ async def test_each_background_task_of_a_restored_member_restarts_its_actor(fold
         await cluster.__aexit__(None, None, None)
 
 
+@pytest.mark.nightly
 @pytest.mark.e2e
 async def test_each_background_task_of_a_cluster_on_etcd_restarts_its_actor(folder):
     with run_etcd(folder / "etcd") as url:
@@ -367,6 +369,7 @@ def joined_folder(members):  # noqa: F811
     return members.folder / "second"
 
 
+@pytest.mark.nightly
 @pytest.mark.e2e
 async def test_each_background_task_of_a_joined_node_restarts_its_actor(joined_folder):
     membership = read_membership(joined_folder)

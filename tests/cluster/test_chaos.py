@@ -21,6 +21,7 @@ KILL_SECONDS = 0.05
 KILLS = 60
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 async def test_a_rollout_completes_whichever_actor_is_killed_in_its_middle() -> None:
     async with Cluster(nodes=3, seed=1) as cluster:
@@ -39,6 +40,7 @@ async def test_a_rollout_completes_whichever_actor_is_killed_in_its_middle() -> 
             await check_rollout(cluster, "web", 20, image)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1, 6))
 async def test_a_rollout_of_100_pods_survives_a_random_kill_every_50_ms(seed: int) -> None:

@@ -23,8 +23,8 @@ PODS_WANTED = 1000
 KILL_SECONDS = 0.05
 MAX_CHAOS_SECONDS = 30.0
 HEALED_SECONDS = 240.0
-TIMES = int(os.environ.get("CHAOS_TIMES", "100"))
-"""The number of rollouts in the test marked ``prove``."""
+TIMES = int(os.environ.get("CHAOS_TIMES", "10"))
+"""The number of rollouts in ``test_many_rollouts_survive``."""
 
 
 def web_deployment(version: int) -> Object:
@@ -77,6 +77,7 @@ async def kill_actors_forever(cluster: Cluster, rng: random.Random, killed: list
             killed.append(path)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.parametrize("seed", [1, 2])
@@ -91,7 +92,7 @@ async def test_a_rollout_of_a_thousand_pods_survives_a_kill_every_50_ms(
     assert wrong == 0
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 @pytest.mark.real_loop
 async def test_many_rollouts_survive(capsys: pytest.CaptureFixture[str]) -> None:
     total = 0

@@ -13,6 +13,8 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS, JOBS
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 
+pytestmark = pytest.mark.nightly
+
 DAY = 86_400
 SCHEDULES = (
     *["* * * * *"] * 2,

@@ -22,6 +22,7 @@ MAX_CPU_SECONDS = 2.5
 """Limit for an hour with the heartbeats of three nodes. An idle machine needs less than one second."""
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 async def test_an_hour_of_a_cluster_takes_little_cpu_time() -> None:
     async with Cluster(nodes=3, seed=1) as cluster:
@@ -63,12 +64,14 @@ def run_story(seed: int, hash_seed: int) -> str:
     return result.stdout.strip().splitlines()[-1]
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 def test_two_processes_with_other_hashes_tell_the_same_story_of_one_seed(seed: int) -> None:
     assert run_story(seed, hash_seed=1) == run_story(seed, hash_seed=4242)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_another_seed_is_another_story() -> None:
     assert run_story(1, hash_seed=1) != run_story(2, hash_seed=1)

@@ -125,6 +125,7 @@ async def check_rollout_with_placement(place: dict[str, str], workers: int) -> N
     assert not list_worker_pids()
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.parametrize("part", ["scheduler", *ROLLOUT_CONTROLLERS, "kubelets"])
@@ -132,19 +133,21 @@ async def test_a_rollout_does_not_see_where_a_component_runs(part: str) -> None:
     await check_rollout_with_placement({part: "worker"}, 1)
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 @pytest.mark.real_loop
 @pytest.mark.parametrize("part", [part for part in CONTROLLER_PARTS if part not in ROLLOUT_CONTROLLERS])
 async def test_a_rollout_does_not_see_where_any_other_controller_runs(part: str) -> None:
     await check_rollout_with_placement({part: "worker"}, 1)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_everything_but_the_server_runs_in_three_workers() -> None:
     await check_rollout_with_placement({"all": "others", "scheduler": "scheduling", "kubelets": "nodes"}, 3)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_a_worker_that_is_killed_in_the_middle_of_a_rollout_is_made_up_for() -> None:

@@ -10,7 +10,7 @@ from tests.diagnostics.generated.check import check_healthy_seed, check_stuck_se
 from tests.diagnostics.generated.faults import FAULTS
 from tests.diagnostics.generated.scenario import ALL_KINDS
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.nightly, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("seed", range(len(FAULTS)))

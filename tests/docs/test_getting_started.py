@@ -18,7 +18,7 @@ def test_every_page_is_tested():
 @pytest.mark.parametrize(
     "page",
     [
-        pytest.param(page, marks=pytest.mark.prove if page in LONG_PAGES else pytest.mark.e2e)
+        pytest.param(page, marks=pytest.mark.nightly if page in LONG_PAGES else pytest.mark.e2e)
         for page in EXPECTED_OUTPUT
     ],
 )

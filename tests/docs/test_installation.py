@@ -17,7 +17,7 @@ import pytest
 from tests.docs.pages import BLOCK, EXPECTED_OUTPUT, PAGES, ROOT, build_script, check_output, run_script
 from tests.e2e.binaries import skip_unavailable
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 INSTALLATION = "installation.md"
 INDEX_VARIABLES = ("PIP_INDEX", "PIP_CERT", "UV_", "SSL_CERT_", "HTTPS_PROXY", "NO_PROXY")
 """Prefixes of the environment variables that lead pip and uv to the package index."""

@@ -14,7 +14,7 @@ import pytest
 from tests.docs.pages import BLOCK, ROOT
 from tests.e2e.binaries import skip_unavailable
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.nightly, pytest.mark.slow]
 
 PYRIGHT = "pyright@1.1.414"
 LAUNCHERS = str(ROOT / "examples/launchers")

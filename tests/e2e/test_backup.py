@@ -16,7 +16,7 @@ from tests.e2e.test_upgrade import find_source_tree, release_tree  # noqa: F401
 from tests.polling import block_until
 from tests.store import etcd
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 WAIT_SECONDS = 120
 STATEFUL_SET = """

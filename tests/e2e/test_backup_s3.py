@@ -15,7 +15,7 @@ from tests.polling import block_until
 
 boto3 = pytest.importorskip("boto3")
 botocore_errors = pytest.importorskip("botocore.exceptions")
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 CREDENTIALS = {"accessKey": "podium", "secretKey": "only-for-this-test"}
 PORT_FLAGS = [f"-{server}.port{suffix}" for server in ("master", "volume", "filer", "s3") for suffix in ("", ".grpc")]

@@ -6,7 +6,7 @@ from tests.e2e.daemon import Daemon
 from tests.e2e.space import NamespaceClient
 from tests.e2e.workloads import pod, shell
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 CLAIM = """{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
   spec: {storageClassName: local-path, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}"""
 

@@ -12,7 +12,7 @@ from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import Daemon
 from tests.e2e.test_log_collectors import build_pod
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 SERVICE = """
 apiVersion: v1

@@ -8,7 +8,7 @@ import pytest
 from tests.e2e.binaries import needs_program
 from tests.e2e.test_coming_from import ROOT, run_documented_commands
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 BUILD_SECONDS = 1200
 """Go keeps compiled libraries in its cache. Only the first run on a machine takes minutes."""
 

@@ -15,7 +15,11 @@ from tests.e2e.space import NamespaceClient
 from tests.e2e.test_upgrade import release_tree, run_python  # noqa: F401
 from tests.e2e.workloads import pod, shell
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")]
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.e2e,
+    pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user"),
+]
 
 
 def build_pod(name: str, script: str = "exec sleep 600", secret: str = "db", **spec: Any) -> dict[str, Any]:

@@ -1,6 +1,6 @@
 """What a user sees when Docker, a container or the machine fails.
 
-``make test-full ARGS=prove-faults`` runs these tests, as root.
+``make test-full ARGS=e2e-docker-faults`` runs these tests, as root.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from tests.e2e.load_generator import LoadGenerator
 from tests.e2e.space import NamespaceClient, fetch
 from tests.e2e.test_faults import get_ready_condition
 
-pytestmark = pytest.mark.prove
+pytestmark = pytest.mark.nightly
 
 without_live_restore = pytest.mark.parametrize("engine", [False], indirect=True, ids=["no-live-restore"])
 

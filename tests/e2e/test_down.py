@@ -19,7 +19,7 @@ from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.pod_processes import works_below
 from tests.pace import measure_slowdown
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 CLAIM = {
     "apiVersion": "v1",

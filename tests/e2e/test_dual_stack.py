@@ -13,6 +13,7 @@ from tests.e2e.daemon import Daemon
 from tests.e2e.test_ingress import get_ingress_ports, http_get
 
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.e2e,
     pytest.mark.skipif(os.geteuid() != 0, reason="pods have addresses of their own as root only"),
     pytest.mark.skipif(

@@ -25,7 +25,7 @@ from tests.polling import wait_until
 from tests.store.etcd import run_etcd_cluster
 from tests.store.test_etcd_operation import call_etcd
 
-pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
 
 
 class ReplaceableEtcd:

@@ -13,7 +13,7 @@ import pytest
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.store import etcd
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 REPLICAS = 4
 
 

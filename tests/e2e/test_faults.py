@@ -1,6 +1,6 @@
 """What a user sees when the machine of a node fails.
 
-``make test-full ARGS=prove-faults`` runs these tests, as root with containerd.
+``make test-full ARGS=e2e-faults`` runs these tests, as root with containerd.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from tests.e2e.daemon import Daemon
 from tests.e2e.load_generator import LoadGenerator
 from tests.e2e.space import NamespaceClient
 
-pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="containerd needs root")]
+pytestmark = [pytest.mark.nightly, pytest.mark.skipif(os.geteuid() != 0, reason="containerd needs root")]
 
 
 @pytest.fixture

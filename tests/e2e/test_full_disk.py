@@ -13,7 +13,7 @@ import pytest
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed, Daemon
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 LARGE = "x" * 900_000
 MAX_OBJECTS = 40
 """Objects of this size that fit into the room that the store has reserved, and a few more."""

@@ -11,7 +11,7 @@ from tests.e2e import workloads
 from tests.e2e.space import NamespaceClient
 from tests.pace import measure_slowdown
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 FOREVER = "echo $$$$ > pid; touch ok; while true; do sleep 0.2; done"
 """Writes its process number (Kubernetes makes one dollar of two), and ``ok`` for probes to look at."""

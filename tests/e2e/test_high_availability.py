@@ -1,6 +1,6 @@
 """A control plane on three machines, built with the printed commands alone. A fourth machine has joined as a node.
 
-``make test-full ARGS=prove-members`` runs it.
+``make test-full ARGS=e2e-high-availability`` runs it.
 """
 
 import contextlib
@@ -19,7 +19,7 @@ from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import NEAR, create_machines
 from tests.polling import block_until
 
-pytestmark = pytest.mark.prove
+pytestmark = pytest.mark.nightly
 
 SECONDS = 240
 """The pods of a deleted node are collected after more than a minute."""

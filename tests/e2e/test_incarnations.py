@@ -13,7 +13,7 @@ from tests.e2e.joining import wait_for_output
 from tests.e2e.members import SECONDS, members
 from tests.polling import block_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 __all__ = ["members"]  # a fixture
 REJOIN = "`podium token create --control-plane` at .* keeps (its|the) volumes"
 

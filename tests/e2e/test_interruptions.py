@@ -17,7 +17,7 @@ from tests.e2e.daemon import COMMAND
 from tests.e2e.machines import create_machines
 from tests.polling import block_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(2400)]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(2400)]
 UP = "up --detach --runtime simulated --nodes 3"
 
 

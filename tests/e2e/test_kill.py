@@ -21,7 +21,7 @@ from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.pod_processes import works_below
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 PODS = 30
 KILLS = 10 if os.environ.get("CI") else 20

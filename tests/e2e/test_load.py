@@ -19,7 +19,7 @@ from tests.e2e import workloads
 from tests.e2e.load_generator import LoadGenerator
 from tests.e2e.space import NamespaceClient
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 MIN_REQUESTS = 500
 """Requests that the test must have sent. A slow machine sends fewer in a second, but takes longer for the update."""
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.e2e.binaries import skip_unavailable
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 COLLECT = """cat > $PODIUM_ROOT/out/conf <<END
 global(workDirectory="$PODIUM_ROOT/out" maxMessageSize="32k")

@@ -1,6 +1,6 @@
 """Machines in two networks: all pods talk, a policy holds, one machine is lost, returns and is deleted.
 
-``make test-full ARGS=prove-machines`` runs it.
+``make test-full ARGS=e2e-machines`` runs it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ import pytest
 from tests.e2e.joining import SETTINGS, stop_daemon, wait_for_output
 from tests.e2e.machines import Machine, create_machines
 
-pytestmark = pytest.mark.prove
+pytestmark = pytest.mark.nightly
 POD = """
 apiVersion: v1
 kind: Pod

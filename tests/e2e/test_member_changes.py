@@ -15,7 +15,7 @@ from tests.polling import block_until
 
 __all__ = ["members"]  # a fixture
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 
 def test_a_join_can_be_repeated_and_a_removed_member_stays_out_until_it_joins_again(members):

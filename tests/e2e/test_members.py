@@ -30,7 +30,7 @@ from orchestrator.cluster.keys import copy_shared_keys
 from orchestrator.daemon import datadir
 from tests.polling import block_until, wait_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
 
 REPLICAS = 6
 START_SECONDS = 60.0

@@ -18,7 +18,7 @@ from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ROOT, ordinary_user
 from tests.polling import block_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 NAMES = ("one", "two", "three")
 INGRESS = "create ingress web --class podium --rule /*=web:80"

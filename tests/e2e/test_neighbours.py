@@ -1,6 +1,6 @@
 """A cluster loses no request while another one on the same machine starts and stops, again and again.
 
-``make test-full ARGS=prove-traffic`` does that twenty times.
+``make test-full ARGS=e2e-neighbours`` does that twenty times.
 """
 
 from __future__ import annotations
@@ -17,7 +17,8 @@ from tests.e2e.test_traffic import deploy_web, start_daemon
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")
 
 
-@pytest.mark.parametrize("times", [pytest.param(2, marks=pytest.mark.e2e), pytest.param(20, marks=pytest.mark.prove)])
+@pytest.mark.nightly
+@pytest.mark.parametrize("times", [pytest.param(2, marks=pytest.mark.e2e), 20])
 def test_no_request_fails_while_another_cluster_starts_and_stops(
     newest_kubectl: Path, tmp_path: Path, times: int
 ) -> None:

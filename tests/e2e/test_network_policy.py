@@ -19,7 +19,11 @@ from tests.e2e.images import require_docker
 from tests.e2e.space import NamespaceClient
 from tests.network.proxy.policy.reference import is_allowed
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="rules of the kernel need root")]
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.e2e,
+    pytest.mark.skipif(os.geteuid() != 0, reason="rules of the kernel need root"),
+]
 
 SERVE_SCRIPT = "for port in 80 81; do busybox nc -ll -p $port -e echo here & done; wait"
 PORT_NAMES = {80: "web", 81: "admin"}

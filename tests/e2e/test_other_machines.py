@@ -15,7 +15,7 @@ from tests.e2e.daemon import CommandFailed
 from tests.e2e.members import SECONDS, members  # noqa: F401
 from tests.polling import block_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 WATCH = "/api/v1/namespaces/default/services?watch=1"
 
 

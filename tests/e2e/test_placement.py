@@ -16,7 +16,11 @@ from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.space import NamespaceClient, fetch
 from tests.e2e.test_kill import count_pod_processes
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.e2e,
+    pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root"),
+]
 
 PLACE = "all=others,kubelets=nodes,http-server=door"
 PODS = 6

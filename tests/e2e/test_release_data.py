@@ -14,7 +14,7 @@ from tests.e2e.machines import create_machines
 from tests.e2e.releases import CURRENT_TREE, install_release
 from tests.polling import block_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1200)]
 BEFORE_INCARNATIONS, WITH_MAPPED_LOGS = "b3de7e72", "7b8cd725"
 SECONDS = 180
 START = ("--detach", "--runtime", "process")

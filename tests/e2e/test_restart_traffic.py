@@ -17,7 +17,7 @@ from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import Machine, create_machines
 from tests.polling import block_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 CLIENT = """
 import http.client, json, select, sys
 outcomes = []

@@ -12,7 +12,7 @@ from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import create_machines
 from tests.polling import block_until
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 SERVER = """
 import http.server, json, os, ssl
 class Handler(http.server.BaseHTTPRequestHandler):

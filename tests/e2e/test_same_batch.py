@@ -13,7 +13,7 @@ from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.stories import MEMORY_HOG_SCRIPT
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 WORK = "echo working; while true; do sleep 1; done"
 PROGRAMS = {
     "silent": ("true", Behaviour(run_seconds=0)),

@@ -22,7 +22,7 @@ from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.images import USERS, require_docker
 from tests.e2e.stories import READY, STORIES, Story
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 EXPIRED = {"spec": {"activeDeadlineSeconds": 1}}
 States = dict[str, list[str]]
 

@@ -16,7 +16,7 @@ from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.separate_engine import BASE_IMAGE, ENGINE_ADDRESS, ENGINE_URL, ROOT, start_separate_engine
 from tests.polling import block_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 
 WEB = str(ROOT / "examples/web.yaml")
 INGRESS = "create ingress web --class podium --rule /*=web:80"

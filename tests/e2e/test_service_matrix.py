@@ -1,7 +1,7 @@
 """Every kind of client reaches every kind of Service on three machines, with the source address of kube-proxy.
 
 The first two machines share a network, so they have direct routes. The third is behind a router and uses the tunnel.
-The second has joined as a node, and the third as a member. ``make test-full ARGS=prove-services`` runs it.
+The second has joined as a node, and the third as a member. ``make test-full ARGS=e2e-service-matrix`` runs it.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from tests.e2e.machine_engines import start_machine_engine
 from tests.e2e.machines import NEAR, Machine, add_ipv6_addresses, create_machines
 from tests.polling import block_until
 
-pytestmark = pytest.mark.prove
+pytestmark = pytest.mark.nightly
 NODES = FIRST, SECOND, THIRD = ("node-1", "second", "third")
 OUTSIDERS = ("neighbour", "stranger")
 SERVICE_RANGES = ("10.96.0.0/12", "fd00:10:96::/112")

@@ -12,7 +12,7 @@ import yaml
 from tests.e2e.binaries import needs_program
 from tests.e2e.images import IMAGE, require_docker
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 ROOT = Path(__file__).parents[2]
 RUN_POD = f"""
 podium run sleeper --image {IMAGE} -- sh -c 'echo started; sleep 1000'

@@ -15,7 +15,7 @@ from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 ROOT = Path(__file__).parents[2]
 IMAGE = "traefik:e2e"
 

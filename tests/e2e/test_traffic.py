@@ -1,6 +1,6 @@
 """No request to a Service or an Ingress fails while their pods are updated, deleted, drained and killed.
 
-``make test-full ARGS=prove-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
+``make test-full ARGS=e2e-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
 ``docs/guides/expose-services.md`` advises.
 """
 
@@ -21,7 +21,7 @@ from tests.e2e.images import require_docker
 from tests.e2e.load_generator import MIN_RATE, LoadGenerator
 from tests.e2e.space import NamespaceClient
 
-pytestmark = [pytest.mark.prove, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
+pytestmark = [pytest.mark.nightly, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
 INGRESS = {
     "apiVersion": "networking.k8s.io/v1",
     "kind": "Ingress",

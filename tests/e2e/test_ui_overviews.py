@@ -21,7 +21,7 @@ from tests.e2e.browser import (
 from tests.grants import build_binding, build_cluster_role
 from tests.object_names import PUNCTUATED_NAMES, build_role
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 OBJECTS = Path(__file__).with_name("ui_objects.yaml")
 DEPLOYMENT = "apps/v1/deployments/shop/storefront"

@@ -23,7 +23,7 @@ from tests.e2e.machines import COMMAND, Machine, create_machines
 from tests.pki.authorities import create_authority
 from tests.polling import block_until
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 YEAR = 365 * 86400
 YEARS = (0.8, 1.6, 5.0, 8.5, 12.0)
 """The first steps end before the certificates do. The last step passes the end of the authority."""

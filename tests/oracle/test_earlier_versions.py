@@ -8,7 +8,7 @@ from tests.oracle.groups import GROUPS
 from tests.oracle.test_versions import find_unlisted_differences
 from tests.oracle.versions import OTHER_VERSIONS
 
-pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
+pytestmark = [pytest.mark.nightly, pytest.mark.slow, pytest.mark.real_loop]
 
 
 @pytest.mark.parametrize("version", OTHER_VERSIONS)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.nightly, pytest.mark.slow]
 WITHOUT_LINUX = [sys.executable, str(Path(__file__).with_name("without_linux.py"))]
 
 

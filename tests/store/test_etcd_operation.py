@@ -31,7 +31,7 @@ from tests.degradations import read_causes
 from tests.polling import wait_until
 from tests.store.etcd import run_etcd, run_etcd_cluster
 
-pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
 
 
 @pytest.fixture(autouse=True)

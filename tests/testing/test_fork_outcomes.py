@@ -58,8 +58,6 @@ async def run_on_copy_and_source(operation: Operation) -> tuple[Object, Object]:
         return forked, await run_and_summarize(source, operation)
 
 
-QUICK = ("drain two nodes", "scale beyond the room", "scale under a quota")
-"""``make test-full ARGS=prove-forks`` tries the others too."""
 ANY_NODE = ("lose a node", "taint a node for all pods", "upgrade one that may not share a node", "scale under a quota")
 """Several nodes are equally good, and the scheduler takes any of them."""
 
@@ -72,10 +70,8 @@ def _without_node_names(summary: Object) -> Object:
     }
 
 
-@pytest.mark.parametrize(
-    "name",
-    [pytest.param(name, marks=pytest.mark.slow if name in QUICK else pytest.mark.prove) for name in OPERATIONS],
-)
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", OPERATIONS)
 def test_the_copy_foretells_what_happens(name: str) -> None:
     forked, happened = asyncio.run(run_on_copy_and_source(OPERATIONS[name]))
     if name in ANY_NODE:

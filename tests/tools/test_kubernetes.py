@@ -55,6 +55,7 @@ def test_each_release_has_its_folder():
     assert {folder.name for folder in GENERATED.glob("1.*")} == {f"1.{minor}" for minor in RELEASES}
 
 
+@pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.parametrize("minor", RELEASES)
 def test_the_generators_reproduce_the_files(minor):

@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from tools.runner.table import STEPS, Part, split_tests
+from tools.runner.table import STEPS, Part, find_nightly_files, split_tests
 
 ROOT = Path(__file__).parents[2]
 COMMANDS = "\n".join(step.command for step in STEPS)
@@ -33,3 +33,8 @@ def test_a_test_belongs_to_the_part_with_the_most_specific_path():
 def test_new_test_files_run_in_ci():
     catch_all_steps = {step.name for step in STEPS if step.suite == "ci" and " tests --ignore" in step.command}
     assert catch_all_steps == {"slow-other", "e2e-other"}
+
+
+def test_only_test_modules_use_the_nightly_mark():
+    """The table would not find a test that imports its mark."""
+    assert {path.name.startswith("test_") for path in find_nightly_files()} == {True}

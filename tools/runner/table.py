@@ -1,16 +1,17 @@
 """All steps. ``.ci/run`` runs the suite ``ci``, and ``make test-full`` runs the suite ``full``.
 
-To move a step to the other suite, change its second column. Steps start in the order of the table.
+The mark ``nightly`` moves a test to the suite ``full``. Steps start in the order of the table.
 """
 
 from __future__ import annotations
 
 from dataclasses import dataclass
-from pathlib import PurePath
+from pathlib import Path, PurePath
 
 from tests.simulations.catalog import SIMULATIONS, Simulation
 from tools.runner.step import Step, Suite
 
+TESTS = Path(__file__).parents[2] / "tests"
 PYTEST = 'python -m pytest -q --junitxml="$JUNIT"'
 EXAMPLES = (
     f"{PYTEST} -m '' -p tests.timeouts -p no:hypothesispytest"
@@ -45,6 +46,17 @@ def split_tests(prefix: str, command: str, *parts: Part, serial: bool = False) -
     return steps
 
 
+def find_nightly_files() -> list[Path]:
+    """Find the files that use the mark ``nightly``, relative to ``tests/``."""
+    return sorted(path.relative_to(TESTS) for path in TESTS.rglob("*.py") if b"mark.nightly" in path.read_bytes())
+
+
+def build_nightly_step(path: Path) -> Step:
+    """Build the step for the nightly tests of one file. The step of ``e2e/test_full_disk.py`` is ``e2e-full-disk``."""
+    name = "-".join([*path.parent.parts, path.stem.removeprefix("test_")]).replace("_", "-")
+    return Step(name, "full", f"{PYTEST} -m nightly tests/{path}", serial=True)
+
+
 def build_python_step(version: str, suite: Suite) -> Step:
     """Build the step that runs the unit tests on another Python, in a virtual environment of its own."""
     python = f"python{version}"
@@ -77,68 +89,23 @@ STEPS = [
     Step("examples", "ci", f"{EXAMPLES} examples"),
     *split_tests(
         "e2e",
-        f"{PYTEST} -m e2e",
+        f"{PYTEST} -m 'e2e and not nightly'",
         Part("kubectl", "ci", "e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py"),
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
         Part("ui", "ci", "e2e/test_ui.py e2e/test_degradations.py"),
         Part("other", "ci", "."),
-        Part("addons", "full", "e2e/test_cluster_dns.py e2e/test_log_collectors.py"),
-        Part("ingress", "full", "e2e/test_traefik.py e2e/test_built_in_classes.py"),
-        Part("hosts", "full", "e2e/hosts/test_other_hosts.py"),
-        Part("host-changes", "full", "e2e/hosts/test_changes.py"),
-        Part("shutdown", "full", "e2e/test_down.py"),
-        Part("interruptions", "full", "e2e/test_interruptions.py e2e/test_restart_webhook.py"),
-        Part("scenarios", "full", "e2e/test_healing.py e2e/test_same_story.py e2e/test_network_policy.py"),
-        Part("batch", "full", "e2e/test_same_batch.py"),
-        Part("overviews", "full", "e2e/test_ui_overviews.py"),
-        Part("recorded-pods", "full", "differential/pods"),
-        Part("install", "full", "docs/test_installation.py"),
-        Part("generators", "full", "tools/test_kubernetes.py"),
-        Part("envtest", "full", "e2e/test_coming_from_envtest.py"),
-        Part("confinement", "full", "e2e/test_confinement.py"),
-        Part("backup", "full", "e2e/test_backup.py e2e/test_backup_s3.py e2e/test_other_machines.py"),
-        Part(
-            "members",
-            "full",
-            "e2e/test_members.py e2e/test_member_changes.py e2e/test_etcd_store.py e2e/test_placement.py",
-        ),
-        Part("incarnations", "full", "e2e/test_incarnations.py"),
-        Part("release-data", "full", "e2e/test_release_data.py"),
-        Part("background-tasks", "full", "cluster/test_background_tasks.py"),
-        Part("clusters", "full", "e2e/test_named_clusters.py kubelet/runtime/test_built_in_images.py"),
-        Part("separate-engine", "full", "e2e/test_separate_engine.py"),
-        Part("throwaway", "full", "e2e/test_throwaway_cluster.py"),
-        Part("bench", "full", "e2e/test_bench.py"),
-        Part("years", "full", "e2e/test_years.py"),
-        Part("etcd", "full", "store/test_etcd_operation.py e2e/test_etcd_rollback.py"),
-        Part("faults", "full", "e2e/test_kill.py e2e/test_docker_faults.py e2e/test_full_disk.py"),
-        Part(
-            "network",
-            "full",
-            "e2e/test_dual_stack.py e2e/test_neighbours.py e2e/test_load.py e2e/test_restart_traffic.py",
-        ),
         serial=True,
     ),
     *split_tests(
         "slow",
-        f"{PYTEST} -m 'slow and not e2e and not prove'",
+        f"{PYTEST} -m 'slow and not e2e and not nightly'",
         Part("node", "ci", "cli daemon embedding kubelet network", serial=True),
         Part("cluster", "ci", "cluster"),
         Part("actors", "ci", "actors"),
         Part("store", "ci", "store powercut"),
         Part("other", "ci", "."),
-        Part("restarts", "full", "actors/restarts/test_processes.py"),
-        Part("chaos", "full", "cluster/test_chaos.py cluster/test_chaos_real.py"),
-        Part("placement", "full", "cluster/test_placement.py", serial=True),
-        Part("portability", "full", "portability"),
-        Part("why", "full", "diagnostics/test_generated.py"),
-        Part("day", "full", "cluster/test_day.py"),
-        Part("replay", "full", "cluster/test_determinism.py cluster/test_replay.py"),
-        Part("versions", "full", "oracle/test_earlier_versions.py"),
-        Part("forks", "full", "testing/test_fork_outcomes.py"),
-        Part("manual-types", "full", "docs/test_types.py"),
-        Part("search", "full", "testing/explore/test_search.py"),
     ),
+    *map(build_nightly_step, find_nightly_files()),
     # Simulations: CI runs fixed seeds, and the full suite derives its seeds from the date.
     *(
         Step(f"simulate-{name}", "ci", f"python -m tests.simulations {name}")
@@ -175,19 +142,7 @@ STEPS = [
     build_launcher_step("airflow"),
     build_launcher_step("dagster"),
     Step("postgres", "full", f"{PYTEST} -m '' tests/actors/durable/test_postgres.py"),
-    *split_tests(
-        "prove",
-        f"CHAOS_TIMES=10 {PYTEST} -m 'prove and not e2e'",
-        Part("machines", "full", "e2e/test_machines.py", serial=True),
-        Part("services", "full", "e2e/test_service_matrix.py", serial=True),
-        Part("members", "full", "e2e/test_high_availability.py", serial=True),
-        Part("traffic", "full", "e2e/test_traffic.py e2e/test_neighbours.py", serial=True),
-        Part("faults", "full", "e2e/test_faults.py e2e/test_docker_faults.py", serial=True),
-        Part("cluster", "full", "cluster", serial=True),
-        Part("forks", "full", "testing/test_fork_outcomes.py"),
-        Part("other", "full", ".", serial=True),
-    ),
-    Step("prove-history", "full", f"PODIUM_MOMENTS=300 PODIUM_SECONDS=600 {PYTEST} --timeout=1800 tests/store/archive"),
+    Step("history", "full", f"PODIUM_MOMENTS=300 PODIUM_SECONDS=600 {PYTEST} --timeout=1800 tests/store/archive"),
     Step("week", "full", f"{EXAMPLES} -x --keep-duplicates $(yes examples/operators/test_tokens.py | head -n 10)"),
     Step("starts", "full", "python -m tests.cli.starts --runs 100", serial=True),
     Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 20"),

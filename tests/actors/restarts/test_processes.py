@@ -21,6 +21,7 @@ pytest.importorskip("asyncpg")
 from actors.durable.postgres import PostgresStore
 
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.real_loop,
     pytest.mark.slow,
     needs_program("initdb", postgres.find_binary),

@@ -41,6 +41,7 @@ def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):
     assert differing.keys() == UNEXPLAINED.intersection(seeds), "\n".join(differing.values())
 
 
+@pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.parametrize("runtime", SAMPLE, indirect=True)
 def test_real_containers_behave_as_with_a_real_kubelet(daemon, tmp_path):

@@ -9,7 +9,7 @@ from tests.e2e.hosts.site import build_pod, build_service, create_site, read_gre
 from tests.e2e.hosts.table import VIA_VPN, Host
 from tests.e2e.releases import extract_release
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 SERVER = Host(options=("--listen", "0.0.0.0:6443"))
 INGRESS = {

@@ -3,7 +3,7 @@ import pytest
 from tests.e2e.hosts.site import check_host
 from tests.e2e.hosts.table import CASES, CI_CASES, HOSTS
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
 
 @pytest.mark.parametrize(("name", "runtime"), [case for case in CASES if case not in CI_CASES])

@@ -28,6 +28,7 @@ def containerd(request, tmp_path_factory):
             yield containerd
 
 
+@pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.real_loop
 async def test_the_images_are_built_and_run(tmp_path, containerd):

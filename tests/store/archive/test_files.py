@@ -14,7 +14,7 @@ from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.protocol import CommittedChange, Range, Value
 
 SECONDS = int(os.environ.get("PODIUM_SECONDS", "50"))
-"""``make test-full ARGS=prove-history`` tests an hour, in the same room."""
+"""``make test-full ARGS=history`` tests an hour, in the same room."""
 STATUS_BYTES = max(150, 75_000 // SECONDS)
 """Enough to fill the room several times in an hour, and once in the short test."""
 RATE = 200

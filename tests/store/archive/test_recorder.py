@@ -33,7 +33,7 @@ from tests.polling import wait_until
 pytestmark = pytest.mark.real_loop
 
 COMPARED_REVISIONS = int(os.environ.get("PODIUM_MOMENTS", "60"))
-"""Revisions that the property test compares. ``make test-full ARGS=prove-history`` compares 300."""
+"""Revisions that the property test compares. ``make test-full ARGS=history`` compares 300."""
 SEED = int(os.environ.get("PODIUM_SEED", "1"))
 FAR_FUTURE = 1 << 50
 

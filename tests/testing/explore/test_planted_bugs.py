@@ -97,7 +97,7 @@ def test_the_corrected_operator_passes_the_same_plans(tmp_path):
     assert report.format_text() == f"{len(PLANS)} passed, 0 failed (0 findings), 0 not triggered, 0 inconclusive"
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 def test_a_job_with_a_ttl_of_zero_causes_no_finding(tmp_path):
     report = search(tmp_path, "job", steps=["create.yaml", "true"], only=["crash-*", "lost-*", "rejected-*"])
     assert report.format_text() == "6 passed, 0 failed (0 findings), 0 not triggered, 0 inconclusive"
@@ -116,7 +116,7 @@ def test_a_single_sample_shows_a_loop_and_a_stuck_finalizer(tmp_path, bug, headl
     assert [finding[0].headline for finding in report.findings] == [headline]
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 def test_restoring_objects_until_the_deletion_of_their_owner_arrives_is_no_hot_loop(tmp_path):
     report = search(tmp_path, "cached", steps=["create.yaml"], only=["slow-*"])
     assert report.format_text() == "6 passed, 0 failed (0 findings), 0 not triggered, 0 inconclusive"

@@ -61,6 +61,7 @@ def list_summaries(report):
     return [finding["summary"] for finding in report["findings"]]
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_the_four_planted_bugs_are_found_and_reported(tmp_path):
     report, text = search(
@@ -73,6 +74,7 @@ def test_the_four_planted_bugs_are_found_and_reported(tmp_path):
     assert "create configmap/docs-page-*\n← then the crash" in (tmp_path / "report.html").read_text()
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_the_corrected_operator_passes_in_a_pytest_test(explore, capsys):
     setup, steps = [EXAMPLE / "definition.yaml"], [EXAMPLE / step for step in STEPS]
@@ -80,6 +82,7 @@ def test_the_corrected_operator_passes_in_a_pytest_test(explore, capsys):
     assert "4 passed, 0 failed" in capsys.readouterr().out
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_a_missing_rbac_rule_is_found(tmp_path):
     options = ("--setup=rbac.yaml", "--service-account=wiki-operator")
@@ -89,6 +92,7 @@ def test_a_missing_rbac_rule_is_found(tmp_path):
     ]
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_an_upgrade_that_replaces_pods_is_found(tmp_path):
     old = f"--upgrade-from=WIKI_IMAGE=old {' '.join(KOPF)} corrected.py"
@@ -97,6 +101,7 @@ def test_an_upgrade_that_replaces_pods_is_found(tmp_path):
     assert summary.endswith("spec.template.spec.containers.wiki.image of deployment/docs changes from old:1 to wiki:1")
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_the_action_fails_with_the_output_of_an_operator_that_does_not_start(tmp_path):
     steps = yaml.safe_load((ROOT / "action.yml").read_text())["runs"]["steps"]
@@ -109,6 +114,7 @@ def test_the_action_fails_with_the_output_of_an_operator_that_does_not_start(tmp
     assert ElementTree.parse(tmp_path / "podium-explore/junit.xml").getroot().get("errors") == "1"
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGKILL, -signal.SIGKILL)])
 def test_no_process_outlives_a_search_that_is_ended(tmp_path, number, code):
@@ -123,20 +129,20 @@ def test_no_process_outlives_a_search_that_is_ended(tmp_path, number, code):
     assert (process.returncode, Path("/proc", orphan).exists(), Path(kubeconfig).exists()) == (code, False, False)
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 def test_a_hot_loop_is_found_without_a_fault(tmp_path):
     report, _ = search(tmp_path, 1, "--step=true", "--", sys.executable, "-c", HOT_LOOP)
     [summary] = list_summaries(report)
     assert summary.endswith("the operator does not stop writing: patch configmap/counter (data.count)")
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 def test_a_whole_search_finds_the_planted_bugs(tmp_path):
     report, _ = search(tmp_path, 1, *ALL_STEPS, "--", *KOPF, "buggy.py")
     assert set(list_summaries(report)) >= set(PLANTED_BUGS.values())
 
 
-@pytest.mark.prove
+@pytest.mark.nightly
 @pytest.mark.parametrize("steps", [ALL_STEPS, ALL_STEPS[:1]])
 def test_a_whole_search_of_the_corrected_operator_finds_nothing(tmp_path, steps):
     report, _ = search(tmp_path, 0, *steps, "--", *KOPF, "corrected.py")
