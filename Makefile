@@ -3,10 +3,13 @@ PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
 RUNTIME := $(VENV)/.installed
+TEST := $(VENV)/.installed-test
 DEV := $(VENV)/.installed-dev
+# tools/runner sets JUNIT.
+PYTEST = $(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml="$(JUNIT)")
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -16,8 +19,8 @@ up: install ## start a cluster in the background and run examples/web.yaml on it
 down: ## stop the cluster
 	@if [ -x $(BIN)/podium ]; then $(BIN)/podium down; else echo "Podium is not installed here, so it is not running"; fi
 
-test: $(DEV) ## run the unit tests on up to eight cores; ARGS are passed to pytest, which then uses one core
-	@$(BIN)/python -m pytest -q $(or $(ARGS),--numprocesses auto --maxprocesses 8 --dist worksteal)
+test: $(TEST) ## run the quick unit tests on up to eight cores; ARGS are passed to pytest, which then uses one core
+	@$(PYTEST) -p tests.quick $(or $(ARGS),--numprocesses auto --maxprocesses 8 --dist worksteal)
 
 check: $(DEV) ## check format, lint, types and import rules
 	@$(BIN)/ruff format --check .
@@ -31,26 +34,29 @@ format: $(DEV) ## format the code
 
 ##@ More tests (.ci/run runs what CI runs)
 
+test-medium: $(DEV) ## run the other unit tests
+	@$(PYTEST) -m "medium and not slow and not e2e and not nightly" $(ARGS)
+
 test-slow: $(DEV) ## run the tests marked slow
-	@$(BIN)/python -m pytest -q -m "slow and not e2e and not nightly" $(ARGS)
+	@$(PYTEST) -m "slow and not e2e and not nightly" $(ARGS)
 
 test-e2e: $(DEV) ## run the tests with kubectl, helm and Docker, where installed
-	@$(BIN)/python -m pytest -q -m "e2e and not nightly" $(ARGS)
+	@$(PYTEST) -m "e2e and not nightly" $(ARGS)
 
 test-examples: $(DEV) ## run the tests of the examples: embedding, and operators with kopf, kr8s, lightkube and kubernetes
-	@$(BIN)/python -m pytest -q -m "" -p tests.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
+	@$(PYTEST) -m "" -p tests.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
 
 test-engines: $(DEV) ## run the pod tests on the Docker, containerd and Podman of Debian unstable; needs root and mmdebstrap
 	@$(BIN)/python -m tests.engines $(ARGS)
 
 test-vm: $(DEV) ## test systemd, cgroup v2 and a reboot in a virtual machine; needs root and mmdebstrap
-	@$(BIN)/python -m pytest -q -m vm tests/engines/test_vm.py $(ARGS)
+	@$(PYTEST) -m vm tests/engines/test_vm.py $(ARGS)
 
 test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS=--list or names of steps
 	@$(BIN)/python -m tools.runner full $(ARGS)
 
 coverage: $(DEV) ## measure the coverage of the unit tests, with an HTML report in .cache/coverage
-	@$(BIN)/python -m pytest -q --cov --cov-report=term:skip-covered --cov-report=html $(ARGS)
+	@$(PYTEST) --cov --cov-report=term:skip-covered --cov-report=html $(ARGS)
 
 ##@ Simulations and benchmarks
 
@@ -82,7 +88,7 @@ conformance-gateway: $(DEV) ## build the conformance suite of Gateway API with G
 	@$(BIN)/python -m tests.conformance.gateway $(ARGS)
 
 test-operators: $(DEV) ## run operators and a CSI driver on Docker, built with Go into .cache: ARGS="-k csi"
-	@$(BIN)/python -m pytest -q -m operators tests/operators $(ARGS)
+	@$(PYTEST) -m operators tests/operators $(ARGS)
 
 test-charts: $(DEV) ## run the workloads of Helm charts with a stand-in for their programs: ARGS="DIR/postgresql DIR/redis"
 	@$(BIN)/python -m tests.charts $(ARGS)
@@ -155,6 +161,7 @@ lock: $(DEV) ## update the locked dependencies
 	@$(BIN)/python -m pip install --quiet uv
 	@$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-header pyproject.toml -o requirements.lock
 	@$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-header --group dev -c requirements.lock pyproject.toml -o requirements-dev.lock
+	@$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-header --no-annotate --group test -c requirements-dev.lock -o requirements-test.lock
 
 wheels: install ## build wheels of podium and podium-actors into dist/
 	@$(BIN)/python -m pip wheel --quiet --no-deps --wheel-dir dist . ./actors
@@ -182,18 +189,29 @@ prove-powercut: simulate-powercut simulate-kills simulate-corruption
 prove-members: simulate-members
 prove-scheduler: simulate-scheduler simulate-preemption
 prove-chaos prove-placement: prove-%: $(DEV)
-	@$(BIN)/python -m pytest -q -s -m nightly tests/cluster/test_$(*:chaos=chaos_real).py
+	@$(PYTEST) -s -m nightly tests/cluster/test_$(*:chaos=chaos_real).py
 
 $(VENV)/bin/python:
 	@$(PYTHON) -c 'import sys; sys.exit("Podium needs Python 3.11 or newer, found %s: try make PYTHON=python3.11" % sys.version.split()[0]) if sys.version_info < (3, 11) else None'
 	@$(PYTHON) -m venv $(VENV) || { echo "no venv module: on Debian and Ubuntu, apt-get install python3-venv"; exit 1; }
 
+# $(call install-packages,ARGUMENTS,UV_OPTIONS,PIP_OPTIONS) uses uv where it is present; `make UV=` uses pip.
+# uv does not read pip's configuration, so pip takes over if uv fails.
+UV ?= $(shell command -v uv)
+install-packages = $(if $(UV),"$(UV)" pip install --quiet --python $(BIN)/python $(2) $(1) ||) \
+	$(BIN)/python -m pip install --quiet --disable-pip-version-check $(3) $(1)
+
+# Only a new environment is compiled, because uv would compile every installed package.
 $(RUNTIME): requirements.lock pyproject.toml | $(VENV)/bin/python
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check -r requirements.lock
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --editable .
+	@$(call install-packages,-r requirements.lock,$(if $(wildcard $@),,--compile-bytecode))
+	@$(call install-packages,--no-deps --editable .)
 	@$(BIN)/python -m compileall -q actors orchestrator
 	@touch $@
 
-$(DEV): requirements-dev.lock $(RUNTIME)
-	@$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-compile -r requirements-dev.lock
+$(TEST): requirements-test.lock $(RUNTIME)
+	@$(call install-packages,-r $<,,--no-compile)
 	@touch $@
+
+$(DEV): requirements-dev.lock $(RUNTIME)
+	@$(call install-packages,-r $<,,--no-compile)
+	@touch $@ $(TEST)

@@ -52,3 +52,12 @@ def test_every_third_party_import_is_declared(pyproject, packages):
         if module not in exempt and declared.isdisjoint(map(normalize_name, providers.get(module, [module])))
     }
     assert undeclared == {}
+
+
+def test_make_test_installs_the_versions_of_the_development_environment():
+    test, dev = (
+        set(re.findall(r"^\S+==\S+", (ROOT / f"requirements-{group}.lock").read_text(), re.MULTILINE))
+        for group in ("test", "dev")
+    )
+    assert test
+    assert test <= dev, "run `make lock`"

@@ -200,6 +200,7 @@ def gape() -> None:
     time.sleep(0.12)
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_handler_that_holds_the_loop_is_reported_with_its_stack() -> None:
     """SEMANTICS 18.4"""
@@ -215,6 +216,7 @@ async def test_a_handler_that_holds_the_loop_is_reported_with_its_stack() -> Non
             assert await provoke_hold("rude: busy", probe, lambda: rude.tell(Busy())), "an owned task is named too"
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_place_is_reported_once_in_a_while_and_counted_always() -> None:
     """SEMANTICS 18.5"""

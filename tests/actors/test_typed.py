@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from mypy import api
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 HERE = Path(__file__).parent / "typed"
 ERROR = re.compile(r"^.*?:(\d+): error: .*\[([a-z-]+)\]$", re.MULTILINE)
@@ -27,13 +29,11 @@ def read_expected_errors(path: Path) -> Counter[tuple[int, str]]:
     return Counter((number, code) for number, line in lines for code in line.partition("# refused: ")[2].split())
 
 
-@pytest.mark.slow
 def test_right_code_is_accepted(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     assert collect_mypy_errors(HERE / "accepted.py") == Counter()
 
 
-@pytest.mark.slow
 def test_wrong_lines_are_refused_and_no_others(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(ROOT)
     expected = read_expected_errors(HERE / "refused.py")

@@ -81,6 +81,7 @@ def test_a_merge_writes_through_a_symbolic_link(tmp_path, monkeypatch):
     assert target.stat().st_mode & 0o777 == 0o600
 
 
+@pytest.mark.medium
 def test_each_cluster_gets_its_own_context_and_a_reset_removes_only_that(tmp_path, user_file):
     directories = (tmp_path / "a", tmp_path / "b", get_data_dir("dev"), get_data_dir("default"))
     for port, data_dir in enumerate(directories, 1):
@@ -156,6 +157,7 @@ def test_of_several_files_the_one_with_the_entries_is_updated(tmp_path, user_fil
     assert read_servers(tmp_path / "first") == {"podium-b": "7002"}
 
 
+@pytest.mark.medium
 def test_simultaneous_merges_lose_no_entry_and_outlast_a_stale_lock(user_file, monkeypatch):
     monkeypatch.setattr(kubeconfig_editing, "LOCK_SECONDS", 0.0)
     user_file.with_name("config.lock").touch()

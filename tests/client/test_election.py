@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from actors import Actor, System, child
 from orchestrator import Cluster
 from orchestrator.client.client import Client
@@ -44,6 +46,7 @@ async def start_candidate(cluster: Cluster, name: str) -> SilenceableTransport:
     return transport
 
 
+@pytest.mark.medium
 async def test_one_of_two_candidates_leads_and_the_other_replaces_it() -> None:
     async with Cluster(clock="virtual") as cluster:
         await start_candidate(cluster, "one")

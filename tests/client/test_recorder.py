@@ -68,6 +68,7 @@ async def announce_role(cluster, name, value):
     return [event for event in await cluster.list("events") if event.reason == "Seen"]
 
 
+@pytest.mark.medium
 def test_an_object_whose_name_does_not_fit_gets_an_event_named_by_a_uuid():
     async def main():
         async with Cluster(nodes=0, clock="virtual") as cluster:
@@ -119,6 +120,7 @@ def build_workload(kind, api_version="apps/v1", **pod_spec):
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": kind.lower()}, "spec": spec}
 
 
+@pytest.mark.medium
 def test_an_event_names_its_controller_or_the_node_of_its_kubelet():
     workloads = [build_workload(kind) for kind in ("Deployment", "DaemonSet", "StatefulSet")]
     events = run(list_events_after([*workloads, build_workload("Job", "batch/v1", restartPolicy="Never")], 10), seed=1)
@@ -139,6 +141,7 @@ def test_every_named_event_source_belongs_to_a_controller():
     assert EVENT_SOURCES.keys() <= {entry.name for entry in CONTROLLERS}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("container", "expected_events"),
     [

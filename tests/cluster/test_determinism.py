@@ -44,6 +44,7 @@ async def test_a_stopped_cluster_leaves_no_task() -> None:
     assert asyncio.all_tasks() == before
 
 
+@pytest.mark.medium
 async def test_a_recording_has_the_frames_in_order_with_their_virtual_time() -> None:
     recording = Recording()
     async with Cluster(nodes=1, seed=1, tap=recording.note) as cluster:

@@ -50,6 +50,7 @@ def writes(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     return counts
 
 
+@pytest.mark.medium
 async def test_a_cluster_at_rest_writes_nothing(writes: Counter[str]) -> None:
     async with Cluster(nodes=3, seed=1) as cluster:
         for name in FILES:

@@ -349,6 +349,7 @@ async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
         assert await get_replicas(client) == 1
 
 
+@pytest.mark.medium
 async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50
@@ -375,6 +376,7 @@ async def test_an_autoscaler_at_rest_counts_a_new_pod_and_a_scale_by_hand() -> N
         assert await get_replicas(client) == 10
 
 
+@pytest.mark.medium
 async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> None:
     reconciled_keys: list[str] = []
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS
@@ -24,6 +26,7 @@ async def get_active_reason(cluster: Cluster, name: str) -> str:
     return next(condition["reason"] for condition in status["conditions"] if condition["type"] == "ScalingActive")
 
 
+@pytest.mark.medium
 async def test_autoscalers_that_share_pods_stop_until_one_is_deleted(cluster: Cluster) -> None:
     pod = {"containers": [build_container(cpu="100m")]}
     await cluster.apply([build_workload("Deployment", pod=pod), build_autoscaler()])
@@ -37,6 +40,7 @@ async def test_autoscalers_that_share_pods_stop_until_one_is_deleted(cluster: Cl
     await cluster.wait("hpa/web", "ScalingActive")
 
 
+@pytest.mark.medium
 async def test_the_requests_of_sidecars_count_towards_utilization(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(cpu_millis=60), image="app:*"))
     sidecar = build_container("proxy", cpu="100m") | {"restartPolicy": "Always"}

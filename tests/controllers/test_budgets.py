@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODDISRUPTIONBUDGETS, PODS, REPLICASETS, RESOURCEQUOTAS
@@ -45,6 +47,7 @@ async def test_a_budget_allows_evictions_down_to_min_available() -> None:
         assert status["conditions"][0]["reason"] == "SufficientPods"
 
 
+@pytest.mark.medium
 async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)

@@ -138,6 +138,7 @@ async def test_a_suspended_cron_job_starts_nothing() -> None:
         assert await harness.objects(JOBS) == []
 
 
+@pytest.mark.medium
 async def test_times_before_the_starting_deadline_are_skipped() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -179,6 +180,7 @@ async def test_the_progress_of_a_job_is_no_work_for_its_cronjob() -> None:
         assert "active" not in await get_cronjob_status(harness)
 
 
+@pytest.mark.medium
 async def test_a_controller_killed_at_the_scheduled_time_starts_the_job_once() -> None:
     async with ControllerHarness.start() as harness:
         ref = await harness.start_controller(CronJobController)
@@ -206,6 +208,7 @@ def job(name: str, uid: str = "", annotations: dict[str, str] | None = None) -> 
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": JOB_SPEC}
 
 
+@pytest.mark.medium
 async def test_earlier_times_of_a_new_schedule_are_not_missed() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -243,6 +246,7 @@ async def test_a_missed_deadline_causes_one_event() -> None:
         assert await count_events(harness, "MissSchedule") == 1
 
 
+@pytest.mark.medium
 async def test_an_every_schedule_keeps_its_interval_when_jobs_end() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.controllers.workloads.deployment import DeploymentController, build_change_patch
@@ -51,6 +53,7 @@ async def test_a_deployment_creates_one_replicaset_and_becomes_available() -> No
         assert rs["metadata"]["labels"]["pod-template-hash"] == rs["metadata"]["name"].removeprefix("web-")
 
 
+@pytest.mark.medium
 async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
     async with ControllerHarness.start() as harness:
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
@@ -141,6 +144,7 @@ async def test_a_rollback_uses_the_old_replicaset_with_a_new_revision() -> None:
         assert by_revision["3"]["spec"]["replicas"] == 2
 
 
+@pytest.mark.medium
 async def test_a_paused_deployment_scales_but_does_not_roll() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, SERVICES
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
@@ -37,6 +39,7 @@ async def list_slice_addresses(harness: ControlPlaneHarness) -> list[list[str]]:
     )
 
 
+@pytest.mark.medium
 async def test_endpoints_by_hand_appear_in_a_slice() -> None:
     async with start_control_plane(MIRROR) as harness:
         await harness.client.create(SERVICES, service())

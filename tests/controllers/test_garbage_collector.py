@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, PODS, REPLICASETS, SECRETS, Kind
 from orchestrator.controllers.api.garbage_collector import GarbageCollector
@@ -62,6 +64,7 @@ async def test_foreground_deletion_waits_for_blocking_dependents() -> None:
         assert child["metadata"]["uid"] != owner["metadata"]["uid"]
 
 
+@pytest.mark.medium
 async def test_orphaned_dependents_stay_without_the_owner_reference() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -162,6 +165,7 @@ async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_
         ]
 
 
+@pytest.mark.medium
 async def test_a_cycle_of_blocking_owners_is_deleted() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)

@@ -78,6 +78,7 @@ def test_indexes_are_formatted_and_parsed(text: str) -> None:
     assert job_indexes.format_indexes(job_indexes.parse_indexes(text)) == text
 
 
+@pytest.mark.medium
 async def test_a_job_runs_as_many_pods_as_its_parallelism_until_all_succeeded() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -352,6 +353,7 @@ async def test_pods_of_a_deleted_job_lose_their_finalizer() -> None:
         assert not any(pod["metadata"].get("finalizers") for pod in await harness.objects(PODS))
 
 
+@pytest.mark.medium
 async def test_each_ended_pod_is_counted_once_although_the_controller_is_killed() -> None:
     async with ControllerHarness.start() as harness:
         ref = await harness.start_controller(JobController)

@@ -41,6 +41,7 @@ async def test_a_recount_keeps_what_admission_charged(cluster: Cluster) -> None:
     assert await get_settled_usage(cluster) == used | {"services.nodeports": "0", "count/proxies.example.com": "0"}
 
 
+@pytest.mark.medium
 async def test_every_container_must_specify_a_limited_resource(cluster: Cluster) -> None:
     await cluster.apply(build_object("v1", "ResourceQuota", hard={"cpu": "1"}))
     with pytest.raises(StatusError, match=r"must specify cpu for: setup$"):
@@ -97,6 +98,7 @@ async def test_a_relative_budget_fails_for_an_owner_without_a_scale(cluster: Clu
     assert condition.message == "jobs.batch does not implement the scale subresource"
 
 
+@pytest.mark.medium
 async def test_a_namespace_waits_for_an_unavailable_aggregated_api(cluster: Cluster) -> None:
     spec = {"group": "example.com", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 1}
     service = {"namespace": "default", "name": "absent"}

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import EVENTS, PODS, REPLICASETS
 from orchestrator.client.mailbox import MailboxTransport
@@ -23,6 +25,7 @@ async def test_a_replicaset_creates_missing_pods() -> None:
         assert all(pod["metadata"]["name"].startswith("web-") for pod in pods)
 
 
+@pytest.mark.medium
 async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
@@ -105,6 +108,7 @@ async def test_created_pods_have_events() -> None:
         assert events[0]["involvedObject"]["kind"] == "ReplicaSet"
 
 
+@pytest.mark.medium
 async def test_a_killed_controller_creates_no_surplus_pods() -> None:
     async with ControllerHarness.start() as harness:
         ref = await harness.start_controller(ReplicaSetController)

@@ -29,6 +29,7 @@ def collect_addresses(slices: list[Object]) -> set[str]:
     }
 
 
+@pytest.mark.medium
 async def test_a_slice_has_at_most_a_hundred_endpoints() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)
@@ -84,6 +85,7 @@ async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> Non
         assert ready == {"web-0": False, "web-1": True}
 
 
+@pytest.mark.medium
 async def test_a_burst_of_pods_causes_few_slice_writes() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)

@@ -65,6 +65,7 @@ async def test_a_cancellation_reaches_the_measured_work():
     assert steps == ["cleaned up"]
 
 
+@pytest.mark.medium
 def test_each_worker_yields_between_two_objects():
     planned = []
 

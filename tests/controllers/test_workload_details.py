@@ -37,6 +37,7 @@ def test_restarts_of_sidecars_rank_victims_but_those_of_init_containers_do_not()
     assert sort_by_progress(pods)[0].name == "b"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("allowed", "sent"), [(0, 8), (20, 72), (100, 100)])
 async def test_no_batch_of_pods_follows_a_refusal(cluster: Cluster, allowed: int, sent: int) -> None:
     await cluster.apply(build_object("v1", "ResourceQuota", hard={"pods": str(allowed)}))
@@ -89,6 +90,7 @@ async def test_a_statefulset_releases_a_pod_with_a_foreign_name(cluster: Cluster
     await cluster.wait("pod/other", lambda pod: "ownerReferences" not in pod["metadata"])
 
 
+@pytest.mark.medium
 async def test_a_statefulset_reports_a_claim_with_another_controller(cluster: Cluster) -> None:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
     await cluster.apply(build_job("other", suspend=True))
@@ -102,6 +104,7 @@ async def test_a_statefulset_reports_a_claim_with_another_controller(cluster: Cl
     assert await list_events(cluster, "ConflictingController")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("is_name_taken", "owners"), [(False, ["web"]), (True, [])])
 async def test_a_statefulset_owns_the_claim_of_a_refused_pod(cluster: Cluster, is_name_taken: bool, owners) -> None:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
@@ -118,6 +121,7 @@ async def test_a_statefulset_owns_the_claim_of_a_refused_pod(cluster: Cluster, i
     assert [reference["name"] for reference in claim["metadata"].get("ownerReferences", [])] == owners
 
 
+@pytest.mark.medium
 async def test_a_pod_of_two_budgets_gets_a_warning(cluster: Cluster) -> None:
     for name in ("first", "second"):
         await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", name, selector={}, minAvailable=1))
@@ -126,6 +130,7 @@ async def test_a_pod_of_two_budgets_gets_a_warning(cluster: Cluster) -> None:
     assert [event["involvedObject"]["name"] for event in events] == ["web"]
 
 
+@pytest.mark.medium
 async def test_any_change_of_a_pod_refreshes_the_workload_size_in_a_budget(cluster: Cluster) -> None:
     await cluster.apply(build_object("v1", "ResourceQuota", hard={"pods": "1"}))
     await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", selector={}, maxUnavailable=1))

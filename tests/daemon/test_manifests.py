@@ -77,6 +77,7 @@ async def test_a_pod_waits_for_the_service_account_of_its_new_namespace(cluster,
     assert await cluster.find("pod/web", namespace="shop")
 
 
+@pytest.mark.medium
 async def test_a_changed_file_is_applied_and_a_deleted_file_leaves_its_objects(cluster, tmp_path):
     file, events = tmp_path / "a.yaml", Events()
     file.write_text(CONFIG_MAP % ("default", "{a: one, b: two}"))

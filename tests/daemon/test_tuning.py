@@ -3,6 +3,10 @@ from __future__ import annotations
 import subprocess
 import sys
 
+import pytest
+
+pytestmark = pytest.mark.medium
+
 PROGRAM = """
 import resource
 from orchestrator.daemon.process import tune_process

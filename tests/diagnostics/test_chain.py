@@ -48,6 +48,7 @@ async def get_only_pod_name(cluster: Cluster) -> str:
     return only.metadata.name
 
 
+@pytest.mark.medium
 @pytest.mark.cluster(nodes=1)
 async def test_a_crash_is_traced_to_the_change_of_the_image(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(run_seconds=0.5, exit_code=3), image="bad:*"))
@@ -68,6 +69,7 @@ async def test_a_crash_is_traced_to_the_change_of_the_image(cluster: Cluster) ->
     assert explanation.endswith("Why node-1: the only node")
 
 
+@pytest.mark.medium
 @pytest.mark.cluster(nodes=1)
 async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Cluster) -> None:
     await cluster.apply(workload())

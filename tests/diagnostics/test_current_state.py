@@ -16,6 +16,7 @@ from tests.diagnostics.test_chain import JANE, READS_PODS
 pytestmark = pytest.mark.cluster(nodes=1)
 
 
+@pytest.mark.medium
 async def test_a_refusal_is_not_reported_after_its_quota_is_gone(cluster: Cluster) -> None:
     await cluster.apply(QUOTA + "---" + workload(more="replicas: 2"))
     await cluster.advance(seconds=30)
@@ -42,6 +43,7 @@ async def test_a_user_who_may_not_create_pods_gets_the_dated_report_of_the_contr
     assert "no PriorityClass with name absent" in response["sentence"]
 
 
+@pytest.mark.medium
 async def test_a_workload_that_is_ready_between_crashes_is_reported_until_it_recovers(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(run_seconds=20, exit_code=3), image="app:*"))
     await cluster.apply(workload("StatefulSet"))

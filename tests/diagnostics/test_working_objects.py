@@ -79,6 +79,7 @@ async def test_a_canary_is_a_fact_and_no_problem(cluster):
     assert "it leads to deployment/web (2 pods), pod/canary;" in await cluster.why("service/web", chain=True)
 
 
+@pytest.mark.medium
 async def test_the_facts_of_each_kind_say_what_the_object_does(cluster):
     cluster.behave(Rule(Behaviour(run_seconds=inf), image="app:1"))
     container = "envFrom: [{configMapRef: {name: settings}}], resources: {requests: {cpu: 100m}}"
@@ -136,6 +137,7 @@ async def test_a_network_policy_on_simulated_nodes_needs_another_runtime(cluster
     assert "Next: The simulated runtime has no network" in await cluster.why("networkpolicy/web")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("used_mib", [90, 190], ids=["holds the replicas", "reaches the maximum"])
 async def test_an_autoscaler_names_the_metric_that_decides(cluster, used_mib):
     cluster.behave(Rule(Behaviour(cpu_millis=2, memory_bytes=used_mib * 2**20), image="*"))

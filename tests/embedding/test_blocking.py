@@ -18,6 +18,8 @@ from orchestrator.client.kinds import NODES
 from orchestrator.embedding.faults import Compact
 from tests.embedding.manifests import POD, WEB
 
+pytestmark = pytest.mark.medium
+
 UNVERIFIED = ssl._create_unverified_context()
 
 

@@ -33,6 +33,7 @@ async def cluster() -> AsyncIterator[Cluster]:
         yield started
 
 
+@pytest.mark.medium
 async def test_a_manifest_without_metadata_is_refused(cluster: Cluster) -> None:
     with pytest.raises(ManifestError, match="expected metadata with a name in the ConfigMap"):
         await cluster.apply("{apiVersion: v1, kind: ConfigMap}")
@@ -114,6 +115,7 @@ async def test_custom_kinds_are_found_by_their_names(cluster: Cluster) -> None:
         await cluster.kind("spaceship")
 
 
+@pytest.mark.medium
 async def test_errors_say_what_was_expected_and_found(cluster: Cluster) -> None:
     with pytest.raises(NoSuchNode, match="nodes node-1, node-2, node-3, found 'node-9'"):
         await cluster.kill("node-9")
@@ -136,6 +138,7 @@ async def test_seeds_and_virtual_time_have_requirements() -> None:
             await cluster.advance(hours=1)
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_the_next_start_finds_the_state_in_the_data_directory(tmp_path: Path) -> None:
     async with Cluster(data_dir=tmp_path) as cluster:
@@ -144,6 +147,7 @@ async def test_the_next_start_finds_the_state_in_the_data_directory(tmp_path: Pa
         assert (await cluster.get("configmap/kept")).metadata.name == "kept"
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_clusters_in_one_process_are_independent() -> None:
     async with Cluster(clock="virtual") as first, Cluster(clock="virtual") as second:
@@ -243,6 +247,7 @@ def count_open_descriptors() -> int:
     return len(os.listdir("/proc/self/fd"))
 
 
+@pytest.mark.medium
 async def test_a_failed_wait_raises_after_its_timeout(cluster: Cluster) -> None:
     began = cluster.system.clock.monotonic()
     with pytest.raises(Unmet) as unmet:
@@ -251,6 +256,7 @@ async def test_a_failed_wait_raises_after_its_timeout(cluster: Cluster) -> None:
     assert cluster.system.clock.monotonic() - began == pytest.approx(30.0, abs=0.1)
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_virtual_time_begins_now() -> None:
     async with Cluster(nodes=0, clock="virtual") as cluster:
@@ -267,6 +273,7 @@ async def test_virtual_time_can_begin_at_another_timestamp() -> None:
         Cluster(nodes=0, clock="virtual", begin="tomorrow")
 
 
+@pytest.mark.medium
 async def test_the_scheduler_can_be_configured() -> None:
     profile = {"schedulerName": "other"}
     document = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}

@@ -25,6 +25,7 @@ async def test_a_kind_can_be_listed_right_after_its_definition_is_applied() -> N
         assert await cluster.list("widgets") == []
 
 
+@pytest.mark.medium
 async def test_a_definition_that_is_not_accepted_is_named_as_the_cause() -> None:
     async with Cluster(nodes=0) as cluster:
         await cluster.apply(WIDGETS)

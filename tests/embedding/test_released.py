@@ -58,6 +58,7 @@ def test_reading_the_members_of_the_class_does_not_warn() -> None:
     assert isinstance(members["store"], DeprecatedAttribute)
 
 
+@pytest.mark.medium
 async def test_the_runtime_calls_the_overrides_of_a_subclass() -> None:
     calls = []
 

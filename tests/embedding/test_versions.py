@@ -52,6 +52,7 @@ spec: {minReplicas: 3, maxReplicas: 4, scaleTargetRef: {apiVersion: apps/v1, kin
 """
 
 
+@pytest.mark.medium
 async def test_clusters_with_different_versions_and_gates_share_a_process():
     async with (
         Cluster(version="1.34") as earlier,
@@ -63,6 +64,7 @@ async def test_clusters_with_different_versions_and_gates_share_a_process():
     assert ["lifecycle" in spec["containers"][0] for spec in specs] == [False, True, False]
 
 
+@pytest.mark.medium
 async def test_a_resource_of_a_later_version_is_not_served():
     async with Cluster(version="1.36") as cluster:
         for request in (lambda: cluster.apply(TAINT_RULE % ("v1", [])), lambda: cluster.list("devicetaintrules")):

@@ -64,6 +64,7 @@ async def test_a_coroutine_plays_a_container_to_its_end() -> None:
         assert text == b"started with fast as default/one\ndone\n"
 
 
+@pytest.mark.medium
 async def test_a_coroutine_is_cancelled_when_it_ignores_the_stop_signal() -> None:
     ends: list[str] = []
 
@@ -101,6 +102,7 @@ async def test_an_exception_is_a_crash_and_the_container_restarts() -> None:
         assert text == b"RuntimeError: out of luck\n"
 
 
+@pytest.mark.medium
 async def test_readiness_follows_the_coroutine_or_the_flapping_schedule() -> None:
     stages: list[Stage] = []
 

@@ -34,6 +34,7 @@ def test_a_selector_of_many_terms_matches_if_each_term_matches():
         assert parse_label_selector(",".join(terms + padding)).matches(labels) is expected
 
 
+@pytest.mark.medium
 def test_the_steps_of_a_template_are_limited():
     loop = Template("{{ range . }}{{ end }}", {})
     assert loop.render(MAX_STEPS - 1) == loop.render(MAX_STEPS, max_steps=None) == ""
@@ -65,6 +66,7 @@ def test_a_runaway_or_malformed_template_is_an_error(text):
         Template(text, {}).render({})
 
 
+@pytest.mark.medium
 def test_the_values_that_a_jsonpath_visits_are_limited():
     limit = jsonpath.BASE_VISITS + 2 * jsonpath.VISITS_PER_VALUE
     assert len(jsonpath.find(f"[{','.join('0' * limit)}]", [1])) == limit

@@ -39,6 +39,7 @@ def make_authority_without_key_usage() -> CertKeyPair:
     return CertKeyPair(certificate.public_bytes(serialization.Encoding.PEM), key_pem(key))
 
 
+@pytest.mark.medium
 def test_only_one_function_creates_the_contexts_of_clients():
     sources = (path for package in ("actors", "orchestrator", "podium") for path in (ROOT / package).rglob("*.py"))
     found = {path.relative_to(ROOT).as_posix() for path in sources if OWN_CONTEXT.search(path.read_text("utf-8"))}

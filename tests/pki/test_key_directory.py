@@ -136,6 +136,7 @@ def test_the_issuer_of_an_intermediate_authority_cannot_authenticate_clients(tmp
         connect(pki.tls, pki.ca_certificate, client=outsider)
 
 
+@pytest.mark.medium
 def test_servers_trust_both_authorities_until_the_rotation_finishes(tmp_path: Path) -> None:
     config, directory = configure(tmp_path), KeyDirectory(tmp_path / "pki")
     pki = load_or_create_pki(config, URL, NOW)

@@ -125,6 +125,7 @@ async def test_a_transaction_of_the_gateway_sees_what_another_member_answered() 
         assert (await deleting)["deleted"] == "1"
 
 
+@pytest.mark.medium
 async def test_a_leader_that_is_cut_off_neither_writes_nor_reads() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -232,6 +233,7 @@ async def test_a_lease_is_kept_alive_through_any_member_and_outlives_its_leader(
         assert await list_keys(RunningStore(system, members.ref(follower), members.restart)) == []
 
 
+@pytest.mark.medium
 async def test_a_member_far_behind_gets_a_snapshot_and_its_watchers_miss_nothing() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -284,6 +286,7 @@ async def test_a_member_is_added_promoted_and_counts() -> None:
             await members.ref(leader).ask(Batch([put("a/3")]), timeout=60.0)
 
 
+@pytest.mark.medium
 async def test_a_learner_that_has_nothing_is_not_promoted() -> None:
     async with System() as system:
         members = StoreGroup(system)

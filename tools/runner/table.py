@@ -61,7 +61,8 @@ def build_python_step(version: str, suite: Suite) -> Step:
     """Build the step that runs the unit tests on another Python, in a virtual environment of its own."""
     python = f"python{version}"
     require_python = f"{python} --version || {{ echo 'no {python} on the PATH'; exit 77; }}"
-    run_tests = f'make test PYTHON={python} VENV=.venv-pythons/{version} ARGS=--junitxml="$JUNIT"'
+    make = f"make PYTHON={python} VENV=.venv-pythons/{version}"
+    run_tests = f"{make} test && {make} test-medium JUNIT="
     return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
 
 
@@ -84,7 +85,8 @@ STEPS = [
     Step("check", "ci", "make check", is_gate=True),
     Step("counts", "ci", "python -m bench.counts", is_gate=True),
     Step("docs", "ci", "python -m tools.docs build", is_gate=True),
-    Step("unit", "ci", PYTEST),
+    Step("unit", "ci", "make test"),
+    Step("unit-medium", "ci", "make test-medium"),
     Step("newest-dependencies", "ci", "python3.14 tools/test_dependency_versions.py newest"),
     Step("examples", "ci", f"{EXAMPLES} examples"),
     *split_tests(

@@ -231,6 +231,7 @@ def test_one_rule_may_not_cost_too_much() -> None:
     assert error == f"spec: Invalid value: \"object\": 'operation cancelled: actual cost limit exceeded': {reason}"
 
 
+@pytest.mark.medium
 def test_all_rules_together_may_not_cost_too_much() -> None:
     rule = {"rule": "self.n.all(a, self.n.all(b, a < b + 1000))"}
     schema = {"type": "object", **INTEGER_LIST, "x-kubernetes-validations": [rule] * 20}
@@ -240,6 +241,7 @@ def test_all_rules_together_may_not_cost_too_much() -> None:
     )
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("count", [3, 20])
 def test_rules_that_spend_the_budget_of_the_loop_are_interrupted_and_can_run_again(count: int) -> None:
     """With three rules the budget is enough."""

@@ -44,6 +44,7 @@ MISTAKES = [
 ]
 
 
+@pytest.mark.medium
 async def test_each_mistake_is_located_and_explained():
     async with Cluster(nodes=0, clock="virtual") as cluster:
         for old, new, message in MISTAKES:

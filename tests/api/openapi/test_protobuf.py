@@ -63,6 +63,7 @@ def decode_paths() -> dict[str, dict[int, list[Any]]]:
     return {pair[1][0].decode(): decode_fields(pair[2][0]) for pair in map(decode_fields, listed)}
 
 
+@pytest.mark.medium
 def test_every_definition_and_path_is_there_under_its_name() -> None:
     assert list(decode_definitions()) == list(swagger()["definitions"])
     assert list(decode_paths()) == list(swagger()["paths"])

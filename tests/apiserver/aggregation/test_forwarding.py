@@ -218,6 +218,7 @@ async def test_discovery_lists_the_group(tmp_path: Path) -> None:
         assert (await harness.json(path))["path"] == path
 
 
+@pytest.mark.medium
 async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         before = await harness.json("/openapi/v2")

@@ -88,6 +88,7 @@ async def test_a_request_by_https_says_where_it_is_from(tmp_path: Path) -> None:
     assert "responseObject" not in event
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("path", "code", "decision"),
     [
@@ -146,6 +147,7 @@ async def test_nothing_is_recorded_of_what_no_rule_wants(tmp_path: Path) -> None
     assert "serviceaccounts" not in text
 
 
+@pytest.mark.medium
 async def test_the_annotations_of_admission_are_recorded(tmp_path: Path) -> None:
     check = {"expression": "false", "message": "no"}
     constraints = {"resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"]}]}

@@ -122,6 +122,7 @@ async def test_an_issuer_that_does_not_answer_is_named(issuer: ExternalService, 
         assert "the server answered 404" in (await review_token(api, sign_token(issuer)))["error"]
 
 
+@pytest.mark.medium
 async def test_expressions_map_and_check_claims(issuer: ExternalService, tmp_path: Path) -> None:
     mappings = {
         "username": {"expression": "claims.sub + '@' + claims.realm.name"},

@@ -97,6 +97,7 @@ async def test_the_port_of_a_kubelet_logs_reasons(entries, tmp_path):
         assert "Signature verification failed" in entries.pop()["reason"]
 
 
+@pytest.mark.medium
 async def test_a_webhook_neither_hides_the_issuers_reason_nor_logs_the_token(read_reason, tmp_path):
     def quote_token(review):
         return {"status": {"error": "revoked: {0} (ID={0:.9}...)".format(review["spec"]["token"])}}

@@ -149,6 +149,7 @@ async def test_a_binding_to_another_role_is_replaced_without_its_subjects(cluste
     assert stored["metadata"]["uid"] != default["metadata"]["uid"]
 
 
+@pytest.mark.medium
 async def test_members_that_start_together_write_a_role_once(cluster: StoppedCluster) -> None:
     default = await cluster.read(SCHEDULER)
     await cluster.change(SCHEDULER, rules=[])

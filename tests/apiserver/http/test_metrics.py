@@ -122,6 +122,7 @@ async def open_busy_cluster():
             yield session
 
 
+@pytest.mark.medium
 async def test_the_components_report_their_work_and_the_dashboard_uses_only_served_series():
     async with open_busy_cluster() as session:
         async with session.get(CONFIG_MAPS) as response:

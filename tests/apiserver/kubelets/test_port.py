@@ -121,6 +121,7 @@ async def test_the_configuration_needs_its_own_permission_or_that_of_the_proxy(t
         assert (await harness.get("/configz", await harness.token("scraper", "metrics")))[0] == 403
 
 
+@pytest.mark.medium
 async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> None:
     async with start_kubelet_port(tmp_path) as harness:
         assert await harness.get("/healthz", admin=True) == (200, "ok")

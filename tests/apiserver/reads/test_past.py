@@ -53,6 +53,7 @@ async def read_secrets(cluster: Cluster, identity: Identity, verb: Verb, name: s
     return await cluster._runtime.api.ask(ApiRequest(identity, Request(verb, target, options=Options(**options))))
 
 
+@pytest.mark.medium
 @real_loop
 async def test_old_values_of_secrets_are_for_those_who_may_read_them_now(cluster: Cluster) -> None:
     jane = Identity("jane", ("system:authenticated",))
@@ -79,6 +80,7 @@ async def test_old_values_of_secrets_are_for_those_who_may_read_them_now(cluster
     assert (await read_secrets(cluster, jane, Verb.GET, "door", at=old_revision)).code == 403
 
 
+@pytest.mark.medium
 @real_loop
 async def test_a_list_of_the_past_has_selectors_namespaces_and_pages(cluster: Cluster) -> None:
     for name in "abc":
@@ -156,6 +158,7 @@ async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None
         assert (await read_secrets(cluster, ADMIN, Verb.GET, "door", at=old_revision)).code == 410
 
 
+@pytest.mark.medium
 @real_loop
 @pytest.mark.parametrize(
     ("size", "pages"),

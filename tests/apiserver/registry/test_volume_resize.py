@@ -42,6 +42,7 @@ async def test_the_size_changes_only_with_the_gate(gates, size_limit):
         assert (MEMORY_VOLUME_RESIZE in node["status"]["declaredFeatures"]) is bool(gates)
 
 
+@pytest.mark.medium
 async def test_other_changes_of_volumes_are_refused():
     async with Cluster(clock="virtual", feature_gates=GATE_ON) as cluster:
         await start_pod(cluster)

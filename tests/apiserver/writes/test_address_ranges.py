@@ -8,6 +8,8 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
+import pytest
+
 from actors import Mailbox, System, child
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
@@ -138,6 +140,7 @@ async def test_the_services_of_one_server_do_not_wait_for_each_other(monkeypatch
         assert len({response.revision for response in responses if response.code == 201}) == most_in_flight == 10
 
 
+@pytest.mark.medium
 async def test_two_busy_servers_that_take_turns_never_share_an_address() -> None:
     async with start_servers() as harnesses:
         for number in range(20, 40):

@@ -44,6 +44,7 @@ async def test_two_writes_of_one_object_go_one_after_the_other() -> None:
         assert body_of(changed)["data"] == {"x": "2"}
 
 
+@pytest.mark.medium
 async def test_a_single_request_does_not_wait_behind_a_burst_of_batches() -> None:
     def burst(number: int) -> list[Request]:
         names = (f"b{number}-{index}" for index in range(MAX_BATCH_REQUESTS))

@@ -61,6 +61,7 @@ async def test_a_json_patch_cannot_nest_values_beyond_the_limit():
         assert await add_at_bottom(*[90] * 20) == 400
 
 
+@pytest.mark.medium
 async def test_the_copies_and_operations_of_a_json_patch_are_limited():
     async with start_api_server() as api:
         await api.create(

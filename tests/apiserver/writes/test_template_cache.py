@@ -57,6 +57,7 @@ async def compare_with_and_without_templates(seed: int, writes: int) -> None:
         assert left == right
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(2))
 async def test_generated_writes_store_the_same_bytes_with_and_without_templates(seed: int) -> None:
     await compare_with_and_without_templates(seed, 150)

@@ -53,6 +53,7 @@ def read_large_page_bytes(address: int) -> int:
     return int(mapping.partition("AnonHugePages:")[2].split()[0]) * 1024
 
 
+@pytest.mark.medium
 def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
     pages, results = LargePages(), []
     madvise = pages._libc.madvise
@@ -87,6 +88,7 @@ def test_partly_used_memory_does_not_grow(memory: mmap.mmap) -> None:
     assert resident_bytes() - before < LARGE_PAGE_BYTES
 
 
+@pytest.mark.medium
 def test_a_merge_is_due_when_the_process_has_grown_and_stopped_growing(monkeypatch: pytest.MonkeyPatch) -> None:
     pages = LargePages()
     resident = MIN_BYTES

@@ -24,6 +24,7 @@ def own(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[int, int, int]]:
     gc.set_threshold(*before)
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_thresholds_are_raised_until_the_last_cluster_in_virtual_time_has_stopped(
     own: tuple[int, int, int],

@@ -6,6 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 from orchestrator import Cluster
@@ -49,6 +50,7 @@ async def dump_sample_cluster() -> str:
     return yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": items})
 
 
+@pytest.mark.medium
 async def test_a_dump_is_restored(tmp_path: Path) -> None:
     path = tmp_path / "dump.yaml"
     path.write_text(await dump_sample_cluster())

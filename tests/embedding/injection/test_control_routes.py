@@ -35,6 +35,7 @@ async def test_faults_take_texts_as_values() -> None:
         }
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("arguments", [["node-1", "node-2"], [["node-1", "node-2"]]])
 async def test_a_partition_takes_several_nodes(arguments: list[Any]) -> None:
     async with Cluster(nodes=2, clock="virtual") as cluster:

@@ -63,6 +63,7 @@ async def test_a_killed_actor_is_restarted_and_a_killed_node_is_out_of_service(c
     ]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("short", [False, True])
 async def test_a_pull_fails_until_everything_is_healed(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults
@@ -75,6 +76,7 @@ async def test_a_pull_fails_until_everything_is_healed(cluster: Cluster, short: 
     await cluster.wait("pod/one", "phase=Running", timeout=600)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("short", [False, True])
 async def test_a_partition_a_delay_and_a_loss_end_with_heal(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults

@@ -36,6 +36,7 @@ def make_tls(folder):
     return build_server_tls_context(make_serving_cert(authority, now, ["127.0.0.1"]), authority, folder)
 
 
+@pytest.mark.medium
 async def test_a_caller_has_a_limited_number_of_connections():
     require_descriptors(MAX_CALLER_CONNECTIONS)
     table = ConnectionTable()

@@ -140,6 +140,7 @@ async def test_a_registered_driver_is_in_the_csinode_and_the_nodes_labels() -> N
         assert json.loads(node["metadata"]["annotations"]["csi.volume.kubernetes.io/nodeid"]) == {NAME: NODE}
 
 
+@pytest.mark.medium
 async def test_a_driver_whose_socket_is_gone_leaves_the_csinode() -> None:
     async with start_node() as machine:
         (machine.root.real / "plugins_registry/driver.sock").unlink()
@@ -174,6 +175,7 @@ async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> N
         assert list((machine.root.real / "plugins").rglob("globalmount")) == []
 
 
+@pytest.mark.medium
 async def test_an_attached_volume_waits_for_its_attachment_and_is_in_use() -> None:
     async with start_node(attachRequired=True) as machine:
         await create_bound_claim(machine.client)
@@ -262,6 +264,7 @@ async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
         assert "conditions" not in (await machine.client.get(PERSISTENTVOLUMECLAIMS, "data", "default"))["status"]
 
 
+@pytest.mark.medium
 async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -281,6 +284,7 @@ async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted
         assert machine.target(live_uid).exists()
 
 
+@pytest.mark.medium
 async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -333,6 +337,7 @@ async def test_a_socket_that_disappears_during_a_scan_does_not_end_the_scan(monk
         assert machine.csi.drivers.get(NAME).name == NAME
 
 
+@pytest.mark.medium
 async def test_an_unmount_that_keeps_failing_is_reported_until_it_succeeds(monkeypatch) -> None:
     monkeypatch.setattr(volumes, "UNMOUNTING", replace(volumes.UNMOUNTING, min_seconds=0))
     monkeypatch.setattr(volumes, "RELEASE_TIMEOUT_SECONDS", 0)

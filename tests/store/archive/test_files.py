@@ -51,6 +51,7 @@ def begin_segment(files: ArchiveFiles, pods: ChangingPods, timestamp: int) -> No
     files.complete_segment()
 
 
+@pytest.mark.medium
 def test_the_history_never_takes_more_room_than_it_may(tmp_path: Path) -> None:
     pods, retention = ChangingPods(STATUS_BYTES), ArchiveRetention(86_400, MAX_BYTES)
     files = ArchiveFiles(tmp_path, retention)

@@ -99,6 +99,7 @@ async def write_random_batches(store: Ref[Any], rng: random.Random, live: set[st
     return revision
 
 
+@pytest.mark.medium
 async def test_every_revision_is_as_the_log_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """With compactions, restarts and many small segments."""
     monkeypatch.setattr(files, "LOOKUP_BATCH_KEYS", 7)

@@ -225,6 +225,7 @@ async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLo
     assert (await reopen(log)).entries == entries(1, 1)
 
 
+@pytest.mark.medium
 async def test_a_cancelled_append_leaves_no_open_transaction(log: SqliteLog) -> None:
     for index in range(1, 40):
         append = asyncio.ensure_future(log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"%d" % index)]))
@@ -249,6 +250,7 @@ async def test_a_closed_log_refuses_to_append(log: SqliteLog) -> None:
         await log.append(HardState(), entries(1, 1))
 
 
+@pytest.mark.medium
 async def test_a_large_log_and_an_old_snapshot_are_removed_step_by_step(log: SqliteLog) -> None:
     for index in range(1, 41):
         await log.append(HardState(1, 1, 0), [LogEntry(index, 1, b"x" * (256 << 10))])

@@ -93,6 +93,7 @@ async def test_what_is_appended_after_an_upgrade_follows_it(path: Path) -> None:
     assert recovered.entries == [*ENTRIES, entry(5, 2)]
 
 
+@pytest.mark.medium
 async def test_more_rows_than_one_statement_rewrites_are_all_rewritten(path: Path) -> None:
     write_log(path, 2, [(HardState(1, 1, 0), [entry(index)]) for index in range(1, ROWS + 1)])
     log = SqliteLog(path)
@@ -117,6 +118,7 @@ class FailingConnection:
         await self._connection.close()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_an_upgrade_that_ends_early_has_changed_nothing(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)

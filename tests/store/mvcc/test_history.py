@@ -155,6 +155,7 @@ def _shared_parts(record: ChangeRecord) -> list[bool]:
     return [part is previous_part for part, previous_part in zip(record.value.parts, previous, strict=False)]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("shared", [b"", b"the same"])
 def test_a_key_that_changed_thousands_of_times_reads_as_it_stood(shared: bytes) -> None:
     machine = StateMachine()

@@ -1,3 +1,5 @@
+import pytest
+
 from orchestrator.store.commands import CompactCommand, WriteCommand
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.retention import (
@@ -73,6 +75,7 @@ def test_little_that_is_too_old_waits_for_its_minute() -> None:
     assert run_compactions(machine, planner) == [10]
 
 
+@pytest.mark.medium
 def test_far_too_much_goes_in_larger_steps() -> None:
     machine = apply_puts(MAX_RECORDS + 40 * STEP_RECORDS)
     steps = run_compactions(machine, CompactionPlanner(Retention(records=MAX_RECORDS)))

@@ -124,6 +124,7 @@ async def test_every_verb_can_be_denied(api: ApiServerHarness, served: WebhookSe
     assert (await api.delete(f"{kind.lower()}webhookconfigurations", "no")).code == 200, "these are exempt"
 
 
+@pytest.mark.medium
 async def test_the_review_describes_the_request(api: ApiServerHarness, served: WebhookServer) -> None:
     await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     await api.create("configmaps", config_map("a", x="1"), options=Options(field_manager="me"))
@@ -311,6 +312,7 @@ async def test_a_certificate_of_another_authority_is_refused(
     assert refused.endswith("tls: failed to verify certificate: x509: certificate signed by unknown authority")
 
 
+@pytest.mark.medium
 async def test_a_certificate_may_bear_the_name_of_its_authority(api: ApiServerHarness, tmp_path: Path) -> None:
     async with run_webhook_server(tmp_path, change=make_self_issued) as served:
         await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))

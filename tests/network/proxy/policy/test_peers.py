@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from ipaddress import collapse_addresses, ip_network
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -12,6 +13,7 @@ from orchestrator.network.proxy.policy.peers import expand_ip_block
 networks = st.builds("10.0.0.{}/{}".format, st.integers(0, 255), st.integers(24, 32))
 
 
+@pytest.mark.medium
 @given(networks, st.lists(networks, max_size=6))
 def test_a_block_has_exactly_the_addresses_outside_its_exceptions(cidr: str, exceptions: list[str]) -> None:
     addresses = set(ip_network(cidr, strict=False)).difference(*(ip_network(text, strict=False) for text in exceptions))
