@@ -74,6 +74,15 @@ def evaluate_mutant(patch: Path, suite: str, *, full: bool = False) -> Verdict:
     return Verdict(patch, suite, caught, message, time.monotonic() - started_at)
 
 
+def check_unpatched_copy(suite: str) -> None:
+    """Exit if a seed fails without a patch, because then every patch would count as found."""
+    with tempfile.TemporaryDirectory(prefix="podium-mutant-") as folder:
+        _copy_source_tree(Path(folder))
+        has_failed, message = _run_simulation(Path(folder), suite, 0, 1)
+    if has_failed:
+        sys.exit(f"{suite} fails without a patch: {message}")
+
+
 def _copy_source_tree(tree: Path) -> None:
     ignore = shutil.ignore_patterns("__pycache__", ".*")
     for name in COPIED:
@@ -118,6 +127,8 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=2)
     options = parser.parse_args()
     suites = options.suites or list(LIMITS)
+    for suite in suites:
+        check_unpatched_copy(suite)
     if options.patch:
         verdicts = [evaluate_mutant(options.patch.resolve(), suite, full=True) for suite in suites]
         print("\n".join(map(str, verdicts)))
