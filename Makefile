@@ -1,4 +1,4 @@
-# The commands for users and developers. `make help` lists them.
+# The commands for users and developers. `make help` lists those with a ## comment, each of which a suite must run.
 PYTHON ?= python3
 VENV := .venv
 BIN := $(VENV)/bin
@@ -55,12 +55,15 @@ test-vm: $(DEV) ## test systemd, cgroup v2 and a reboot in a virtual machine; ne
 test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS=--list or names of steps
 	@$(BIN)/python -m tools.runner full $(ARGS)
 
+oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
+	@$(BIN)/python -m tests.oracle.access.compare --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
+
 coverage: $(DEV) ## measure the coverage of the unit tests, with an HTML report in .cache/coverage
 	@$(PYTEST) --cov --cov-report=term:skip-covered --cov-report=html $(ARGS)
 
 ##@ Simulations and benchmarks
 
-SIMULATE = $(BIN)/python -m tests.simulations --resume --jobs $(or $(JOBS),2) --first $(or $(FIRST),0) \
+SIMULATE = $(BIN)/python -m tests.simulations $(if $(wildcard .git),--resume) --jobs $(or $(JOBS),2) --first $(or $(FIRST),0) \
 	$(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
 
 simulate-%: $(DEV) ## run a seeded simulation, such as cluster, store, actors or all: SEEDS=N FIRST=N|today MINUTES=N JOBS=N
@@ -73,65 +76,78 @@ fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel,
 	@$(BIN)/python -m pip install --quiet "atheris>=3,<4"
 	@$(BIN)/python -m tests.fuzz $* $(ARGS)
 
-bench-kubernetes: $(DEV) ## run the same workloads against Kubernetes and Podium: PEERS=folder SCALE=N
+# Run the same workloads against Kubernetes and Podium: PEERS=folder SCALE=N
+bench-kubernetes: $(DEV)
 	@$(BIN)/python -m bench.kubernetes --peers "$(PEERS)" --scale $(or $(SCALE),1) $(ARGS)
 
-bench-%: $(DEV) ## run a benchmark: counts, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
-	@$(BIN)/python -m bench.$*
+bench-%: $(DEV) ## run a benchmark: kubernetes, counts, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
+	@$(BIN)/python -m bench.$* $(ARGS)
 
-##@ Outside suites
+# Outside suites, which need other projects' programs or source. docs/reference/conformance.md describes them.
 
-conformance: $(DEV) ## run Kubernetes' conformance suite on two nodes with Docker: E2E=directory of e2e.test, ARGS="--areas apps"
+# Run Kubernetes' conformance suite on two nodes with Docker: E2E=directory of e2e.test, ARGS="--areas apps"
+conformance: $(DEV)
 	@$(BIN)/python -m tests.conformance "$(E2E)" $(ARGS)
 
-conformance-gateway: $(DEV) ## build the conformance suite of Gateway API with Go, and run it on Docker
+# Build the conformance suite of Gateway API with Go, and run it on Docker
+conformance-gateway: $(DEV)
 	@$(BIN)/python -m tests.conformance.gateway $(ARGS)
 
-test-operators: $(DEV) ## run operators and a CSI driver on Docker, built with Go into .cache: ARGS="-k csi"
+# Run operators and a CSI driver on Docker, built with Go into .cache: ARGS="-k csi"
+test-operators: $(DEV)
 	@$(PYTEST) -m operators tests/operators $(ARGS)
 
-test-charts: $(DEV) ## run the workloads of Helm charts with a stand-in for their programs: ARGS="DIR/postgresql DIR/redis"
+# Run the workloads of Helm charts with a stand-in for their programs: ARGS="DIR/postgresql DIR/redis"
+test-charts: $(DEV)
 	@$(BIN)/python -m tests.charts $(ARGS)
 
-test-envtest: install ## run the suites of LeaderWorkerSet and JobSet, written for envtest; needs Go
+# Run the suites of LeaderWorkerSet and JobSet, written for envtest; needs Go
+test-envtest: install
 	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/envtest/run.sh $(ARGS)
 
-test-kr8s: install ## run the tests of kr8s, whose source is in the directory SOURCE; needs kubectl
+# Run the tests of kr8s, whose source is in the directory SOURCE; needs kubectl
+test-kr8s: install
 	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/kr8s/run.sh "$(SOURCE)" $(ARGS)
 
-test-kubespawner: install ## run the tests of KubeSpawner, whose source is in the directory SOURCE
+# Run the tests of KubeSpawner, whose source is in the directory SOURCE
+test-kubespawner: install
 	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/kubespawner/run.sh "$(SOURCE)" $(ARGS)
 
-oracle: $(DEV) ## record the answers of a real kube-apiserver: KUBE_APISERVER=path ETCD=path
+# Record the answers of a real kube-apiserver: KUBE_APISERVER=path ETCD=path
+oracle: $(DEV)
 	@$(BIN)/python -m tests.oracle.record --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)"
 
-oracle-versions: $(DEV) ## record a real kube-apiserver under other versions and gates: KUBE_APISERVER=path ETCD=path
+# Record a real kube-apiserver under other versions and gates: KUBE_APISERVER=path ETCD=path
+oracle-versions: $(DEV)
 	@$(BIN)/python -m tests.oracle.versions --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)"
 
-oracle-compare: $(DEV) ## send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N VERSION=1.N
+# Send generated requests to a real kube-apiserver and to Podium: KUBE_APISERVER=path ETCD=path SEED=N REQUESTS=N VERSION=1.N
+oracle-compare: $(DEV)
 	@$(BIN)/python -m tests.oracle.generated.compare .cache/oracle-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --requests $(or $(REQUESTS),5000) --version "$(VERSION)"
 
-oracle-sequences: $(DEV) ## compare sequences of writes with a real kube-apiserver: KUBE_APISERVER=path ETCD=path SEED=N SEQUENCES=N VERSION=1.N
+# Compare sequences of writes with a real kube-apiserver: KUBE_APISERVER=path ETCD=path SEED=N SEQUENCES=N VERSION=1.N
+oracle-sequences: $(DEV)
 	@$(BIN)/python -m tests.oracle.sequences.compare .cache/sequences-$(or $(SEED),1).jsonl.gz --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" --seed $(or $(SEED),1) --sequences $(or $(SEQUENCES),1000) --version "$(VERSION)"
 
-oracle-validation: $(DEV) ## compare the validation of every field with a kube-apiserver, which Go builds: VERSION=1.N.N ETCD=path
+# Compare the validation of every field with a kube-apiserver, which Go builds: VERSION=1.N.N ETCD=path
+oracle-validation: $(DEV)
 	@$(BIN)/python -m tests.oracle.validation.compare --record $(VERSION) --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
-
-oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
-	@$(BIN)/python -m tests.oracle.access.compare --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
 
 RECORD := $(BIN)/python -m tests.differential.record --binaries "$(KUBE_BINARIES)" --etcd "$(ETCD)"
 
-differential: $(DEV) ## record 100 scenarios of a real control plane for the tests: KUBE_BINARIES=directory ETCD=path FIRST=N
+# Record 100 scenarios of a real control plane for the tests: KUBE_BINARIES=directory ETCD=path FIRST=N
+differential: $(DEV)
 	@$(RECORD) --first $(or $(FIRST),0) tests/differential/recordings/from-$(or $(FIRST),0).jsonl.xz
 
-differential-compare: $(DEV) ## play new scenarios on a real control plane and on Podium: KUBE_BINARIES=directory ETCD=path FIRST=N SEEDS=N VERSION=1.N
+# Play new scenarios on a real control plane and on Podium: KUBE_BINARIES=directory ETCD=path FIRST=N SEEDS=N VERSION=1.N
+differential-compare: $(DEV)
 	@$(RECORD) --first $(or $(FIRST),2000) --seeds $(or $(SEEDS),100) .cache/differential.jsonl.xz
 	@$(BIN)/python -m tests.differential.replay .cache/differential.jsonl.xz --version "$(VERSION)"
 
 ##@ Generated files
 
-kubernetes: $(DEV) ## regenerate the data of Kubernetes, or adopt a release and print the work list: VERSION=1.N.N; needs Go and etcd
+# Regenerate the data of Kubernetes, or adopt a release and print the work list: VERSION=1.N.N; needs Go and etcd
+kubernetes: $(DEV)
 	@$(BIN)/python -m tools.kubernetes $(VERSION) $(ARGS)
 	@$(if $(VERSION),$(MAKE) --no-print-directory oracle-validation ARGS=)
 
@@ -151,7 +167,8 @@ reference: $(DEV) ## regenerate the manual's pages on commands and settings, and
 docs: $(DEV) ## build the documentation site into .cache/docs/site
 	@$(BIN)/python -m tools.docs build
 
-docs-serve: $(DEV) ## preview the documentation site in a browser
+# Preview the documentation site in a browser
+docs-serve: $(DEV)
 	@$(BIN)/python -m tools.docs serve
 
 ui: ## build the web page into orchestrator/ui/site; needs Node.js
@@ -166,7 +183,8 @@ lock: $(DEV) ## update the locked dependencies
 wheels: install ## build wheels of podium and podium-actors into dist/
 	@$(BIN)/python -m pip wheel --quiet --no-deps --wheel-dir dist . ./actors
 
-image: install ## build the OCI image of Podium on the current Docker engine: BASE_IMAGE=name TAG=name
+# Build the OCI image of Podium on the current Docker engine: BASE_IMAGE=name TAG=name
+image: install
 	@$(BIN)/python -m orchestrator.cli.container.image $(if $(BASE_IMAGE),--base "$(BASE_IMAGE)") $(if $(TAG),--tag "$(TAG)")
 
 ##@ Environment
@@ -178,7 +196,7 @@ install-dev: $(DEV) ## add the development tools to .venv
 clean: ## remove the virtual environment and all caches
 	@rm -rf $(VENV) .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
 
-help: ## list the targets
+help: ## list these targets; the Makefile also has those for outside suites, Kubernetes releases and the image
 	@awk -F ':.*## ' '/^##@/ { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z0-9%-]+:.*## / { sub("%", "NAME", $$1); printf "  %-21s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 # Earlier names.

@@ -5,10 +5,12 @@ Starts Debian's ``etcd-server``, or the program in ``ETCD=path``, and prints the
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import statistics
 import sys
 import tempfile
+from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.bench.cell import BenchmarkCell
@@ -20,9 +22,9 @@ from tests.store import etcd
 CELL = BenchmarkCell(nodes=100, pods=500, rounds=6, normal_events=False)
 
 
-def measure_and_print(name: str, folder: Path, store: str = "") -> None:
+def measure_and_print(name: str, cell: BenchmarkCell, folder: Path, store: str = "") -> None:
     with asyncio.Runner(loop_factory=create_event_loop) as runner:
-        rounds = runner.run(measure_cell(CELL, folder, store=store))
+        rounds = runner.run(measure_cell(cell, folder, store=store))
     if faults := [fault for row in rounds for fault in row["faults"]]:
         sys.exit(f"{name}: {faults}")
     for phase in ("ready", "deleted"):
@@ -37,14 +39,19 @@ def measure_and_print(name: str, folder: Path, store: str = "") -> None:
 
 
 def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--nodes", type=int, default=CELL.nodes)
+    parser.add_argument("--pods", type=int, default=CELL.pods)
+    options = parser.parse_args()
+    cell = replace(CELL, nodes=options.nodes, pods=options.pods)
     if etcd.find_etcd_binary() is None:
         sys.exit("no etcd: install etcd-server, or set ETCD=path")
     configure_logging()
     tune_process()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
-        measure_and_print("built in", Path(folder, "alone"))
+        measure_and_print("built in", cell, Path(folder, "alone"))
         with etcd.run_etcd(Path(folder, "etcd")) as url:
-            measure_and_print("etcd", Path(folder, "podium"), url.replace("http://", "etcd://"))
+            measure_and_print("etcd", cell, Path(folder, "podium"), url.replace("http://", "etcd://"))
 
 
 if __name__ == "__main__":

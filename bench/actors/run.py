@@ -138,4 +138,4 @@ def main() -> int:
     for rounds in measure_rounds(measured, options.runs, options.rounds, options.cases.split(",")):
         text = write_reports(measured, machine_info, rounds, options.out)
     print(text)
-    return 0
+    return int(any(results.failure for results in measured if "podium" in results.library.name))  # Peers may fail.

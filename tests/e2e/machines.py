@@ -9,8 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-import pytest
-
+from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import COMMAND, run_command
 
 NEAR, FAR = "10.77.0", "10.79.0"
@@ -59,7 +58,7 @@ class Machine:
 
 def require_namespaces() -> None:
     if os.geteuid() != 0 or shutil.which("ip") is None:
-        pytest.skip("machines of their own need root and the program ip")
+        skip_unavailable("machines of their own need root and the program ip")
 
 
 @contextmanager

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-import shutil
 import subprocess
 import sys
 from functools import partial
@@ -15,6 +14,7 @@ from actors import System
 from orchestrator.health import BackgroundWork, list_lasting_failures
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.restorer import MAX_PASS_SECONDS, KernelRestorer, RestoreStep
+from tests.e2e.binaries import needs_program
 
 WORK = BackgroundWork("rules", "rules are missing", "install nft")
 
@@ -67,9 +67,10 @@ async def test_a_failing_step_is_reported_and_repeated_without_holding_up_the_ot
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(
-    os.geteuid() != 0 or not all(map(shutil.which, ("nft", "iptables", "ip"))), reason="needs root, nft and iptables"
-)
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@needs_program("nft")
+@needs_program("iptables")
+@needs_program("ip")
 @pytest.mark.parametrize("firewall", ["iptables", "nft"])
 def test_the_kernel_is_the_same_after_each_removal_and_one_pass(firewall, tmp_path):
     script = 'mount -t sysfs sysfs /sys && exec "$@"'

@@ -11,6 +11,7 @@ import pytest
 from orchestrator.testing.isolation.environment import isolate_environment
 from orchestrator.testing.isolation.held_clients import read_address
 from orchestrator.testing.isolation.patching import SERVICE_ACCOUNT
+from tests.e2e.binaries import needs_program
 
 UNSHARE = ["unshare", "--map-root-user", "--mount", "--net"]
 POD_SCRIPT = f"""
@@ -37,9 +38,11 @@ def test_clients_and_operators_ignore_the_cluster_in_the_home_directory(tmp_path
 
 
 @pytest.mark.slow
+@needs_program("unshare")
+@needs_program("ip")
 def test_clients_ignore_the_cluster_of_their_pod(tmp_path):
-    if not (shutil.which("unshare") and shutil.which("ip")) or subprocess.call([*UNSHARE, "true"]):
-        pytest.skip("needs user namespaces and iproute2")
+    if subprocess.call([*UNSHARE, "true"]):
+        pytest.skip("needs user namespaces")
     run_cases(tmp_path, "client_cases.py", "pod_cases.py", prefix=[*UNSHARE, "sh", "-ec", POD_SCRIPT, "sh"])
 
 

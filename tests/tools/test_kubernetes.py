@@ -8,6 +8,7 @@ import re
 import pytest
 
 from orchestrator.version import RELEASES
+from tests.e2e.binaries import skip_unavailable
 from tools.kubernetes.__main__ import VERSION_FILE, Releases, plan_releases
 from tools.kubernetes.files import GENERATED, REPOSITORY, build_files, has_content
 from tools.kubernetes.source import Source, SourceError
@@ -64,7 +65,7 @@ def test_the_generators_reproduce_the_files(minor):
     try:
         assert source.type_packages
     except SourceError as error:
-        pytest.skip(str(error))
+        skip_unavailable(str(error))
     files = build_files(source)
     assert [name for name in files if not has_content(GENERATED / f"1.{minor}" / name, files[name])] == []
 

@@ -89,8 +89,12 @@ def test_the_table_counts_skipped_tests_by_reason(run):
     assert re.search(r"skipped +2  no disk\n +skipped +1  no driver\n", output)
 
 
-@pytest.mark.parametrize(("suite", "status", "row"), [("full", 0, "not run .* no tool"), ("ci", 1, "failed")])
-def test_a_step_that_cannot_run_fails_only_in_ci(run, suite, status, row):
+@pytest.mark.parametrize(
+    ("suite", "ci", "status", "row"),
+    [("full", "", 0, "not run .* no tool"), ("full", "true", 1, "failed"), ("ci", "", 1, "failed")],
+)
+def test_a_step_that_cannot_run_fails_only_in_ci(run, monkeypatch, suite, ci, status, row):
+    monkeypatch.setenv("CI", ci)
     actual_status, output = run(Step("tool", suite, "echo no tool; exit 77"))
     assert actual_status == status
     assert re.search(f"tool +{row}", output)

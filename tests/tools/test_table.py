@@ -1,5 +1,6 @@
 """The table of steps names only things that exist, and leaves no test out."""
 
+import fnmatch
 import re
 from pathlib import Path
 
@@ -38,3 +39,13 @@ def test_new_test_files_run_in_ci():
 def test_only_test_modules_use_the_nightly_mark():
     """The table would not find a test that imports its mark."""
     assert {path.name.startswith("test_") for path in find_nightly_files()} == {True}
+
+
+def test_a_suite_runs_every_listed_make_target():
+    listed = re.findall(r"^([\w%-]+):.*## ", (ROOT / "Makefile").read_text(), re.MULTILINE)
+    commands = COMMANDS + (ROOT / "tests/tools/run_targets.sh").read_text()
+    # This step calls the target's program itself, because make would hide the exit status 77.
+    commands = commands.replace("python -m tests.engines", "make test-engines")
+    called = re.findall(r"^make (\S+)", commands, re.MULTILINE)
+    assert "test" in listed
+    assert [target for target in listed if not fnmatch.filter(called, target.replace("%", "*"))] == []

@@ -91,7 +91,7 @@ class Executor:
                 return "not run", "interrupted"
         if status == 0:
             return "passed", ""
-        if status == CANNOT_RUN_STATUS and step.suite != "ci":
+        if status == CANNOT_RUN_STATUS and step.suite != "ci" and os.environ.get("CI") != "true":
             return "not run", self.log_path(step).read_text(errors="replace").strip().rpartition("\n")[2]
         return "failed", f"exit status {status}"
 

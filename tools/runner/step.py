@@ -18,6 +18,7 @@ class Step:
 
     The command finds the runner's ``python`` first on the PATH, and may write a JUnit report to the file ``$JUNIT``.
     Exit status 77 means that the step cannot run on this machine; the last line of the output is the reason.
+    In the suite ``ci``, and with ``CI=true``, such a step fails.
     """
 
     name: str

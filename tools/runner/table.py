@@ -83,12 +83,12 @@ def build_launcher_step(framework: str) -> Step:
 
 STEPS = [
     Step("check", "ci", "make check", is_gate=True),
-    Step("counts", "ci", "python -m bench.counts", is_gate=True),
-    Step("docs", "ci", "python -m tools.docs build", is_gate=True),
+    Step("counts", "ci", "make bench-counts", is_gate=True),
+    Step("docs", "ci", "make docs", is_gate=True),
     Step("unit", "ci", "make test"),
     Step("unit-medium", "ci", "make test-medium"),
     Step("newest-dependencies", "ci", "python3.14 tools/test_dependency_versions.py newest"),
-    Step("examples", "ci", f"{EXAMPLES} examples"),
+    Step("examples", "ci", "make test-examples"),
     *split_tests(
         "e2e",
         f"{PYTEST} -m 'e2e and not nightly'",
@@ -122,7 +122,7 @@ STEPS = [
     Step("mutants-remoting", "ci", f"{MUTANTS} remoting --only answers_are_mixed_up dialled_once"),
     Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
     *(
-        Step(f"all-mutants-{suite}", "full", f"{MUTANTS} {suite}")
+        Step(f"all-mutants-{suite}", "full", f"make mutants ARGS='--jobs 1 {suite}'")
         for suite in ("cluster", "store", "actors", "remoting", "powercut", "differential", "operations")
     ),
     # Other versions of runtimes, tools and Python.
@@ -139,7 +139,8 @@ STEPS = [
     build_python_step("3.13", "full"),
     Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest"),
     Step("engines", "full", "python -m tests.engines", serial=True),
-    Step("vm", "full", f"{PYTEST} -m vm tests/engines/test_vm.py", serial=True),
+    Step("vm", "full", "make test-vm", serial=True),
+    Step("targets", "full", "sh tests/tools/run_targets.sh", serial=True),
     Step("clients", "full", "sh tests/clients/run.sh"),
     build_launcher_step("airflow"),
     build_launcher_step("dagster"),
@@ -149,7 +150,7 @@ STEPS = [
     Step("starts", "full", "python -m tests.cli.starts --runs 100", serial=True),
     Step("kill-reservations", "full", "python -m tests.actors.reservation_kills --kills 20"),
     Step("kill-machines", "full", "python -m tests.actors.machines --seconds 120", serial=True),
-    Step("access", "full", "python -m tests.oracle.access.compare"),
+    Step("access", "full", "make oracle-access"),
     Step("validation", "full", "python -m tests.oracle.validation.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
 ]
