@@ -17,6 +17,7 @@ from tools.public_api.routes import describe_routes
 ROOT = Path(__file__).parents[1]
 
 
+@pytest.mark.medium
 def test_no_released_entry_is_missing_or_newly_required():
     released = read_entries()
     assert len(released) > 4000
@@ -24,6 +25,7 @@ def test_no_released_entry_is_missing_or_newly_required():
         pytest.fail("\n".join([*incompatibilities, ADVICE]), pytrace=False)
 
 
+@pytest.mark.medium
 def test_every_message_class_has_an_explicit_wire_name():
     classes = import_message_classes(ROOT)
     assert len(classes) > 100
