@@ -86,8 +86,8 @@ def print_table(rows: Sequence[dict[str, Any]], names: Sequence[str]) -> None:
                 f"{row[name]['cpu_us']:.0f}",
             )
         ]
-        ratio = row[names[0]]["per_second"] / row[names[-1]]["per_second"]
-        table.add_row(row["cell"], *cells, f"{ratio:.2f}" if len(names) > 1 else "")
+        rate, peer_rate = row[names[0]]["per_second"], row[names[-1]]["per_second"]
+        table.add_row(row["cell"], *cells, f"{rate / peer_rate:.2f}" if len(names) > 1 and peer_rate else "")
     Console().print(table)
 
 

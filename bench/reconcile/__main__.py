@@ -23,6 +23,7 @@ def main() -> int:
     parser.add_argument("cells", nargs="*", metavar="CELL", help=f"of {', '.join(CELLS)}")
     parser.add_argument("--short", action="store_true", help="without the largest cell, a minute of churn")
     parser.add_argument("--churn-seconds", type=float)
+    parser.add_argument("--pods", type=int, help="the number of pods, in place of each cell's own")
     options = parser.parse_args()
     churn = options.churn_seconds or (SHORT_CHURN_SECONDS if options.short else CELLS["churn"].seconds)
     if unknown := sorted(set(options.cells) - set(CELLS)):
@@ -33,6 +34,8 @@ def main() -> int:
         path = RESULTS / f"reconcile-{name}.json"
         command = [sys.executable, "-m", "orchestrator.cli.main", "bench", "reconcile", "--cell", name]
         command += ["--json", str(path), "--profile", "--kubelet-events", "warnings"]
+        if options.pods:
+            command += ["--pods", str(options.pods)]
         if CELLS[name].scenario == "churn":
             command += ["--seconds", str(churn)]
         code = subprocess.run(command, check=False).returncode or code

@@ -17,13 +17,13 @@ BENCHMARKS = {
     # The arguments, a pattern of the output, and the required programs.
     "actors": ("--only podium --runs 1 --rounds 1 --cases ask", r"podium.*\d", ""),
     "actors.remote": ("--runs 1", r"remote_ask_64 +\d", ""),
-    "api": ("--seconds 1 --rounds 1", r"first-list.*\d", "wrk"),
+    "api": ("--seconds 1 --rounds 1 --cells get patch", r"patch.*\d", "wrk"),
     "containers": ("--pods 2 --rounds 1", r"\d", "docker"),
     "embedding": ("--rounds 1", r"\| *\d", ""),
     "endpoints": ("--services 3 --changes 3", r"median_ms \d", "nft"),
     "etcd": ("--nodes 2 --pods 10", r"etcd +deleted +\d", "etcd"),
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
-    "reconcile": ("churn --churn-seconds 2", r"pods", ""),
+    "reconcile": ("100x1000 --pods 10", r"pods", ""),
     "router": ("--seconds 1 --rounds 1", r"podium / nginx.*\d", "wrk nginx"),
     "rules": ("--services 10", r"services 10", ""),
     "scheduler": ("--cell SchedulingBasic/5000Nodes_10000Pods --scale 0.005", r"SchedulingBasic\S* +\d", ""),
@@ -80,8 +80,10 @@ def test_the_benchmark_of_the_web_page_reports_its_figures(folder):
         skip_unavailable("Chromium is not installed")
     podium = ["-m", "orchestrator.cli.main"]
     try:
-        options = ["--detach", "--runtime=simulated", "--listen=127.0.0.1:0", "--demo", ROOT / "examples/web.yaml"]
+        options = ["--detach", "--runtime=simulated", "--listen=127.0.0.1:0"]
+        manifest = ROOT / "examples/web.yaml"
         run_python(folder, *podium, "up", "--data-dir=page", *options).check_returncode()
+        run_python(folder, *podium, "apply", "--kubeconfig=page/kubeconfig", "-f", manifest).check_returncode()
         result = run_python(folder, "-m", "bench.page", "--kubeconfig=page/kubeconfig")
     finally:
         run_python(folder, *podium, "down", "--data-dir=page")
