@@ -34,7 +34,7 @@ logging.basicConfig(level=logging.INFO, format="%(name)s: %(message)s")
 asyncio.run(main())
 assert "structlog" not in sys.modules
 assert "aiohttp" not in sys.modules  # A late import fails in tests that have replaced socket.socket.
-assert not {"sqlite3", "cryptography", "orchestrator.controllers.accounts.certificate_signing"} & set(sys.modules)
+assert not {"aiosqlite", "cryptography", "orchestrator.controllers.accounts.certificate_signing"} & set(sys.modules)
 assert gc.get_threshold() == thresholds
 """
 
