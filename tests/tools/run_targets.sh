@@ -5,7 +5,7 @@ unset JUNIT
 work=$(mktemp -d)
 git clone --quiet . "$work/podium"
 cd "$work/podium"
-export PODIUM_DATA_DIR="$work/data" KUBECONFIG="$work/kubeconfig"
+export PODIUM_DATA_DIR="$work/data" KUBECONFIG="$work/data/kubeconfig"
 trap 'make down; rm -rf "$work"' EXIT
 
 make help
@@ -18,7 +18,7 @@ make install-dev
 make test-slow ARGS=tests/simulations
 make test-e2e ARGS=tests/cli/test_service.py
 make test-full ARGS=simulate-remoting
-make coverage ARGS=tests/test_polling.py
+make coverage ARGS="tests/test_polling.py --cov-reset --cov=pytest_podium"
 make fuzz-selectors ARGS="--seconds 5"
 make wheels
 
