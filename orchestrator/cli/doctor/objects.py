@@ -15,7 +15,8 @@ from orchestrator.cli.remote.discovery import fetch_resources
 
 PAGE_SIZE = 500
 UNCHECKED_KINDS = ("Event", "Endpoints")
-"""Events expire. A read of Endpoints would count as a use of that deprecated API in the cluster's metrics."""
+"""No ratcheted rule applies to these kinds. Events are numerous, and a read of Endpoints would count as a use of that
+deprecated API in the cluster's metrics."""
 REMEDY = "correct the object and its manifest; the object keeps working, but cannot be created again"
 
 

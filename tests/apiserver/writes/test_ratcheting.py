@@ -113,6 +113,24 @@ def test_a_client_with_the_token_of_a_controller_gets_no_exemption(connection):
         controller.request("POST", "/api/v1/namespaces/default/pods", body=pod)
 
 
+def test_only_a_kubelet_may_report_a_pod_status_that_breaks_a_later_rule(cluster, connection):
+    pod = wait_for_pod(cluster, "daemonset")
+    path = f"/api/v1/namespaces/default/pods/{pod.metadata.name}/status"
+    node = {"Impersonate-User": f"system:node:{pod.spec.nodeName}", "Impersonate-Group": "system:nodes"}
+
+    def report(status, headers):
+        access = replace(connection.access, impersonation=tuple(headers.items()))
+        with closing(ApiConnection(access)) as caller:
+            patch, media_type = {"status": status}, "application/merge-patch+json"
+            return caller.request("PATCH", path, {"dryRun": "All"}, patch, content=media_type)[1]["status"]
+
+    assert report({"observedGeneration": -1}, node)["observedGeneration"] == -1
+    with pytest.raises(StatusError, match="observedGeneration: Invalid value: -1"):
+        report({"observedGeneration": -1}, {})
+    with pytest.raises(StatusError, match="qosClass: Invalid value"):  # Earlier releases had this rule.
+        report({"observedGeneration": -1, "qosClass": "Guaranteed"}, node)
+
+
 def test_doctor_lists_the_owners_but_not_their_pods(connection):
     findings = [finding for finding in check_objects(connection) if "spare" not in finding.subject]
     names = [kind.lower() for kind in (*KINDS, "Job")]
