@@ -141,11 +141,11 @@ class Rules:
     keeps_disabled_fields: Callable[[Object, Object], bool] | None = None
     """Whether an update may keep the disabled fields that the stored object uses. None means always."""
     counts_dropped_changes: bool = False
-    """Whether a change of disabled fields increments the generation, although the fields are then dropped."""
+    """Whether a change increments the generation even if the changed fields are then dropped."""
     check_disabled_features: Callable[[Object, Object | None, str], list[FieldError]] | None = None
     """Validates that a write to the object or to a subresource needs no disabled gate. Set by ``api.features``."""
     revise_errors: Callable[[list[FieldError], Object, Object | None], list[FieldError]] | None = None
-    """Turns the errors of a write, given its new and old object, into those of a later release."""
+    """Adjusts all errors of a write, given its new and old object, for example to those of a later release."""
     on_create: Callable[[Object], None] = no_op
     """Called at the end of ``prepare_create``, after the status was reset."""
     on_update: Callable[[Object, Object], None] = no_op_update
@@ -220,7 +220,7 @@ class Rules:
         self._keep_metadata(new["metadata"], old["metadata"])
         if self.has_status:
             _restore_field(new, old, "status")
-        has_changed = self.counts_dropped_changes and spec_changed(new, old)
+        has_changed = self.counts_dropped_changes and self.bumps_generation and self.bumps_generation(new, old)
         if self.drop_disabled_fields is not None:
             keeps_fields = self.keeps_disabled_fields is None or self.keeps_disabled_fields(new, old)
             self.drop_disabled_fields(new, old if keeps_fields else None)

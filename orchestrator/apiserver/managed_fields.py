@@ -7,14 +7,19 @@ import json
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.strategy import STATUS_KEEPS_USER_METADATA
+from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.managed_fields import apply as server_side
 from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED, RESET_MAIN, RESET_STATUS
-from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
+from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet, intersection
+from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
 from orchestrator.apimachinery.meta import MAX_ANNOTATION_BYTES
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.objects import get_schema_type
+from orchestrator.apiserver.versions import get_conversion
 
+_TRAFFIC_POLICY: FieldSet = {"f:spec": {"f:internalTrafficPolicy": MEMBER}}
 _ALL_BUT_STATUS: FieldSet = {**RESET_STATUS, "f:metadata": MEMBER}
 RESET_FIELDS: dict[tuple[str, str], FieldSet] = {
     **{(kind, "status"): _ALL_BUT_STATUS for kind in STATUS_KEEPS_USER_METADATA},
@@ -24,7 +29,7 @@ RESET_FIELDS: dict[tuple[str, str], FieldSet] = {
     ("Deployment", "status"): {**RESET_STATUS, "f:metadata": {"f:labels": MEMBER}},
     ("Pod", "ephemeralcontainers"): {},
     ("Pod", "resize"): {},
-    ("Pod", "status"): {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER}},
+    ("Pod", "status"): {**RESET_STATUS, "f:metadata": {"f:ownerReferences": MEMBER, "f:deletionTimestamp": MEMBER}},
 }
 """The fields that stay with their managers, by built-in kind and subresource, where the general rule does not hold."""
 GO_ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
@@ -33,9 +38,19 @@ GO_ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u
 
 def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | None, new: Object) -> None:
     """Make the caller's field manager the owner of the fields that it changed. Sets ``new``'s managed fields."""
+    tracked = new
+    if live is not None and not call.resource.group:
+        if call.resource.kind == "ServiceAccount" and _has_nameless_secret(live):
+            _set_managed_fields(new, live["metadata"].get("managedFields"))
+            return
+        if call.resource.kind == "Service":
+            live, tracked = _reveal_traffic_policy(call, live, new)
+    elif call.resource.group == "autoscaling" and (conversion := get_conversion(call.resource)) is not None:
+        # Kubernetes compares after a round trip, which writes the fields that v1 lacks into annotations.
+        tracked = new | {"metadata": conversion.from_stored(conversion.to_stored(deep_copy(new)))["metadata"]}
     entries = server_side.update_managed_fields(
         live,
-        new,
+        tracked,
         get_schema_type(kinds, call.resource),
         call.manager,
         version=call.resource.api_version,
@@ -43,15 +58,43 @@ def track_update_ownership(kinds: ResourceCatalog, call: Call, live: Object | No
         subresource=call.subresource,
         reset=_get_reset_fields(call),
     )
+    _set_managed_fields(new, entries)
+
+
+def _set_managed_fields(new: Object, entries: list[Object] | None) -> None:
     if entries:
         new["metadata"]["managedFields"] = entries
     else:
         new["metadata"].pop("managedFields", None)
 
 
+def _has_nameless_secret(account: Object) -> bool:
+    """Validation accepts a secret without a name. Kubernetes can then neither track nor apply any field of the
+    ServiceAccount, because the name is the key of that list."""
+    return any("name" not in secret for secret in account.get("secrets") or ())
+
+
+def _reveal_traffic_policy(call: Call, live: Object, new: Object) -> tuple[Object, Object]:
+    """Both Services as Kubernetes compares them. It hides the ``internalTrafficPolicy`` of an ExternalName Service from
+    readers, but keeps the field and its owners until a PUT. Podium stores only the owners, and assumes the default."""
+    if live.get("spec", {}).get("type") != "ExternalName":
+        return live, new
+    entries = live["metadata"].get("managedFields") or ()
+    if not any(intersection(entry.get("fieldsV1") or {}, _TRAFFIC_POLICY) for entry in entries):
+        return live, new
+    hidden = {"internalTrafficPolicy": "Cluster"}
+    if call.request.patch_type is not None:
+        new = new | {"spec": hidden | new["spec"]}
+    return live | {"spec": hidden | live["spec"]}, new
+
+
 def server_side_apply(kinds: ResourceCatalog, call: Call, live: Object | None, applied: Object) -> Object:
     """Server-side apply: ``live`` with the manager's configuration, its managed fields set."""
     resource = call.resource
+    if resource.kind == "ServiceAccount" and not resource.group and live is not None and _has_nameless_secret(live):
+        mismatch = describe_type_mismatches(live, get_schema_type(kinds, resource))
+        account = f"{call.namespace}/{call.name}; /v1, Kind=ServiceAccount"
+        raise errors.bad_request(f"failed to create typed live object ({account}): {mismatch}")
     merged = server_side.apply(
         live,
         applied,

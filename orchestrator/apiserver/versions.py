@@ -94,6 +94,9 @@ def autoscaler_to_v2(hpa: Object) -> Object:
         converted["spec"]["behavior"] = behavior
     status = dict(hpa.get("status") or {})
     current = status.pop("currentCPUUtilizationPercentage", None)
+    status["currentMetrics"] = None  # The zero values of v2, so that an unchanged status stays equal to the stored one.
+    if not status.get("currentReplicas"):
+        status.pop("currentReplicas", None)
     if current is not None:
         status["currentMetrics"] = [_build_cpu_metric({"averageUtilization": current, "averageValue": "0"}, "current")]
     if "status" in hpa:

@@ -12,6 +12,7 @@ from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import validate_scale_fields
 from orchestrator.api.custom.validity import compile_validity_test
 from orchestrator.api.custom.value_validation import ABSENT, has_unique_lists, validate_unique_lists, validate_value
+from orchestrator.api.ratcheting import subtract_errors
 from orchestrator.api.strategy import Rules, restore_metadata
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
@@ -79,6 +80,13 @@ def build_custom_rules(definition: Object, version: Object, schema: Object, sele
             return [*errors, invalid("<nil>", None, NOT_CHECKED)]
         return errors + expressions.validate(new, old)
 
+    def skip_cel_after_metadata_errors(errors: list[FieldError], new: Object, old: Object | None) -> list[FieldError]:
+        if not errors or errors[-1].detail == NOT_CHECKED:
+            return errors
+        if not any(error.type in BLOCKING and error.field.startswith("metadata.") for error in errors):
+            return errors
+        return [*subtract_errors(errors, expressions.validate(new, old)), invalid("<nil>", None, NOT_CHECKED)]
+
     def get_selectable_fields(obj: Object) -> dict[str, str]:
         return {path: _read_field_text(path, obj) for path in selectable}
 
@@ -96,6 +104,7 @@ def build_custom_rules(definition: Object, version: Object, schema: Object, sele
         on_status_update=restore_metadata,
         check=validate_object,
         check_status=validate_against_old,
+        revise_errors=skip_cel_after_metadata_errors if has_cel_rules else None,
         selectable_fields=get_selectable_fields,
         columns=columns,
         row=row,

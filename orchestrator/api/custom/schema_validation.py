@@ -49,7 +49,7 @@ def validate_schema(schema: Object, path: Path) -> list[FieldError]:
         if depth > MAX_DEPTH:
             return [invalid(place, "", f"must not be nested deeper than {MAX_DEPTH}")]
     errors = list(_validate_root_schema(schema, path))
-    if not any(_find_unsupported_keywords(node) or _has_tuple_items(node) for node, _, _ in nodes):
+    if not any(_prevents_structural_checks(node) for node, _, _ in nodes):
         errors += list(validate_structure(schema, path)) or list(_validate_defaults(schema, path))
     for node, place, _ in nodes:
         errors += (*_validate_keywords(node, place), *validate_list_and_map_types(node, place))
@@ -102,6 +102,11 @@ def _validate_defaults(schema: Object, path: Path) -> Iterator[FieldError]:
         yield from validate_unique_lists(schema["default"], schema, path.child("default"))
     for child_schema, place in iter_field_schemas(schema, path):
         yield from _validate_defaults(child_schema, place)
+
+
+def _prevents_structural_checks(schema: Object) -> bool:
+    has_unsupported_keyword = bool(_find_unsupported_keywords(schema) or schema.get("$schema"))
+    return has_unsupported_keyword or _has_tuple_items(schema) or schema.get(PRESERVE_UNKNOWN_FIELDS) is False
 
 
 def _find_unsupported_keywords(schema: Object) -> list[str]:

@@ -123,7 +123,7 @@ def _default_stored_versions(new: Object, old: Object) -> None:
 
 
 def _validate_new_crd(obj: Object) -> list[FieldError]:
-    errors = list(validate_approval(obj, None))
+    errors = [*validate_approval(obj, None), *_validate_storage_is_recorded(obj)]
     if not any(version.get("storage") for version in obj["spec"].get("versions") or ()):
         errors.append(invalid("status.storedVersions", None, "must have at least one stored version"))
     return errors
@@ -182,12 +182,24 @@ def _validate_crd_update(new: Object, old: Object) -> list[FieldError]:
     errors += validate_immutable(_SPEC.child("group"), after.get("group", ""), before.get("group"))
     errors += validate_immutable(_SPEC.child("names", "plural"), names.get("plural", ""), names_before.get("plural"))
     errors.extend(_validate_stored_versions(new))
+    errors.extend(_validate_storage_is_recorded(new))
     errors.extend(validate_approval(new, old))
     return errors
 
 
 def _collect_version_names(obj: Object) -> set[str | None]:
     return {version.get("name") for version in (obj.get("spec") or {}).get("versions") or ()}
+
+
+def _validate_storage_is_recorded(obj: Object) -> Iterator[FieldError]:
+    """Only the first storage version is recorded, and an entry counts for the first version of its name."""
+    recorded = (obj.get("status") or {}).get("storedVersions") or []
+    unclaimed = {*recorded, _find_storage_version(obj)}
+    for version in obj["spec"].get("versions") or ():
+        name = version.get("name", "")
+        if version.get("storage") and name not in unclaimed:
+            yield invalid("status.storedVersions", recorded, f"must have the storage version {name}")
+        unclaimed.discard(name)
 
 
 def _validate_stored_versions(obj: Object) -> Iterator[FieldError]:

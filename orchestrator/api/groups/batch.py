@@ -11,7 +11,7 @@ from zoneinfo import available_timezones
 from orchestrator.api.groups.core.warnings import make_template_warning_collector, name_warnings
 from orchestrator.api.groups.job_policies import validate_failure_policy, validate_success_policy
 from orchestrator.api.groups.job_status import validate_job_status
-from orchestrator.api.groups.workload_rules import WorkloadRules, inherit_template_labels
+from orchestrator.api.groups.workload_rules import WorkloadRules, default_stored_labels
 from orchestrator.api.groups.workload_validation import is_invalid_selector, validate_non_negative
 from orchestrator.api.pod.defaults import default_template
 from orchestrator.api.pod.validation import MAX_INT32, validate_template
@@ -507,7 +507,7 @@ RULES = (
         bumps_generation=spec_changed,
         default=set_job_defaults,
         on_create=_prepare_job_for_create,
-        on_status_update=inherit_template_labels,
+        on_status_update=default_stored_labels,
         check=validate_job,
         check_new=lambda obj: _validate_new_job(obj) + _validate_generated_selector(obj),
         warn=_make_job_warning_collector("spec"),

@@ -56,7 +56,7 @@ def _drop_topology(obj: Object) -> None:
 def _has_slice_changed(new: Object, old: Object) -> bool:
     """Whether the labels or anything outside the metadata changed."""
     keys = ("endpoints", "ports", "addressType")
-    if any(new.get(key) != old.get(key) for key in keys):
+    if any((new.get(key) or None) != (old.get(key) or None) for key in keys):
         return True
     return bool(new["metadata"].get("labels") != old["metadata"].get("labels"))
 
@@ -200,6 +200,7 @@ RULES = (
         group="discovery.k8s.io",
         kind="EndpointSlice",
         bumps_generation=_has_slice_changed,
+        counts_dropped_changes=True,
         default=_set_slice_defaults,
         check=_validate_slice,
         on_create=_drop_topology,

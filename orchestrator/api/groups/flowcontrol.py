@@ -12,7 +12,16 @@ from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
 from orchestrator.api.value_validation import validate_format, validate_formats
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.field import FieldError, Path, duplicate, forbidden, invalid, not_supported, required
+from orchestrator.apimachinery.field import (
+    ErrorType,
+    FieldError,
+    Path,
+    duplicate,
+    forbidden,
+    invalid,
+    not_supported,
+    required,
+)
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain
 
 GROUP = "flowcontrol.apiserver.k8s.io"
@@ -55,8 +64,9 @@ def _validate_priority_level(obj: Object) -> list[FieldError]:
     errors = []
     if (name_of(obj) == "exempt") != (kind == "Exempt"):
         errors.append(invalid(_SPEC.child("type"), kind, "must be 'Exempt' if and only if `name` is 'exempt'"))
-    if limited is not None and kind != "Limited" and not (limited.get("limitResponse") or {}).get("type"):
-        errors.append(required(_SPEC.child("limited", "limitResponse", "type")))
+    if limited is not None and kind != "Limited":  # Kubernetes then checks only which fields are present.
+        found = _validate_limit_response(limited.get("limitResponse") or {}, _SPEC.child("limited", "limitResponse"))
+        errors.extend(error for error in found if error.type in (ErrorType.REQUIRED, ErrorType.FORBIDDEN))
     for key, owner in (("exempt", "Exempt"), ("limited", "Limited")):
         if spec.get(key) is not None and kind != owner:
             errors.append(forbidden(_SPEC.child(key), ""))

@@ -75,7 +75,7 @@ def validate_containers(spec: Object, volumes: dict[str, Object], path: Path) ->
         container_path = path.child("initContainers").index(position)
         _validate_common_fields(container, pod, container_path, errors)
         if "restartPolicy" in container or "restartPolicyRules" in container:
-            errors.extend(validate_restart(container, container_path))
+            errors.extend(validate_restart(container, container_path, is_init=True))
         _validate_unique_name(container, seen, container_path, errors)
         _validate_init_container(container, pod, container_path, errors)
     target_names = {container.get("name") for container in (*(containers or ()), *(spec.get("initContainers") or ()))}

@@ -13,7 +13,7 @@ MAX_RULES = 20
 MAX_CODES = 255
 
 
-def validate_restart(container: Object, path: Path) -> list[FieldError]:
+def validate_restart(container: Object, path: Path, *, is_init: bool = False) -> list[FieldError]:
     """Validates a container's ``restartPolicy`` and ``restartPolicyRules``, at least one of which is set."""
     policy, rules = container.get("restartPolicy"), container.get("restartPolicyRules") or []
     errors: list[FieldError] = []
@@ -21,6 +21,8 @@ def validate_restart(container: Object, path: Path) -> list[FieldError]:
         if rules:
             text = "must specify restartPolicy when restart rules are used"
             errors.append(required(path.child("restartPolicy"), text))
+        if is_init:
+            return errors
     elif policy not in POLICIES:
         errors.append(not_supported(path.child("restartPolicy"), policy, POLICIES))
     if len(rules) > MAX_RULES:

@@ -33,7 +33,9 @@ def _validate_spec_update(after: Object, before: Object) -> list[FieldError]:
             text = "pod updates may not add or remove containers"
             return [forbidden(_SPEC.child(key), text)]
     errors.extend(validate_pod_growth(after, before))
-    errors.extend(_validate_deadline(after, before))
+    errors.extend(deadline_errors := _validate_deadline(after, before))
+    if deadline_errors and "activeDeadlineSeconds" in after:
+        return errors
     errors.extend(_validate_tolerations(after, before))
     errors.extend(_validate_scheduling_gates(after, before))
     if before.get("schedulingGates"):

@@ -46,6 +46,8 @@ _SPEC = Path("spec")
 def validate_pod(pod: Object) -> list[FieldError]:
     spec = pod.get("spec") or {}
     errors = validate_pod_spec(spec, _SPEC, is_pod=True)
+    if "resources" in spec:
+        errors.extend(validate_pod_resources(spec))
     if ephemeral_volumes := [volume for volume in spec.get("volumes") or () if "ephemeral" in volume]:
         errors.extend(ratchet(_validate_ephemeral_claim_names(pod, ephemeral_volumes)))
     if not spec.get("serviceAccountName"):
@@ -103,8 +105,6 @@ def validate_create_only_rules(pod: Object) -> list[FieldError]:
         if MIRROR in annotations and spec.get("resourceClaims"):
             errors.extend(ratchet([forbidden("[]", "static pods do not support resource claims")]))
         errors.extend(ratchet(validate_annotated_fields(annotations, spec, _SPEC)))
-    if spec.get("resources") is not None:
-        errors.extend(validate_pod_resources(spec))
     return errors
 
 

@@ -329,6 +329,8 @@ class _ApplyOperation:
             last = orjson.loads(text or "")
             if last.get("apiVersion") != self.version:
                 return None
+            if describe_type_mismatches(last, self.type) or describe_type_mismatches(self.live, self.type):
+                return None
             owned = self.layout.owned_fields(last, None)
         except (ValueError, AttributeError):
             return None

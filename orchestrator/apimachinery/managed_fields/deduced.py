@@ -25,7 +25,8 @@ class DeducedLayout(Layout):
 
     def compare(self, old: Any, new: Any) -> tuple[FieldSet | None, FieldSet | None]:
         if not isinstance(old, dict | None) or not isinstance(new, dict | None) or not (old or new):
-            return MEMBER, None
+            removed_children = self.owned_fields(old, None)  # The children of a map go with the map.
+            return self.all_fields(new), removed_children or None
         old, new = old or {}, new or {}
         changed: FieldSet = {}
         removed: FieldSet = {}

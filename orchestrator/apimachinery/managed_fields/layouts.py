@@ -78,15 +78,17 @@ class MapLayout(Layout):
             if allows_unknown_fields(shape):
                 return ChildField(f"f:{name}", DEDUCED, struct=False)
             return ChildField(f"f:{name}", get_layout(shape.items, self._typed), struct=False) if shape.items else None
-        return ChildField(f"f:{name}", get_layout(field.type, self._typed), self._get_absent_value(field))
+        return ChildField(f"f:{name}", get_layout(field.type, self._typed), self._get_absent_value(name, field))
 
-    def _get_absent_value(self, field: FieldShape) -> Any:
+    def _get_absent_value(self, name: str, field: FieldShape) -> Any:
         """The value of an unset field in Go's JSON encoding, or ``ABSENT`` if it is omitted."""
         if not self._typed:
             return ABSENT
         kind, flags = field.type.kind, field.flags
         if kind == "object" and not flags & POINTER:
             return {}
+        if kind in ("time", "micro_time") and not flags & POINTER:
+            return ABSENT if name == "creationTimestamp" else None  # Only this time has the tag ``omitzero``.
         if flags & OMIT_EMPTY:
             return ABSENT
         return None if flags & POINTER else _ZEROS.get(kind)
@@ -165,7 +167,7 @@ class MapLayout(Layout):
             old = child.absent
         if new is ABSENT:
             new = child.absent
-        if self._typed and ((old is ABSENT and new is None) or (old is None and new is ABSENT)):
+        if self._typed and old is None and new is ABSENT:
             return
         if old is ABSENT:
             changed[child.key] = child.layout.all_fields(new) if new.__class__ in _CONTAINERS else MEMBER

@@ -18,6 +18,8 @@ DIRECTIVE = "$patch"
 RETAIN_KEYS = "$retainKeys"
 DELETE_PREFIX = "$deleteFromPrimitiveList/"
 ORDER_PREFIX = "$setElementOrder/"
+_DIRECTIVES = (DIRECTIVE, RETAIN_KEYS, ORDER_PREFIX, DELETE_PREFIX)
+"""Other keys that begin with a dollar sign are data, such as ``$ref`` in a schema."""
 
 
 def apply(doc: Object, patch: Object, type: Shape) -> Object:
@@ -80,7 +82,7 @@ def _merge_field(result: Object, key: str, value: Any, type: Shape | None, order
     field_type = _get_field_type(type, key)
     if isinstance(existing, dict) and isinstance(value, dict):
         if field_type is not None and "replace" in field_type.strategies:
-            result[key] = _strip_directives(value)
+            result[key] = {name: item for name, item in value.items() if not name.startswith(_DIRECTIVES)}
         else:
             result[key] = _merge_map(existing, value, field_type)
     elif isinstance(value, list) and (isinstance(existing, list) or order is not None):
@@ -95,6 +97,7 @@ def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order
     if order is not None and not isinstance(order, list):
         raise PatchError("invalid patch format of setElementOrder")
     if not any(isinstance(item, dict) for item in (*patch, *original)):
+        _require_one_scalar_type(original, patch)
         merged = list({_make_hashable(item): item for item in reversed([*original, *patch])}.values())[::-1]
         return _order_elements(merged, patch if order is None else order, original, _make_hashable)
     key = type.merge_key
@@ -106,6 +109,11 @@ def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order
     _require_merge_keys(rest, key, type.items)
     merged = _merge_elements(rest, patch, key, type.items)
     return _order_elements(merged, patch if order is None else order, original, _make_key_reader(key))
+
+
+def _require_one_scalar_type(original: list[Any], patch: list[Any]) -> None:
+    if original and len(set(map(type, (*original, *patch)))) > 1:
+        raise PatchError(f"list element types are not identical: {quote_go_value([original, patch])}")
 
 
 def _make_key_reader(key: str) -> Callable[[Any], Any]:
@@ -230,7 +238,9 @@ def _strip_directives(value: Any) -> Any:
         if value.get(DIRECTIVE) == "delete":
             return {}
         return {
-            key: _strip_directives(item) for key, item in value.items() if item is not None and not key.startswith("$")
+            key: _strip_directives(item)
+            for key, item in value.items()
+            if item is not None and not key.startswith(_DIRECTIVES)
         }
     if isinstance(value, list):
         return [_strip_directives(item) for item in value if not (isinstance(item, dict) and DIRECTIVE in item)]

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import base64
 import datetime
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.api.pem_validation import check_alternative_names, parse_certificates
+from orchestrator.api.status_conditions import validate_conditions
 from orchestrator.api.value_validation import validate_max_bytes
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
@@ -108,17 +110,11 @@ def _get_nonempty_status(obj: Object) -> Object:
 
 def _validate_status_update(obj: Object, old: Object, now: float) -> list[FieldError]:
     """The errors in a status update. A request is issued, denied or failed once; nothing else changes its status."""
-    status, before, conditions = _get_nonempty_status(obj), _get_nonempty_status(old), _STATUS.child("conditions")
-    kinds = []
-    for position, condition in enumerate(status.get("conditions") or ()):
-        if condition.get("type") not in FINAL:
-            return [not_supported(conditions.index(position).child("type"), condition.get("type", ""), FINAL)]
-        if condition.get("status") != "True":
-            return [not_supported(conditions.index(position).child("status"), condition.get("status", ""), ("True",))]
-        kinds.append(condition["type"])
-    if len(kinds) > 1:
-        text = 'There may be at most one condition with type "Issued", "Denied", or "Failed"'
-        return [invalid(conditions.index(1).child("type"), kinds[1], text)]
+    status, before = _get_nonempty_status(obj), _get_nonempty_status(old)
+    conditions = status.get("conditions") or []
+    if field_errors := [*_validate_final_conditions(conditions), *validate_conditions(obj, old)]:
+        return field_errors
+    kinds = [condition["type"] for condition in conditions]
     if before.get("conditions"):
         text = "immutable after PodCertificateRequest is issued, denied, or failed"
         return [] if status == before else [invalid(_STATUS, OMITTED, text)]
@@ -129,6 +125,21 @@ def _validate_status_update(obj: Object, old: Object, now: float) -> list[FieldE
         return [invalid(_STATUS, OMITTED, text)] if status.keys() != {"conditions"} else []
     text = 'status is immutable unless transitioning to "Issued", "Denied", or "Failed"'
     return [invalid(_STATUS, OMITTED, text)] if status != before else []
+
+
+def _validate_final_conditions(conditions: list[Object]) -> Iterator[FieldError]:
+    has_final_condition = False
+    for position, condition in enumerate(conditions):
+        path, kind = _STATUS.child("conditions").index(position), condition.get("type", "")
+        if kind not in FINAL:
+            yield not_supported(path.child("type"), kind, FINAL)
+            continue
+        if has_final_condition:
+            text = 'There may be at most one condition with type "Issued", "Denied", or "Failed"'
+            yield invalid(path.child("type"), kind, text)
+        has_final_condition = True
+        if condition.get("status") != "True":
+            yield not_supported(path.child("status"), condition.get("status", ""), ("True",))
 
 
 def _validate_issued_certificate(status: Object, spec: Object, now: float) -> list[FieldError]:

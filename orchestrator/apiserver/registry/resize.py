@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from orchestrator.api.features.declared import MEMORY_VOLUME_RESIZE
 from orchestrator.api.features.gates import list_default_gates
 from orchestrator.api.pod.qos import qos_class
-from orchestrator.api.pod.resources import default_pod_resources, validate_pod_resources
+from orchestrator.api.pod.resources import default_pod_resources
 from orchestrator.api.pod.validation import validate_changed_pod
 from orchestrator.api.pod_totals import sum_pod_resources
 from orchestrator.api.schema import Resource
@@ -60,9 +60,6 @@ def validate_resize(new: Object, old: Object) -> list[FieldError]:
     if (old["spec"].get("os") or {}).get("name") == "windows":
         return [forbidden("[]", "windows pods cannot be resized")]
     errors = validate_changed_pod(new, old)
-    if new["spec"].get("resources"):
-        stored = validate_pod_resources(old["spec"]) if old["spec"].get("resources") else []
-        errors += [error for error in validate_pod_resources(new["spec"]) if error not in stored]
     old_class = (old.get("status") or {}).get("qosClass") or qos_class(old["spec"])
     if qos_class(new["spec"]) != old_class:
         errors.append(invalid(SPEC, old_class, "Pod QOS Class may not change as a result of resizing"))

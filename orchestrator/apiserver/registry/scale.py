@@ -11,13 +11,16 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.copying import deep_copy
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.field import Path, invalid
+from orchestrator.apimachinery.limits import omit_managed_fields
 from orchestrator.apimachinery.managed_fields.apply import apply, update_managed_fields
 from orchestrator.apimachinery.managed_fields.scale import SCALE_VERSION, build_scale_entries, merge_scale_entries
+from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.apiserver.call import Call, body_response
 from orchestrator.apiserver.objects import (
     check_kind,
     list_strict_decoding_errors,
+    parse_resource_version,
     report_unknown_fields,
     set_name_from_path,
 )
@@ -30,6 +33,8 @@ from orchestrator.client.protocol import PatchType, Response, Verb
 SCALE = ("autoscaling", "v1", "Scale")
 SCALE_METADATA = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
 _DECODING_TITLE = 'Scale in version "v1" cannot be handled as a Scale'
+_UNSET_REPLICAS = -(1 << 31)
+"""The replicas of a custom object that lacks the field, as a patch of its Scale sees them."""
 
 
 def build_scale(obj: Object, paths: ScalePaths | None = None) -> Object:
@@ -95,7 +100,10 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
     """The Scale that a PUT or PATCH asks for. Raises Conflict when it names another revision than the current one."""
     if old is None:
         raise call.not_found()
-    current = build_scale(old, _get_scale_paths(call))
+    paths = _get_scale_paths(call)
+    current = build_scale(old, paths)
+    if paths is not None and get_at_path(old, paths.replicas) is None:
+        current["spec"] = {"replicas": _UNSET_REPLICAS}
     if entries := build_scale_entries(old["metadata"].get("managedFields") or [], _get_replicas_path(call)):
         current["metadata"]["managedFields"] = entries
     is_apply = call.request.patch_type is PatchType.APPLY
@@ -111,21 +119,29 @@ def decode_scale(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obje
         )
     if not scale["metadata"].get("managedFields"):
         scale["metadata"].pop("managedFields", None)
-    replicas = (scale.get("spec") or {}).get("replicas", 0)
-    if replicas < 0:
-        resource, paths = call.resource, _get_scale_paths(call)
-        if paths is not None:
-            error = invalid(paths.replicas, replicas, "should be a non-negative integer")
-            raise errors.invalid(resource.group, resource.kind, call.name, [error])
-        error = invalid(Path("spec").child("replicas"), replicas, "must be greater than or equal to 0")
-        raise errors.invalid("autoscaling", "Scale", call.name, [error])
+    if (replicas := (scale.get("spec") or {}).get("replicas", 0)) < 0:
+        raise _build_negative_replicas_error(call, replicas, paths)
     return scale
+
+
+def _build_negative_replicas_error(call: Call, replicas: int, paths: ScalePaths | None) -> errors.StatusError:
+    if paths is None:
+        error = invalid(Path("spec").child("replicas"), replicas, "must be greater than or equal to 0")
+        return errors.invalid("autoscaling", "Scale", call.name, [error])
+    if replicas == _UNSET_REPLICAS:
+        return errors.bad_request(f"the spec replicas field {quote(paths.replicas)} cannot be empty")
+    error = invalid(paths.replicas, replicas, "should be a non-negative integer")
+    return errors.invalid(call.resource.group, call.resource.kind, call.name, [error])
 
 
 def _merge_applied_scale(call: Call, current: Object, kinds: ResourceCatalog) -> Object:
     """The Scale after a server-side apply. Raises Conflict if another manager owns the replicas."""
     applied = parse_apply_configuration(call, kinds, SCALE)
-    return apply(
+    is_custom = isinstance(call.resource, CustomResource)
+    if is_custom and "managedFields" not in current["metadata"]:
+        failure = "failed to create manager for existing fields: failed to convert live object"
+        raise _build_conversion_error(failure, {})
+    merged = apply(
         current,
         applied,
         kinds.type(*SCALE),
@@ -135,6 +151,16 @@ def _merge_applied_scale(call: Call, current: Object, kinds: ResourceCatalog) ->
         now=call.now,
         subresource="scale",
     )
+    if is_custom and omit_managed_fields(merged) != omit_managed_fields(current):
+        raise _build_conversion_error("failed to convert new object", applied["metadata"])
+    return merged
+
+
+def _build_conversion_error(failure: str, metadata: Object) -> errors.StatusError:
+    """Kubernetes cannot apply a change to the Scale of a custom object, so that a client must not rely on it."""
+    scale = f"{metadata.get('namespace', '')}/{metadata.get('name', '')}; {SCALE_VERSION}, Kind=Scale"
+    cause = f"request to convert CR to an invalid group/version: {SCALE_VERSION}"
+    return errors.bad_request(f"{failure} ({scale}) to proper version: {cause}")
 
 
 def _check_scale_body(call: Call, body: Any, old: Object, kinds: ResourceCatalog) -> Object:
@@ -151,6 +177,7 @@ def _check_scale_body(call: Call, body: Any, old: Object, kinds: ResourceCatalog
         report_unknown_fields(call, list_strict_decoding_errors(call, result.unknown), _DECODING_TITLE)
     scale: Object = result.obj | {"metadata": dict(result.obj.get("metadata") or {})}
     set_name_from_path(call, scale["metadata"])
+    parse_resource_version(scale["metadata"])
     if (scale["metadata"].get("resourceVersion") or "0") not in ("0", old["metadata"]["resourceVersion"]):
         raise call.conflict()
     check_preconditions(call, scale, old)

@@ -115,8 +115,6 @@ def _is_address(text: str) -> bool:
 
 def _assign_node_ports(reservations: _Reservations, spec: Object, old: Object | None) -> list[FieldError]:
     if spec.get("type") not in WITH_PORTS:
-        if old is not None and (old.get("spec") or {}).get("type") in WITH_PORTS and spec.get("ports"):
-            _drop_old_node_ports(spec, list_node_ports(old))
         return []
     old_ports = _index_inherited_node_ports(spec, (old or {}).get("spec") or {})
     needed = _needs_node_ports(spec)
@@ -178,11 +176,3 @@ def _index_inherited_node_ports(spec: Object, before: Object) -> dict[str, int]:
     named = {port.get("nodePort") for port in spec.get("ports") or ()}
     ports = (port for port in before.get("ports") or () if port.get("nodePort"))
     return {port.get("name") or "": port["nodePort"] for port in ports if port["nodePort"] not in named}
-
-
-def _drop_old_node_ports(spec: Object, before: list[int]) -> None:
-    """Remove the node ports of a Service whose type no longer has them."""
-    spec["ports"] = [
-        {name: value for name, value in port.items() if name != "nodePort" or value not in before}
-        for port in spec.get("ports") or ()
-    ]

@@ -64,7 +64,6 @@ class TokenIssuer:
         body = await self._admit(call, TOKEN_REQUEST)
         spec = body.get("spec") or {}
         seconds = spec.get("expirationSeconds") or DEFAULT_SECONDS
-        _validate_spec(spec, seconds)
         account = (await self._storage.get([call.key])).values[0]
         if account is None:
             raise call.not_found()
@@ -74,6 +73,7 @@ class TokenIssuer:
             account_text = f"the UID of the service account ({account_uid})"
             reason = f"the UID in the token request ({uid}) does not match {account_text}"
             raise errors.conflict("authentication.k8s.io", "TokenRequest", call.name, reason)
+        _validate_spec(spec, seconds)
         claims = TokenClaims(call.namespace, call.name, account_uid, audiences=audiences, id=new_uid())
         reference = spec.get("boundObjectRef")
         if reference:
@@ -85,7 +85,9 @@ class TokenIssuer:
             token = self._tokens.sign(claims, call.now, call.now + lifetime, warn_after=expires)
         else:
             token = self._tokens.sign(claims, call.now, expires)
-        metadata = self._build_owned_metadata(call, {"expirationSeconds": seconds} | spec) | {
+        metadata = self._build_owned_metadata(
+            call, body.get("metadata") or {}, {"expirationSeconds": seconds} | spec
+        ) | {
             "name": call.name,
             "namespace": call.namespace,
             "uid": account_uid,
@@ -100,9 +102,9 @@ class TokenIssuer:
         }
         return body_response(request, 201)
 
-    def _build_owned_metadata(self, call: Call, spec: Object) -> Object:
-        """Metadata for the TokenRequest, with managed fields in which the caller's field manager owns ``spec``."""
-        owned: Object = {"metadata": {}, "spec": spec}
+    def _build_owned_metadata(self, call: Call, sent: Object, spec: Object) -> Object:
+        """The ``sent`` metadata, with managed fields in which the caller's field manager owns the request."""
+        owned: Object = {"metadata": dict(sent), "spec": spec}
         token_resource = dataclasses.replace(
             call.resource, group="authentication.k8s.io", version="v1", kind="TokenRequest"
         )

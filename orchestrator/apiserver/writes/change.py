@@ -29,6 +29,8 @@ def set_store_change(write: Write) -> None:
             )
         write.result = _fit_size_limits(write, encode(new))
         write.change = Change(write.key, write.result.parts(), 0, extract_indexed_fields(stored_resource, new))
+        if version and _is_revision(version):  # A dry run returns the revision that the client has sent.
+            write.result = EncodedObject(*write.result.parts(), int(version.lstrip("0")))
     elif is_ready_for_removal(new):
         write.result = encode(new)
         write.change = Change(current.key, None, current.mod_revision)

@@ -97,12 +97,12 @@ def _mark_or_remove(write: Write, obj: Object) -> None:
     else:
         metadata.pop("finalizers", None)
     grace = compute_grace_seconds(obj, options) if kind == "Pod" else 0
-    has_finalizers = bool(finalizers) or (kind == "Namespace" and bool((obj.get("spec") or {}).get("finalizers")))
-    if not has_finalizers and grace == 0:
+    has_content = kind == "Namespace" and bool((obj.get("spec") or {}).get("finalizers"))
+    if not finalizers and not has_content and grace == 0:
         _plan_removal(write, obj, current)
         return
     write.result = to_encoded_object(current)
-    if not mark_for_deletion(marked, metadata, grace, call.now):
+    if (has_content and "deletionTimestamp" in metadata) or not mark_for_deletion(marked, metadata, grace, call.now):
         return
     encoded = _replace_metadata(current, metadata)
     if kind == "Namespace":

@@ -94,6 +94,8 @@ def _try_status_only_patch(call: Call, old: Object, document: Any, kinds: Resour
     )
     if result.errors or result.unknown or "metadata" not in result.obj:
         return None
+    if "labels" in old["metadata"] and "labels" not in result.obj["metadata"]:
+        return None  # Some kinds take default labels from their spec.
     parts = _copy_sharing_managed_fields(result.obj)
     set_name_from_path(call, parts["metadata"])
     return parts
@@ -255,17 +257,21 @@ def _server_side_apply(call: Call, old: Object | None, kinds: ResourceCatalog) -
         parse_resource_version(metadata)
         if not metadata.get("name"):
             raise missing_name_error(call)
-    else:
+    elif metadata or not call.identity.remote or "metadata" in call.decode_body():
         metadata.setdefault("name", call.name)
+    else:  # As upstream, the only manager of any metadata then abandons all metadata, including the name.
+        del applied["metadata"]
     merged_with_owners = server_side_apply(kinds, call, old, applied)
     merged = _convert_merged_object(call, applied, merged_with_owners, kinds)
     _report_duplicates(call)
+    if "name" not in merged["metadata"]:
+        raise missing_name_error(call)
     set_name_from_path(call, merged["metadata"])
     _set_defaults(call, merged)
     if isinstance(call.resource, CustomResource) and _NULL in encode_part(merged_with_owners):
         _restore_nulls(merged, merged_with_owners, call.resource.type)
     if old is None:
-        for key in (*SYSTEM_METADATA, "resourceVersion"):
+        for key in SYSTEM_METADATA if call.options.dry_run else (*SYSTEM_METADATA, "resourceVersion"):
             merged["metadata"].pop(key, None)
     else:
         # As upstream, conflicts of managers are reported first, and an empty resourceVersion replaces the stored one.

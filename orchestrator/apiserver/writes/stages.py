@@ -392,6 +392,8 @@ class WritePipeline:
         rules.default(write.new)
         if write.current is not None and write.old is not None:
             write.old = self._last_values.decode(write.current)
+            if rules.has_status and not write.call.subresource and "status" in write.old:
+                write.new["status"] = write.old["status"]  # The conversions lose what the request's version lacks.
 
     def _needs_claim_permission_fetch(self, write: Write) -> bool:
         return self._kind_checks.claim_status.needs_fetch(write)

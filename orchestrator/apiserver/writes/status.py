@@ -12,6 +12,7 @@ import msgspec
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.groups.workload_rules import INHERITS_TEMPLATE_LABELS, inherit_template_labels
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.authorizer import is_node_restricted
@@ -55,6 +56,8 @@ def update_status(call: Call, old: Object | None, kinds: ResourceCatalog) -> Obj
     checked = validate_body_types(kinds, call, call.decode_body() | parts if call.identity.remote else parts, resource)
     sent = {key: checked[key] for key in parts if key in checked}
     sent.setdefault("metadata", {})
+    if resource.kind in INHERITS_TEMPLATE_LABELS and not isinstance(resource, CustomResource):
+        inherit_template_labels(sent, checked)
     set_name_from_path(call, sent["metadata"])
     if old is None:
         raise call.not_found()

@@ -89,7 +89,8 @@ def test_a_merge_key_that_is_no_text_is_merged_for_the_decoder_to_refuse() -> No
         element,
         {"name": "a"},
     ]
-    assert apply_patch(pod(finalizers=["a"]), {"metadata": {"finalizers": [["b"]]}})["metadata"]["finalizers"] == [
-        ["b"],
-        "a",
-    ]
+
+
+def test_a_merged_list_of_strings_takes_no_other_type():
+    with pytest.raises(PatchError, match="list element types are not identical"):
+        apply_patch(pod(finalizers=["a"]), {"metadata": {"finalizers": [["b"]]}})

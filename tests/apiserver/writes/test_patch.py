@@ -60,10 +60,13 @@ async def test_a_strategic_patch_cannot_merge_into_a_list_with_an_item_without_i
             assert (await api.patch("serviceaccounts", "a", change, PatchType.STRATEGIC)).code == 200
 
 
-async def test_an_object_with_an_item_without_its_key_stays_open_to_apply() -> None:
+async def test_an_object_with_an_item_without_its_key_refuses_applies_until_the_item_is_removed() -> None:
     body = {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "a", "labels": {"a": "b"}}}
     async with start_api_server() as api:
         await api.create("serviceaccounts", {"metadata": {"name": "a"}, "secrets": [{}]})
+        response = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
+        assert "omits all key fields" in body_of(response)["message"]
+        await api.patch("serviceaccounts", "a", {"secrets": None}, PatchType.MERGE)
         response = await api.patch("serviceaccounts", "a", body, PatchType.APPLY, options=Options(field_manager="me"))
         assert response.code == 200
 

@@ -112,7 +112,17 @@ async def test_a_refused_request_fails_the_mount(signer: SignerHarness) -> None:
     with pytest.raises(RuntimeFailure):
         await signer.credential()
     await signer.set_request_status(
-        {"conditions": [{"type": "Denied", "status": "True", "reason": "No", "message": "not you"}]}
+        {
+            "conditions": [
+                {
+                    "type": "Denied",
+                    "status": "True",
+                    "reason": "No",
+                    "message": "not you",
+                    "lastTransitionTime": "2026-01-01T00:00:00Z",
+                }
+            ]
+        }
     )
     with pytest.raises(RuntimeFailure, match='was denied, reason="No", not you'):
         await signer.credential()

@@ -29,6 +29,7 @@ from tests.oracle.generated.changes import (
 from tests.oracle.generated.values import TIMESTAMP, plausible_value
 
 HERE = Path(__file__).parent
+DEFINITIONS_PATH: Final = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 DEFINITION: Final[Object] = yaml.safe_load((HERE / "definition.yaml").read_text())
 GADGET_SUBRESOURCES: Final = {
     "status": Subresource("status", ("get", "patch", "update"), "example.com", "v1", "Gadget")
@@ -275,15 +276,18 @@ def setup() -> Iterator[Case]:
 
 def establish_definition(definition: Object) -> Iterator[Case]:
     """No controllers run here, so the status of a definition is written by a request."""
-    collection_path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
-    yield Case("definition", "POST", collection_path, definition)
+    yield Case("definition", "POST", DEFINITIONS_PATH, definition)
+    yield accept_names(definition)
+
+
+def accept_names(definition: Object) -> Case:
     conditions = [
         {"type": name, "status": "True", "reason": "Tested", "message": "", "lastTransitionTime": TIMESTAMP}
         for name in ("NamesAccepted", "Established")
     ]
-    status = {"conditions": conditions, "acceptedNames": definition["spec"]["names"], "storedVersions": ["v1"]}
-    path = f"{collection_path}/{definition['metadata']['name']}/status"
-    yield Case("names accepted", "PATCH", path, {"status": status}, typed(MERGE))
+    status = {"conditions": conditions, "acceptedNames": definition["spec"]["names"]}
+    path = f"{DEFINITIONS_PATH}/{definition['metadata']['name']}/status"
+    return Case("names accepted", "PATCH", path, {"status": status}, typed(MERGE))
 
 
 def generate_episodes(seed: int) -> Iterator[Episode]:

@@ -22,6 +22,8 @@ from orchestrator.api.codec import protobuf_writer
 from tests.oracle.cases import MERGE, Case
 from tests.oracle.facts import ADDRESS, EPOCHS, FILLED_LATER, TIME, UID, remove_controller_fields, trim_table
 from tests.oracle.generated.changes import Object
+from tests.oracle.generated.compare import WAIT_SECONDS
+from tests.oracle.generated.episodes import accept_names
 from tests.oracle.record import ApiServerClient
 from tests.oracle.sequences.steps import PROTOBUF
 
@@ -36,6 +38,7 @@ CHOSEN: Final = {
 ALIAS: Final = re.compile(r'"<port \d+>"|<(?:uid|address|volume|revision) \d+>')
 NODE_PORT: Final = re.compile(r"(Invalid value: )3\d{4}\b")
 TOKEN: Final = re.compile(r'"token":"[^"]+')
+DECIDED: Final = re.compile(rb'"Established","status":"True"|"NamesAccepted","status":"False"|^null$')
 VARYING_HEADERS: Final = frozenset(("Date", "Content-Length", "Transfer-Encoding"))
 SETTLE_SECONDS: Final = 0.15
 """How long an object has to stay unchanged until the controllers inside kube-apiserver are taken to be done."""
@@ -55,10 +58,9 @@ class Session:
 
     def take_step(self, case: Case) -> tuple[Object, Object | None]:
         """Send a request. Returns a summary of the response, and the stored object afterwards."""
-        code, headers, raw = self._exchange(case.method, case.path, self._encode_body(case), case.headers)
+        code, headers, raw = self._send(case)
         if (sent := self._read_stored()) != self.sent:
-            self.sent, self.stored = sent, _sort_managers(orjson.loads(sent))
-            self.masked = self._mask(orjson.loads(sent))
+            self._remember(sent)
         aliases, counts = self.aliases.copy(), self.counts.copy()
         response = {"code": code, **self._summarize_headers(headers)}
         if headers.get("Content-Type") == PROTOBUF:
@@ -79,6 +81,33 @@ class Session:
             emptied = {"metadata": {"name": self.stored["metadata"]["name"]}}
             self._exchange("PUT", f"{self.path}/finalize", orjson.dumps(emptied), {})
             self._exchange("DELETE", self.path, None, {})
+
+    def _send(self, case: Case) -> tuple[int, Message, bytes]:
+        """Send a request, so that the result does not depend on the speed of the controllers inside a server."""
+        code, headers, raw = self._exchange(case.method, case.path, self._encode_body(case), case.headers)
+        if code == 409 and self.is_watched and (sent := self._read_stored()) != self.sent:
+            self._remember(sent)  # A refused request changes nothing, so a controller has outdated its revision.
+            return self._send(case)
+        if code == 201 and "dryRun" not in case.path and "/customresourcedefinitions/" in self.path:
+            self._establish_definition(orjson.loads(raw))
+        return code, headers, raw
+
+    def _establish_definition(self, definition: Object) -> None:
+        """Wait for the controllers, or act in their place. The kind and scope are immutable from then on."""
+        if not self.waits:
+            self.server.send(accept_names(definition))
+            return
+        deadline = time.monotonic() + WAIT_SECONDS
+        while not DECIDED.search(self._read_stored()):
+            assert time.monotonic() < deadline, f"{self.path} is not established"
+
+    def _remember(self, sent: bytes) -> None:
+        previous, current = orjson.loads(self.sent), orjson.loads(sent)
+        if previous and current and not self.is_watched and _has_only_reordered_managers(previous, current):
+            old, new = (obj["metadata"]["resourceVersion"] for obj in (previous, current))
+            self.aliases[new] = self.aliases.pop(old)
+        self.sent, self.stored = sent, _sort_managers(current)
+        self.masked = self._mask(orjson.loads(sent))
 
     def _exchange(self, method: str, path: str, body: bytes | None, more: dict[str, str]) -> tuple[int, Message, bytes]:
         headers = {"Accept": "application/json", "Content-Type": "application/json", "User-Agent": "unknown"}
@@ -142,6 +171,18 @@ def describe_bytes(raw: bytes) -> Object:
         "indented": b"\n" in raw.rstrip(),
         "end": raw[len(raw.rstrip()) :].decode(),
     }
+
+
+def _has_only_reordered_managers(old: Object, new: Object) -> bool:
+    """Whether a revision exists only because a new second has begun. Managers are sorted by time, and both servers
+    store a write that changes nothing but their order."""
+
+    def drop_times(obj: Object) -> Object:
+        entries = [entry | {"time": "time" in entry} for entry in obj["metadata"].get("managedFields", ())]
+        return obj | {"metadata": obj["metadata"] | {"resourceVersion": "", "managedFields": entries}}
+
+    old, new = drop_times(old), drop_times(new)
+    return old != new and _sort_managers(old) == _sort_managers(new)
 
 
 def _sort_managers(body: Any) -> Any:

@@ -153,7 +153,8 @@ class Sequence(Episode):
         location = self.random.choice(own) if is_own else choose_location(obj, kind, self.random)
         if location.steps[-1] == "ephemeralContainers" and self.random.random() < 0.8:
             debugger = {"name": f"debugger-{self.sent}", "image": "busybox"}
-            return location, [*obj["spec"].get("ephemeralContainers", ()), debugger]
+            present = obj["spec"].get("ephemeralContainers") if isinstance(obj.get("spec"), dict) else None
+            return location, [*present, debugger] if isinstance(present, list) else [debugger]
         return location, draw_new_value(obj, location, self.random, mistakes=MISTAKE_RATE)
 
     def _draw_usual_change(self, subresource: str) -> Object | None:

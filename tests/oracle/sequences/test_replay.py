@@ -21,6 +21,14 @@ def test_recorded_sequences_differ_only_as_listed_and_a_falsified_one_differs(tm
     assert [lines for _, lines in last.unlisted] == [['body.metadata.uid: wanted "<uid 2>", found "<uid 1>"']]
 
 
+def test_rare_writes_get_the_decisions_of_kubernetes(tmp_path):
+    """Each sequence ends in a write that few seeds generate, such as an apply to the scale of a custom object."""
+    with serve_podium(tmp_path) as server:
+        outcomes = replay_sequences(server, read_recording(SAMPLE.with_name("corner_cases.jsonl.gz")))
+    assert [write for outcome in outcomes for write in outcome.only_podium_accepts] == []
+    assert [outcome.unlisted for outcome in outcomes if outcome.decisions - {"wording"}] == []
+
+
 def test_each_stable_kind_that_can_be_updated_has_a_sample():
     resources = [resource for resource in load_schema().resources if resource.version in ("v1", "v2")]
     assert {resource.kind for resource in resources if "update" in resource.verbs} <= load_samples().keys()

@@ -9,8 +9,10 @@ from orchestrator.api.strategy import Rules, setdefault
 from orchestrator.api.table_cells import NONE, format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
+    IMMUTABLE,
     FieldError,
     Path,
+    invalid,
     required,
     validate_immutable,
 )
@@ -24,6 +26,8 @@ def _validate_revision_data(obj: Object) -> list[FieldError]:
 
 
 def _validate_revision_update(new: Object, old: Object) -> list[FieldError]:
+    if "data" not in new and "data" in old:  # Raw JSON that is empty differs from none.
+        return [invalid("data", None, IMMUTABLE)]
     return validate_immutable("data", new.get("data"), old.get("data"))
 
 

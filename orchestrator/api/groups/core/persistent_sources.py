@@ -85,7 +85,8 @@ def validate_volume_source(spec: Object, path: Path) -> list[FieldError]:
     errors = [required(place.child(key)) for key in SOURCES[kind] if not source.get(key)]
     if kind in _SOURCE_VALIDATORS:
         errors.extend(_SOURCE_VALIDATORS[kind](source, place))
-    return errors + [forbidden(path.child(key), "may not specify more than 1 volume type") for key in sources[1:]]
+    others = ("cephFS" if key == "cephfs" else key for key in sources[1:])
+    return errors + [forbidden(path.child(key), "may not specify more than 1 volume type") for key in others]
 
 
 def validate_inline_source(kind: str, source: Object, path: Path) -> list[FieldError]:

@@ -24,6 +24,8 @@ from orchestrator.api.table_cells import build_container_cells, format_labels, n
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import Path
 
+_CONTAINER_STATUS_ZEROS = (("name", ""), ("ready", False), ("restartCount", 0), ("image", ""), ("imageID", ""))
+
 
 def _build_pending_status(pod: Object) -> Object:
     spec = pod["spec"]
@@ -66,8 +68,13 @@ def _fill_status_defaults(obj: Object) -> None:
         for key in ("lastProbeTime", "lastTransitionTime"):
             if key not in condition:
                 condition[key] = None
+        if "status" not in condition:
+            condition["status"] = ""
     for key in ("initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses"):
         for container in status.get(key) or ():
+            for name, zero in _CONTAINER_STATUS_ZEROS:
+                if name not in container:
+                    container[name] = zero
             for part in ("state", "lastState"):
                 if part not in container:
                     container[part] = {}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from orchestrator.api.groups.core.warnings import workload_warnings
-from orchestrator.api.groups.workload_rules import WorkloadRules, inherit_template_labels
+from orchestrator.api.groups.workload_rules import WorkloadRules, default_stored_labels
 from orchestrator.api.groups.workload_status import validate_replica_set_status
 from orchestrator.api.groups.workload_validation import validate_non_negative
 from orchestrator.api.pod.defaults import default_template
@@ -81,7 +81,7 @@ RULES = (
         group="",
         kind="ReplicationController",
         has_status=True,
-        on_status_update=inherit_template_labels,
+        on_status_update=default_stored_labels,
         bumps_generation=spec_changed,
         default=_default_replication_controller,
         check=_validate_replication_controller,

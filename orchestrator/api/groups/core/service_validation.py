@@ -100,7 +100,7 @@ def _validate_load_balancer_fields(spec: Object, kind: str, errors: list[FieldEr
     for position, text in enumerate(spec.get("loadBalancerSourceRanges") or ()):
         errors.extend(validate_cidr(_RANGES_PATH.index(position), text.strip()))
     name = spec.get("loadBalancerClass")
-    if name is not None:
+    if name is not None and kind == "LoadBalancer":
         errors.extend(invalid(_SPEC.child("loadBalancerClass"), name, text) for text in check_label_key(name))
 
 

@@ -122,7 +122,7 @@ def _drop_old_type_fields(spec: Object, before: Object) -> None:
         for key in ("clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy", "internalTrafficPolicy"):
             if spec.get(key) == before.get(key):
                 spec.pop(key, None)
-    if kind not in ("NodePort", "LoadBalancer"):
+    if old_type in ("NodePort", "LoadBalancer") and kind not in ("NodePort", "LoadBalancer"):
         _drop_node_ports(spec, before)
     if kind != "LoadBalancer":
         for key in ("allocateLoadBalancerNodePorts", "loadBalancerClass"):

@@ -21,6 +21,7 @@ from orchestrator.api.groups.devices.selectors import validate_device_selector
 from orchestrator.api.groups.devices.taints import validate_device_toleration
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
+    ErrorType,
     FieldError,
     Path,
     forbidden,
@@ -115,6 +116,10 @@ def _validate_request(request: Object, path: Path) -> list[FieldError]:
     exactly, alternatives = request.get("exactly"), request.get("firstAvailable")
     if exactly is not None and alternatives:
         errors.append(invalid(path, None, f"{_ONE}, but multiple fields are set"))
+        errors.extend(_validate_declared_rules(exactly, path.child("exactly")))
+        for position, alternative in enumerate(alternatives):
+            errors.extend(_validate_declared_rules(alternative, path.child("firstAvailable").index(position)))
+        errors.extend(validate_unique_keys(map(_get_request_name, alternatives), path.child("firstAvailable")))
     elif exactly is not None:
         errors.extend(_validate_request_fields(exactly, path.child("exactly")))
     elif alternatives:
@@ -124,6 +129,11 @@ def _validate_request(request: Object, path: Path) -> list[FieldError]:
     else:
         errors.append(required(path, _ONE))
     return errors
+
+
+def _validate_declared_rules(request: Object, path: Path) -> list[FieldError]:
+    """Kubernetes checks enumerations in a pass of their own, so it reports them even in a request that it skips."""
+    return [error for error in _validate_request_fields(request, path) if error.type is ErrorType.NOT_SUPPORTED]
 
 
 def _validate_subrequest(request: Object, path: Path) -> list[FieldError]:
