@@ -111,10 +111,18 @@ _BY_KIND = {(kind.group, kind.kind): kind for kind in WELL_KNOWN}
 
 
 def parse_kind(text: str) -> Kind:
-    """Parse ``secrets``, ``deployments.apps`` or ``certificates.example.com/v1``. The version defaults to ``v1``."""
+    """Parse ``deployments``, ``deployments.apps`` or ``certificates.example.com/v1``.
+
+    A built-in kind needs no group. The version defaults to ``v1``.
+    """
     name, _, version = text.partition("/")
     resource, _, group = name.partition(".")
     known = _BY_RESOURCE.get((group, resource))
+    if known is None and not group:
+        from orchestrator.api.schema import load_schema
+
+        group = min((entry.group for entry in load_schema().resources if entry.plural == resource), default="")
+        known = _BY_RESOURCE.get((group, resource))
     if known is not None and version in ("", known.version):
         return known
     return Kind(group, version or "v1", resource, "")

@@ -137,6 +137,10 @@ def test_a_lower_revision_of_the_server_replaces_all_objects() -> None:
 
 def test_kinds_are_found_by_their_names() -> None:
     assert parse_kind("pods") is PODS
+    assert parse_kind("deployments") is parse_kind("deployments.apps")
+    assert parse_kind("poddisruptionbudgets").api_version == "policy/v1"
+    assert parse_kind("flowschemas").api_version == "flowcontrol.apiserver.k8s.io/v1"
+    assert parse_kind("events").api_version == "v1"
     custom = parse_kind("certificates.example.com/v1beta1")
     assert (custom.group, custom.version, custom.resource) == ("example.com", "v1beta1", "certificates")
     assert find_kind("apps/v1", "Deployment").resource == "deployments"  # type: ignore[union-attr]
