@@ -54,6 +54,8 @@ def iter_volume_sources(pod: Object) -> Iterator[SourceReference]:
 def explain_missing_source(references: Iterable[SourceReference], namespace: str) -> Search[Reason | None]:
     """The reason for the first reference that leads nowhere now; None if all lead somewhere or cannot be read."""
     for reference in references:
+        if reference.field.startswith("spec.volumes[kube-api-access-"):
+            continue  # The cluster provides this volume's ConfigMap, or has no certificate and needs none.
         kind, name = reference.kind, reference.name
         title, source = f"{kind.kind.lower()}/{name}", (yield from get_object(kind, name, namespace))
         if source is None:

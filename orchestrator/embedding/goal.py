@@ -85,7 +85,8 @@ def has_outdated_status(obj: Object, reported: Sequence[tuple[str, int]] = ()) -
     meta = obj["metadata"]
     if "deletionTimestamp" in meta or (obj.get("apiVersion"), obj.get("kind")) == ("v1", "Pod"):
         return False
-    if obj.get("apiVersion") == "apps/v1" and "spec" in obj and "observedGeneration" not in obj.get("status", {}):
+    reports_generation = obj.get("apiVersion") in ("apps/v1", "policy/v1") and "spec" in obj
+    if reports_generation and "observedGeneration" not in obj.get("status", {}):
         return True
     is_behind = any(uid == meta["uid"] and generation < meta.get("generation", 0) for uid, generation in reported)
     return is_behind or is_status_outdated(obj)

@@ -85,3 +85,20 @@ def test_an_unfamiliar_failure_shows_the_conditions() -> None:
     conditions = [{"type": "Ready", "status": "True"}, {"type": "Degraded", "status": "True", "message": "one copy"}]
     cause = explain_conditions(CONFIGMAPS, {"metadata": {"name": "db"}, "status": {"conditions": conditions}})
     assert cause.sentence.endswith("the cause is not known; its conditions are Ready=True; Degraded=True (one copy)")
+
+
+async def test_the_first_budget_is_diagnosed_after_its_controller_has_seen_it(cluster):
+    await cluster.apply(workload(more="replicas: 2"))
+    await cluster.settle()
+    budget = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}}
+    await cluster.apply({**budget, "spec": {"minAvailable": 1, "selector": {}}})
+    assert await cluster.why("pdb/web") == ""
+
+
+async def test_a_starting_pod_is_not_blamed_on_the_certificate_that_a_simulated_cluster_lacks(cluster):
+    await cluster.faults.partition("node-1")
+    await cluster.apply(workload())
+    await cluster.advance(1)
+    diagnosis = await cluster.why("deployment/web")
+    assert diagnosis
+    assert "kube-root-ca.crt" not in diagnosis
