@@ -111,3 +111,4 @@ nav:
           - designs/0002-what-mail-costs.md
           - designs/0003-expressions.md
           - designs/0004-incarnations.md
+          - designs/0005-rejected-optimizations.md
