@@ -7,7 +7,8 @@ import sys
 
 import pytest
 
-from orchestrator.api import groups
+from orchestrator import Cluster
+from orchestrator.api import groups, pem_validation
 from orchestrator.api.rules import find_rules
 
 LOADED_ON_DEMAND = (
@@ -40,3 +41,13 @@ def test_the_rules_of_every_group_module_are_found():
     for entry in pkgutil.walk_packages(groups.__path__, f"{groups.__name__}."):
         for rules in getattr(importlib.import_module(entry.name), "RULES", ()):
             assert find_rules(rules.group, rules.kind).columns is rules.columns, entry.name
+
+
+@pytest.mark.medium
+def test_the_trust_bundle_of_the_cluster_is_published_without_cryptography(monkeypatch):
+    parsed_texts = []
+    monkeypatch.setattr(pem_validation, "parse_certificates", lambda text: parsed_texts.append(text) or [])
+    with Cluster.start(nodes=0, serve=True) as cluster:
+        cluster.settle()
+        assert cluster.list("clustertrustbundles")
+    assert parsed_texts == []

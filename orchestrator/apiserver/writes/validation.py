@@ -24,9 +24,14 @@ def validate_write(write: Write, earlier_errors: Sequence[FieldError] = ()) -> N
     errors, of which ``earlier_errors`` are the first."""
     assert write.new is not None
     rules = rules_of(write.plan.validated_resource)
-    field_errors = _collect_field_errors(write, write.new, write.old)
-    if field_errors and not isinstance(write.resource, CustomResource):
-        field_errors = _drop_tolerated_errors(write, write.new, field_errors)
+    if write.old is None and write.cache_key is None and is_builtin_controller(write.call.identity):
+        # Ratcheted rules do not apply to controllers. For the trust bundle, they would load cryptography (12 MB).
+        with suspend_ratcheted_rules():
+            field_errors = _collect_field_errors(write, write.new, None)
+    else:
+        field_errors = _collect_field_errors(write, write.new, write.old)
+        if field_errors and not isinstance(write.resource, CustomResource):
+            field_errors = _drop_tolerated_errors(write, write.new, field_errors)
     if rules.revise_errors is not None:
         field_errors = rules.revise_errors(field_errors, write.new, write.old)
     if rules.check_disabled_features is not None and not field_errors:
