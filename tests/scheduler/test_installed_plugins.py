@@ -28,3 +28,12 @@ def test_a_plugin_that_is_installed_after_a_scan_is_found(tmp_path, monkeypatch)
     assert "Quiet" not in find_installed_plugins()
     install_plugin(tmp_path)
     assert "Quiet" in find_installed_plugins()
+
+
+def test_other_files_on_the_import_path_cause_no_new_scan(tmp_path, monkeypatch):
+    os.utime(tmp_path, (1, 1))
+    monkeypatch.setattr(sys, "path", [str(tmp_path)])
+    assert find_installed_plugins() == {}
+    monkeypatch.delattr("orchestrator.scheduler.profiles.installed_plugins.entry_points")
+    (tmp_path / "report.xml").touch()
+    assert find_installed_plugins() == {}

@@ -28,8 +28,10 @@ def _scan_distributions(import_state: Hashable) -> list[EntryPoint]:
 
 
 def _read_path_version(path: str) -> Hashable:
-    """A value that changes when a distribution is installed in ``path`` or removed from it."""
+    """A value that changes only when a distribution is installed in ``path`` or removed from it."""
     try:
-        return os.path.abspath(path), os.stat(path or ".").st_mtime_ns
+        with os.scandir(os.path.abspath(path)) as entries:
+            metadata_folders = [entry for entry in entries if entry.name.endswith((".dist-info", ".egg-info"))]
+        return frozenset([(folder.path, folder.stat().st_mtime_ns) for folder in metadata_folders])
     except OSError:
-        return None
+        return path
