@@ -134,9 +134,8 @@ class WatchRegistry:
     def close_subscriber(self, subscriber: Ref[WatchFrame]) -> None:
         """Removes the watches of a subscriber that has died."""
         known = (*self._watchers.values(), *self._stalled.values())
-        for watcher in [watcher for watcher in known if watcher.subscriber.path == subscriber.path]:
-            if watcher.subscriber == subscriber:  # Slower than the comparison of paths, but it includes the node.
-                self.close(watcher.number)
+        for watcher in [watcher for watcher in known if watcher.subscriber == subscriber]:
+            self.close(watcher.number)
 
     def end_all(self, reason: Refusal, message: str) -> None:
         for watcher in list(self._watchers.values()):
