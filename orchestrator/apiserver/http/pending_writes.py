@@ -40,6 +40,8 @@ class PendingWrite:
         loop = asyncio.get_running_loop()
         self.request = request
         self.user = user
+        self.is_submitted = False
+        """Whether the API server has the request. Until then, ``request`` lacks its body."""
         self.started_at = loop.time()
         self.responded: asyncio.Future[None] = loop.create_future()
 
@@ -64,14 +66,21 @@ def _decode_names(body: bytes) -> _Names:
 
 
 class PendingWrites:
-    """The writes that one HTTP server has passed to the API server and has not answered."""
+    """The writes that one HTTP server has begun to receive and has not answered."""
 
     def __init__(self) -> None:
         self._writes: dict[int, PendingWrite] = {}
 
+    def begin(self, http_request: object, bodiless: Request, user: str) -> None:
+        """Hold back the lists of ``user`` until ``release``. Many clients send the body after the headers."""
+        if id(http_request) not in self._writes:
+            self._writes[id(http_request)] = PendingWrite(bodiless, user)
+
     def add(self, http_request: object, request: Request, user: str) -> None:
         """Hold back the events of the object that ``request`` writes, and the lists of ``user``, until ``release``."""
-        self._writes[id(http_request)] = PendingWrite(request, user)
+        self.begin(http_request, request, user)
+        write = self._writes[id(http_request)]
+        write.request, write.is_submitted = request, True
 
     def release(self, http_request: object) -> None:
         """The watches continue in the loop's next iteration. The caller queues its response before that, and no watch
@@ -91,7 +100,7 @@ class PendingWrites:
         earlier = [
             write
             for write in self._writes.values()
-            if write.request.target.resource == resource and write.started_at <= arrived_at
+            if write.is_submitted and write.request.target.resource == resource and write.started_at <= arrived_at
         ]
         if not earlier:
             return

@@ -405,6 +405,8 @@ class HttpServer(Actor):
         bodiless = Request(verb, path.target, b"", kind, options)
         if verb in (Verb.GET, Verb.LIST, Verb.WATCH):
             return bodiless
+        if verb in ORDERED_VERBS:
+            self._state.pending_writes.begin(request, bodiless, exchange.user.user)
         async with await self._bodies.admit(request, exchange.user, bodiless):
             raw = await read_body(request)
             if kind is not None:

@@ -105,3 +105,14 @@ async def test_a_list_waits_briefly_for_the_writes_of_its_user(user, write_secon
         await writes.wait_for_user(user)
     response.cancel()
     assert loop.time() - started_at == pytest.approx(seconds)
+
+
+async def test_a_write_whose_body_has_not_arrived_holds_lists_but_no_events():
+    writes, loop = PendingWrites(), asyncio.get_running_loop()
+    writes.begin(writes, Request(Verb.CREATE, Target("", "v1", "pods", "default")), "ada")
+    frame = SimpleNamespace(events=[SimpleNamespace(value=SimpleNamespace(key="core/pods/default/web-1"))])
+    started_at = loop.time()
+    await writes.wait_for_responses("pods", frame, started_at)
+    assert loop.time() == started_at
+    await writes.wait_for_user("ada")
+    assert loop.time() - started_at == pytest.approx(LIST_HOLD_SECONDS)
