@@ -58,12 +58,14 @@ async def forwarding_session(*extra: Endpoint, connect_seconds: float = 5.0) -> 
         async def handle(request: web.BaseRequest) -> web.StreamResponse:
             return await forwarder.forward(request, iter((*extra, Endpoint("127.0.0.1", port))))
 
-        async with (
-            run_server(handle) as frontend_port,
-            aiohttp.ClientSession(f"http://127.0.0.1:{frontend_port}") as session,
-        ):
-            yield session
-        await forwarder.close()
+        try:
+            async with (
+                run_server(handle) as frontend_port,
+                aiohttp.ClientSession(f"http://127.0.0.1:{frontend_port}") as session,
+            ):
+                yield session
+        finally:
+            await forwarder.close()
 
 
 async def test_a_request_arrives_as_it_was_sent() -> None:
@@ -126,10 +128,21 @@ def silent_endpoint() -> Iterator[Endpoint]:
 
 
 @pytest.mark.parametrize("method", ["GET", "POST"])
-async def test_an_endpoint_that_does_not_answer_is_passed_over(method: str) -> None:
+async def test_an_endpoint_that_does_not_answer_is_passed_over(method: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    # A short timeout would also expire for the working endpoint, whenever the process pauses.
+    loop = asyncio.get_running_loop()
+    connect, read_time = loop.sock_connect, loop.time
+
+    async def connect_and_skip_timeout(client: socket.socket, address: tuple[str, int]) -> None:
+        if address[1] == endpoint.port:
+            monkeypatch.setattr(loop, "time", lambda: read_time() + 61)
+        await connect(client, address)
+
+    monkeypatch.setattr(loop, "sock_connect", connect_and_skip_timeout)
     with silent_endpoint() as endpoint:
         async with (
-            forwarding_session(endpoint, connect_seconds=0.05) as session,
+            asyncio.timeout(90),
+            forwarding_session(endpoint, connect_seconds=60) as session,
             session.request(method, "/", data=b"a" if method == "POST" else None) as response,
         ):
             assert response.status == 201
