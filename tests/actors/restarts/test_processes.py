@@ -100,7 +100,7 @@ async def test_twenty_restarts_by_sigterm_fail_no_ask_and_lose_no_tell(url, tmp_
 
 @pytest.mark.parametrize(("first", "second"), [("release", "current"), ("current", "release")])
 async def test_systems_of_both_versions_forward_asks_and_take_over_keys(url, trees, tmp_path, first, second):  # noqa: F811
-    with Deployment(url, f"{first}_first", tmp_path) as deployment:
+    with Deployment(url, tmp_path.name, tmp_path) as deployment:
         holder = await deployment.start("a", trees[first])
         successor = await deployment.start("b", trees[second])
         assert "a" in {node for _, node in successor.read_lines("holder")}
