@@ -259,7 +259,9 @@ class Rules:
     def validate_update(self, new: Object, old: Object) -> list[FieldError]:
         """The errors in an object that replaces ``old``."""
         meta, before = new["metadata"], old["metadata"]
-        name_rule = check_path_segment if self.kind in NAME_CHECKED_ON_CREATE_ONLY else self.name_rule
+        name_rule = self.name_rule if self.name_rule_of is None else self.name_rule_of(new)
+        if self.kind in NAME_CHECKED_ON_CREATE_ONLY:
+            name_rule = check_path_segment
         errors = validate_object_meta_update(meta, before, name_rule=name_rule)
         if meta.get("finalizers") and self.wants_qualified_finalizers():
             errors.extend(validate_finalizer_domains(meta, before.get("finalizers") or ()))

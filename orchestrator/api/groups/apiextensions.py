@@ -23,6 +23,7 @@ from orchestrator.apimachinery.field import FieldError, Path, invalid, not_suppo
 from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
 from orchestrator.apimachinery.tables import Column
 
+_WRONG_NAME = 'must be spec.names.plural+"."+spec.group'
 _SPEC = Path("spec")
 _NAME_KEYS = ("plural", "singular", "kind", "listKind")
 _SHARED_SCHEMA_PATH = _SPEC.child("validation", "openAPIV3Schema")
@@ -71,8 +72,7 @@ def _validate_crd(obj: Object) -> list[FieldError]:
     errors: list[FieldError] = []
     expected_name = f"{names.get('plural', '')}.{group}"
     if obj["metadata"].get("name") not in (None, expected_name):
-        text = 'must be spec.names.plural+"."+spec.group'
-        errors.append(invalid("metadata.name", obj["metadata"].get("name"), text))
+        errors.append(invalid("metadata.name", obj["metadata"].get("name"), _WRONG_NAME))
     if not group:
         errors.append(required(_SPEC.child("group")))
     else:
@@ -124,6 +124,8 @@ def _default_stored_versions(new: Object, old: Object) -> None:
 
 def _validate_new_crd(obj: Object) -> list[FieldError]:
     errors = [*validate_approval(obj, None), *_validate_storage_is_recorded(obj)]
+    if (base := obj["metadata"].get("generateName")) and base != obj["metadata"].get("name"):
+        errors += ratchet([invalid("metadata.generateName", base, _WRONG_NAME)])
     if not any(version.get("storage") for version in obj["spec"].get("versions") or ()):
         errors.append(invalid("status.storedVersions", None, "must have at least one stored version"))
     return errors

@@ -105,12 +105,20 @@ def _set_api_service_defaults(obj: Object) -> None:
         setdefault(service, "port", 443)
 
 
+def _validate_name(obj: Object, key: str) -> list[FieldError]:
+    spec, name = obj.get("spec") or {}, obj["metadata"].get(key)
+    expected_name = f"{spec.get('version') or ''}.{spec.get('group') or ''}"
+    text = f'must be `spec.version+"."+spec.group`: "{expected_name}"'
+    return [] if name == expected_name else [invalid(f"metadata.{key}", name, text)]
+
+
+def _validate_generate_name(obj: Object) -> list[FieldError]:
+    return ratchet(_validate_name(obj, "generateName")) if obj["metadata"].get("generateName") else []
+
+
 def _validate_api_service(obj: Object) -> list[FieldError]:
-    spec, errors = obj.get("spec") or {}, []
-    name, group, version = obj["metadata"].get("name"), spec.get("group") or "", spec.get("version") or ""
-    if name != f"{version}.{group}":
-        text = f'must be `spec.version+"."+spec.group`: "{version}.{group}"'
-        errors.append(invalid("metadata.name", name, text))
+    spec, errors = obj.get("spec") or {}, _validate_name(obj, "name")
+    group, version = spec.get("group") or "", spec.get("version") or ""
     if group:
         errors.extend(invalid(_SPEC.child("group"), group, text) for text in check_dns_subdomain(group))
     elif version != "v1":
@@ -179,6 +187,8 @@ RULES = (
         unconditional_update=False,
         default=_set_api_service_defaults,
         check=_validate_api_service,
+        check_new=_validate_generate_name,
+        check_update=lambda new, _old: _validate_generate_name(new),
         check_status=lambda new, _old: ratchet(_validate_condition_statuses(new)),
         columns=parse_columns("Name", "Service", "Available", "Age"),
         row=_build_api_service_row,

@@ -65,6 +65,7 @@ kind: ClusterTrustBundle
 metadata: {name: "example.com:a:b"}
 spec: {signerName: example.com/a, trustBundle: !generate [certificate, {}]}
 cases:
+  - {via: !each [create, update], metadata.generateName: !each [a, "example.com:a:c-"]}
   - spec.trustBundle: !each
       - !generate [certificate, {ca: false}]
       - !generate [certificate, {label: OTHER}]

@@ -28,6 +28,7 @@ status:
     - {type: NamesAccepted, status: "True", reason: NoConflicts, message: no conflicts found, lastTransitionTime: "2020-01-01T00:00:00Z"}
     - {type: Established, status: "True", reason: InitialNamesAccepted, message: the initial names have been accepted, lastTransitionTime: "2020-01-01T00:00:00Z"}
 cases:
+  - {via: !each [create, update], metadata.generateName: !each [a, as.example.org]}
   - {metadata.name: as.a.k8s.io, spec.group: a.k8s.io, metadata.annotations: !each [null, {api-approved.kubernetes.io: a}, {api-approved.kubernetes.io: unapproved}]}
   - {spec.names.listKind: A}
   - {spec.versions.0.deprecationWarning: "a\tb"}
@@ -161,5 +162,6 @@ metadata: {name: v1.example.net}
 spec: {group: example.net, version: v1, groupPriorityMinimum: 1, versionPriority: 1, insecureSkipTLSVerify: true, service: {name: a, namespace: a}}
 status: {conditions: [{type: Available, status: "False", reason: ServiceNotFound, message: service/a in "a" is not present, lastTransitionTime: "2020-01-01T00:00:00Z"}]}
 cases:
+  - {via: !each [create, update], metadata.generateName: !each [a, v1.example.net]}
   - {spec.service: null, spec.caBundle: YQ==}
   - {metadata.name: v2., spec.group: "", spec.version: v2}
