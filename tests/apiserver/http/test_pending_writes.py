@@ -5,6 +5,7 @@ import http.client
 import json
 import select
 import ssl
+import threading
 from base64 import b64decode
 from contextlib import closing
 from types import SimpleNamespace
@@ -71,6 +72,27 @@ def test_a_delayed_response_follows_its_event(connections):
         send_write(writer, "POST", "", name="a")
         assert poll.poll(60)[0][0] == watch_socket.fileno()
     assert writer.getresponse().status == 201
+
+
+def signal_calls(monkeypatch, name):
+    called, method = threading.Event(), getattr(PendingWrites, name)
+    monkeypatch.setattr(PendingWrites, name, lambda *arguments: called.set() or method(*arguments))
+    return called
+
+
+@pytest.mark.slow
+def test_a_list_includes_a_create_whose_headers_arrived_earlier(connections, monkeypatch):
+    _, writer, _, _ = connections
+    monkeypatch.setattr(pending_writes, "LIST_HOLD_SECONDS", 600)
+    write_arrived, list_arrived = signal_calls(monkeypatch, "begin"), signal_calls(monkeypatch, "wait_for_user")
+    body = json.dumps({"metadata": {"name": "late"}}).encode()
+    writer.request("POST", MAPS, headers={"Content-Type": "application/json", "Content-Length": len(body)})
+    assert write_arrived.wait(60)
+    with closing(http.client.HTTPSConnection(writer.host, writer.port, context=writer.sock.context)) as reader:
+        reader.request("GET", MAPS)
+        assert list_arrived.wait(60)
+        writer.send(body)
+        assert "late" in [item["metadata"]["name"] for item in json.load(reader.getresponse())["items"]]
 
 
 @pytest.mark.parametrize(
