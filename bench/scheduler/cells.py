@@ -67,17 +67,10 @@ Step: TypeAlias = Nodes | Namespaces | Pods | Service | Churn | Delete
 
 @dataclass(frozen=True, slots=True)
 class Cell:
-    """A test case of scheduler_perf. ``kubernetes`` is the pods/s of kube-scheduler 1.37.2 with its API server and etcd
-    on two cores, where measured."""
+    """A test case of scheduler_perf."""
 
     name: str
     steps: tuple[Step, ...]
-    kubernetes: float | None = None
-
-    @property
-    def target(self) -> float:
-        """Ten times the rate of kube-scheduler, and at least 500 pods/s."""
-        return max(500.0, 10.0 * (self.kubernetes or 0.0))
 
     def scaled(self, factor: float) -> Cell:
         return replace(self, steps=tuple(_scale_step(step, factor) for step in self.steps))
@@ -109,20 +102,20 @@ def _basic_steps(
 
 
 CELLS: tuple[Cell, ...] = (
-    Cell("SchedulingBasic/5000Nodes_10000Pods", _basic_steps("default", 1000, 10_000), 183),
+    Cell("SchedulingBasic/5000Nodes_10000Pods", _basic_steps("default", 1000, 10_000)),
     Cell("SchedulingBasic/5000Nodes_50000Pods", _basic_steps("default", 5000, 50_000)),
-    Cell("SchedulingPodAntiAffinity/5000Nodes_2000Pods", _two_namespace_steps("anti-affinity", 1000, 2000), 55),
+    Cell("SchedulingPodAntiAffinity/5000Nodes_2000Pods", _two_namespace_steps("anti-affinity", 1000, 2000)),
     Cell(
         "SchedulingPodMatchingAntiAffinity/5000Nodes_5000Pods",
         _two_namespace_steps("anti-affinity", 1000, 5000, second="anti-affinity-label"),
     ),
-    Cell("SchedulingPodAffinity/5000Nodes_5000Pods", _two_namespace_steps("affinity", 5000, 5000, ("zone1",)), 27),
+    Cell("SchedulingPodAffinity/5000Nodes_5000Pods", _two_namespace_steps("affinity", 5000, 5000, ("zone1",))),
     Cell("SchedulingPreferredPodAffinity/5000Nodes_5000Pods", _two_namespace_steps("preferred-affinity", 5000, 5000)),
     Cell(
         "SchedulingPreferredPodAntiAffinity/5000Nodes_5000Pods",
         _two_namespace_steps("preferred-anti-affinity", 5000, 5000),
     ),
-    Cell("SchedulingNodeAffinity/5000Nodes_10000Pods", _basic_steps("node-affinity", 5000, 10_000, ("zone1",)), 159),
+    Cell("SchedulingNodeAffinity/5000Nodes_10000Pods", _basic_steps("node-affinity", 5000, 10_000, ("zone1",))),
     Cell(
         "SchedulingRequiredPodAntiAffinityWithNSSelector/5000Nodes_2000Pods",
         (
@@ -132,15 +125,11 @@ CELLS: tuple[Cell, ...] = (
             Pods(40, "anti-affinity-namespaces", "init-ns", namespaces=100),
             Pods(2000, "anti-affinity-namespaces", "measure-ns-0", measured=True),
         ),
-        26,
     ),
-    Cell(
-        "TopologySpreading/5000Nodes_5000Pods", _basic_steps("spreading", 5000, 5000, MOON_ZONES, first="default"), 67
-    ),
+    Cell("TopologySpreading/5000Nodes_5000Pods", _basic_steps("spreading", 5000, 5000, MOON_ZONES, first="default")),
     Cell(
         "PreferredTopologySpreading/5000Nodes_5000Pods",
         _basic_steps("preferred-spreading", 5000, 5000, MOON_ZONES, first="default"),
-        83,
     ),
     Cell(
         "DefaultTopologySpreading/5000Nodes_10000Pods",
@@ -164,7 +153,6 @@ CELLS: tuple[Cell, ...] = (
             Churn(0.2, ("preemptor",)),
             Pods(5000, "default", measured=True),
         ),
-        90,
     ),
     Cell(
         "Unschedulable/5kNodes_100Init_10kPods",
@@ -174,12 +162,10 @@ CELLS: tuple[Cell, ...] = (
             Churn(0.2, ("large-cpu",)),
             Pods(10_000, "default", measured=True),
         ),
-        132,
     ),
     Cell(
         "SchedulingDaemonset/15000Nodes",
         (Nodes(1, name="scheduler-perf-node"), Nodes(15_000), Pods(30_000, "daemonset", measured=True)),
-        202,
     ),
     Cell(
         "SchedulingWhileGated/1Node_10000GatedPods",

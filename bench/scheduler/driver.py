@@ -299,8 +299,6 @@ async def measure(
         "seconds": round(result.seconds, 3),
         "pods_per_second": round(result.pods / result.seconds, 1),
         "cpu_microseconds_per_pod": round(result.cpu_seconds / result.pods * 1e6, 1),
-        "kubernetes_pods_per_second": cell.kubernetes,
-        "target_pods_per_second": cell.target,
         "recount_errors": dict(errors),
         "commits": status.commits,
         "load_average": round(os.getloadavg()[0], 1),

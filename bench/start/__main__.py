@@ -35,9 +35,6 @@ RESULT = Path(__file__).parents[1] / "results" / "start.json"
 POLL_SECONDS = 0.005
 """Time between two attempts, which is also the error of the measurements."""
 TIMEOUT_SECONDS = 60.0
-RESPONSE_SECONDS = 0.5
-RUNNING_SECONDS = 0.8
-"""The targets, on an idle machine."""
 
 
 def main() -> int:
@@ -52,7 +49,6 @@ def main() -> int:
     RESULT.write_text(json.dumps(report, indent=1) + "\n")
     for name in rounds[-1]:
         print(f"{name:<32}" + "".join(f"{stats.get(name, ''):>10}" for stats in rounds))
-    print(f"aims: first answer {RESPONSE_SECONDS} s, first Running pod {RUNNING_SECONDS} s, 80 MB, 0.5 % of a core")
     return 0
 
 
