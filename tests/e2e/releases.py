@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-LAST_RELEASE = "b3de7e72"
-RELEASES = ("accc0bcf", LAST_RELEASE)
+RELEASES = ("accc0bcf", "b3de7e72", "7b8cd725")
 CURRENT_TREE = Path(__file__).parents[2]
 TIMEOUT_SECONDS = 120
 
