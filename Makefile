@@ -83,7 +83,7 @@ bench-kubernetes: $(DEV)
 bench-%: $(DEV) ## run a benchmark: kubernetes, counts, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
 	@$(BIN)/python -m bench.$* $(ARGS)
 
-# Outside suites, which need other projects' programs or source. docs/reference/conformance.md describes them.
+# Outside suites, which need other projects' programs or source. tests/conformance/README.md describes them.
 
 # Run Kubernetes' conformance suite on two nodes with Docker: E2E=directory of e2e.test, ARGS="--areas apps"
 conformance: $(DEV)
