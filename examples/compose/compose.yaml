@@ -1,7 +1,7 @@
 # Podium under Docker Compose. `make image` builds the image.
 services:
   podium:
-    image: podium:0.2.0
+    image: podium:0.3.0
     command: [up, --nodes, "1"]
     hostname: podium
     privileged: true
