@@ -73,7 +73,7 @@ class CsiNodeHarness:
     async def register(self) -> None:
         await self.server.start(path=str(self.root.real / "plugins_registry/driver.sock"))
         await self.csi.open()
-        await wait_until(self.registered)
+        await wait_until(lambda: self.asked("NotifyRegistrationStatus"))
 
     async def registered(self) -> bool:
         listing = await self.client.list(CSINODES)
@@ -306,11 +306,6 @@ async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
 @pytest.mark.parametrize(("period", "expected_count"), [(None, 3), (10, 10)])
 async def test_the_volume_limit_is_refreshed_if_the_driver_has_an_update_period(period, expected_count) -> None:
     async with start_node(nodeAllocatableUpdatePeriodSeconds=period) as machine:
-
-        async def is_confirmed() -> bool:
-            return bool(machine.asked("NotifyRegistrationStatus"))
-
-        await wait_until(is_confirmed)
         [entry] = (await machine.client.get(CSINODES, NODE))["spec"]["drivers"]
         outdated = entry | {"allocatable": {"count": 3}}
         await machine.client.patch(CSINODES, NODE, document={"spec": {"drivers": [outdated]}})
