@@ -45,7 +45,7 @@ from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, format_worker_node_name
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
-from orchestrator.controllers.framework.dormant import DormantController
+from orchestrator.controllers.framework.dormant import define_dormant_class
 from orchestrator.controllers.registry import ControllerEntry
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
@@ -267,7 +267,7 @@ class ComponentFactory:
             return entry.controller(client, self.informers, recorder, **options)
 
         if entry.triggers:
-            return partial(DormantController, create_controller, entry.triggers, self.informers)
+            return partial(define_dormant_class(entry.class_name), create_controller, entry.triggers, self.informers)
         return create_controller
 
     def _select_controller_options(self, entry: ControllerEntry) -> dict[str, Any]:

@@ -48,8 +48,12 @@ class ControllerEntry(msgspec.Struct, frozen=True):
         return import_module(f"orchestrator.controllers.{self.class_path.partition(':')[0]}")
 
     @property
+    def class_name(self) -> str:
+        return self.class_path.partition(":")[2]
+
+    @property
     def controller(self) -> type[Controller]:
-        controller_class: type[Controller] = getattr(self.import_module(), self.class_path.partition(":")[2])
+        controller_class: type[Controller] = getattr(self.import_module(), self.class_name)
         return controller_class
 
     @property

@@ -50,6 +50,13 @@ async def test_dormant_and_running_controllers_report_the_same_metrics():
     assert len({tuple(sample.metric for sample in each) for each in of_controllers}) == 1
 
 
+async def test_each_controllers_actor_has_the_kind_of_its_class():
+    async with Cluster(nodes=1) as cluster:
+        await roll_out(cluster)
+        for entry in CONTROLLERS:
+            assert cluster.system.cells[f"control-plane/controllers/{entry.name}"].kind == entry.controller.__name__
+
+
 @pytest.mark.parametrize("path", [INFORMER, CONTROLLER, "kinds", "informers", "server/store", "server/apiserver"])
 async def test_the_first_object_is_reconciled_after_a_crash(path):
     async with Cluster(nodes=1) as cluster:

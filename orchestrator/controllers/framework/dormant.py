@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import cache
 
 from actors import Actor, Exit
 from orchestrator.client.informers import Informers
@@ -55,3 +56,9 @@ class DormantController(Actor):
 
     def collect_samples(self) -> Iterable[Sample]:
         return collect_queue_samples(WorkQueue(self.context.clock, lambda: None), self.context.path.rpartition("/")[2])
+
+
+@cache
+def define_dormant_class(name: str) -> type[DormantController]:
+    """Define a subclass with a controller's class name, by which metrics, profiles and the status identify actors."""
+    return type(name, (DormantController,), {})
