@@ -60,7 +60,8 @@ def test_each_release_has_its_folder():
 @pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.parametrize("minor", RELEASES)
-def test_the_generators_reproduce_the_files(minor):
+def test_the_generators_reproduce_the_files(minor, monkeypatch):
+    monkeypatch.setenv("GOTOOLCHAIN", "go1.27.3")  # An older Go refuses to download the newest release.
     source = Source(RELEASES[minor])
     try:
         assert source.type_packages
