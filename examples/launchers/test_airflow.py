@@ -41,8 +41,9 @@ def test_an_interrupted_task_fails(cluster, effect, reason):
 
 def test_a_missing_image_fails_the_task(cluster):
     cluster.faults.fail_pull("train:*")
-    with pytest.raises(AirflowException, match="manifest unknown"):
+    with pytest.raises(AirflowException, match="returned a failure") as failure:
         run_task()
+    assert "manifest unknown" in str(failure.value.__context__)
 
 
 @pytest.mark.cluster(clock="real")  # Airflow resumes a log by its own clock.
