@@ -32,8 +32,6 @@ async def worker(stage):  # runs as the container and ends it by returning
 
 async def test_a_coroutine_plays_a_container(cluster):
     cluster.behave(
-        Rule(Behaviour(start_seconds=2.0, jitter_seconds=1.0), image="slow:*"),
-        Rule(Behaviour(run_seconds=10.0, exit_code=3), label="app", value="crashes"),
         Rule(Behaviour(http={"/healthz": (200, "ok")}, cpu_curve=lambda age, now: 100 + age), image="web:*"),
         Rule(Behaviour(play=worker), image="worker:*"),
     )

@@ -29,7 +29,7 @@ BENCHMARKS = {
     "scheduler": ("--cell SchedulingBasic/5000Nodes_10000Pods --scale 0.005", r"SchedulingBasic\S* +\d", ""),
     "soak": ("--writes 14000", r"peaks_by_quarter", ""),
     "stalls": ("'YAML: aliases'", r"longest stall took \d", ""),
-    "start": ("--rounds 1 --idle-seconds 1", r"aims: ", ""),
+    "start": ("--rounds 1 --idle-seconds 1", r"idle_resident_mb +\d", ""),
     "store.beside": ("--members 1 --seconds 1 --rounds 1", r"etcd", "wrk etcd"),
     "store.growth": ("--keys 1000 --restart-objects 100", r"1,000 objects listed", ""),
     "store.watching": ("--watchers 10 --rate 200 --seconds 1", r"0 missed, 0 wrong", ""),

@@ -75,10 +75,6 @@ class CsiNodeHarness:
         await self.csi.open()
         await wait_until(lambda: self.asked("NotifyRegistrationStatus"))
 
-    async def registered(self) -> bool:
-        listing = await self.client.list(CSINODES)
-        return bool(listing.items) and bool(listing.objects()[0]["spec"]["drivers"])
-
     def asked(self, method: str) -> list[Any]:
         return [request for name, request in self.driver.asked if name == method]
 
