@@ -32,7 +32,7 @@ STARTING_REASONS = frozenset(("ContainerCreating", "PodInitializing"))
 KILLED, OUT_OF_MEMORY = 137, "OOMKilled"
 SIGNALS = {130: "SIGINT", 134: "SIGABRT", 137: "SIGKILL", 139: "SIGSEGV (it crashed)", 143: "SIGTERM"}
 EXIT_CODE_MEANINGS = {126: "its command cannot be executed", 127: "its command was not found"}
-BACK_OFF = re.compile(r'^Back-off pulling image( "[^"]*")?(: )?')
+BACK_OFF = re.compile(r'^Back-off pulling image( "[^"]*")?(: )?(ErrImagePull: )?')
 """The prefix that the kubelet puts before the error of an image pull while it waits to retry."""
 _ERROR_PATTERN = re.compile(
     r"error|exception|fatal|panic|fail|cannot|can't|denied|refused|not found|no such", re.IGNORECASE

@@ -47,7 +47,7 @@ def build_container_status(
         last = {"terminated": RESET_STATE} if next_attempt else _lost_container_state(before) if before else {}
         status: Object = {
             "name": container.name,
-            "state": {"waiting": _waiting_state(local_state, now, waiting)},
+            "state": {"waiting": _waiting_state(container, local_state, now, waiting)},
             "lastState": last,
             "ready": False,
             "restartCount": max(before.get("restartCount", 0), next_attempt),
@@ -148,7 +148,7 @@ def _current_and_last_state(
             return {"waiting": {"reason": waiting}}, {}
         return {"running": {"startedAt": rfc3339(current.started_at)}}, {}
     if current.state is RunState.CREATED:
-        return {"waiting": _waiting_state(local_state, now, waiting)}, {}
+        return {"waiting": _waiting_state(container, local_state, now, waiting)}, {}
     end = {"terminated": terminated_state(current, runtime)}
     if observed.verdict is not None:
         # As in Kubernetes, a container that was waiting for its restart when the kubelet ended the pod goes on waiting.
@@ -159,7 +159,7 @@ def _current_and_last_state(
         return end, {}  # A finished pod restarts no sidecar either.
     # A replaced container never shows as terminated, because with restartPolicy Never it could not leave that state.
     if local_state is not None and (local_state.failure is not None or observed.is_replaced(container.name)):
-        return {"waiting": _waiting_state(local_state, now, waiting)}, end
+        return {"waiting": _waiting_state(container, local_state, now, waiting)}, end
     if not will_restart(pod, container, observed, init=init) or now >= next_restart_time(local_state, current):
         return end, {}
     seconds = local_state.backoff.seconds if local_state is not None else 0.0
@@ -170,12 +170,13 @@ def _current_and_last_state(
     return {"waiting": {"reason": "CrashLoopBackOff", "message": message}}, end
 
 
-def _waiting_state(local_state: ContainerState | None, now: float, reason: str) -> Object:
+def _waiting_state(container: Container, local_state: ContainerState | None, now: float, reason: str) -> Object:
     failure = None if local_state is None else local_state.failure
     if failure is None:
         return {"reason": reason}
     if failure.backoff_reason and now >= failure.at + PULL_ERROR_SECONDS:
-        return {"reason": failure.backoff_reason, "message": f"Back-off pulling image: {failure.message}"}
+        message = f'Back-off pulling image "{container.image}": {failure.reason}: {failure.message}'
+        return {"reason": failure.backoff_reason, "message": message}
     return {"reason": failure.reason, "message": failure.message}
 
 

@@ -91,11 +91,12 @@ def test_a_container_in_its_back_off_is_waiting_and_its_exit_is_the_last_state()
 def test_a_failed_pull_shows_its_error_and_then_its_back_off() -> None:
     failure = StartFailure("ErrImagePull", "no such image", NOW, "ImagePullBackOff", NOW + 10)
     observed_pod = observed(container_states={"app": ContainerState(failure=failure)})
-    reasons = [
-        compute_status(pod(), observed_pod, now)["containerStatuses"][0]["state"]["waiting"]["reason"]
-        for now in (NOW, NOW + 2)
-    ]
-    assert reasons == ["ErrImagePull", "ImagePullBackOff"]
+    first, later = (compute_status(pod(), observed_pod, now)["containerStatuses"][0] for now in (NOW, NOW + 2))
+    assert first["state"]["waiting"] == {"reason": "ErrImagePull", "message": "no such image"}
+    assert later["state"]["waiting"] == {
+        "reason": "ImagePullBackOff",
+        "message": f'Back-off pulling image "{later["image"]}": ErrImagePull: no such image',
+    }
 
 
 def test_a_pod_that_never_restarts_succeeds_or_fails_with_its_containers() -> None:
