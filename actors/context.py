@@ -99,6 +99,11 @@ class Context:
             fields["trace"] = trace.traceparent or trace.id
         return Log(fields)
 
+    @property
+    def is_ending(self) -> bool:
+        """Whether the instance has crashed, was killed or is stopping. Its tasks may still be cleaning up."""
+        return self._cell.exit is not None
+
     def statistics(self) -> Statistics:
         """The actor's current statistics, counted across its restarts."""
         return self._cell.statistics()

@@ -94,6 +94,26 @@ async def test_a_failing_object_does_not_affect_others() -> None:
         assert "default/poison: ValueError: no such zone" in statistics.last_error
 
 
+async def test_a_killed_controller_does_not_reconcile_a_key_that_changed_meanwhile() -> None:
+    instances = []
+
+    class SlowController(Controller, kind=CONFIGMAPS):
+        async def reconcile(self, key: str) -> None:
+            if key == "default/slow":
+                instances.append(self)
+                await self.context.clock.sleep(3600)
+
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(SlowController)
+        await create_config_map(harness.client, "slow")
+        await harness.settle(1.0)
+        [killed] = instances
+        killed.queue.add("default/slow")
+        assert harness.system.kill(killed.context.path)
+        await harness.settle(10.0)
+        assert [instance is killed for instance in instances] == [True, False]
+
+
 async def test_with_a_pace_a_burst_of_changes_causes_two_reconciles() -> None:
     class PacedController(RecordingController, kind=CONFIGMAPS):
         pace_seconds = 1.0

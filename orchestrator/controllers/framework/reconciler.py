@@ -219,8 +219,8 @@ class Reconciler(Actor):
             self._start_worker()
 
     def _start_worker(self) -> None:
-        """Called for each key that becomes ready; does nothing while the maximum of workers runs."""
-        if self._synced and self._running_workers < self.workers:
+        """Called for each key that becomes ready, also when a cancelled worker returns its key to the queue."""
+        if self._synced and self._running_workers < self.workers and not self.context.is_ending:
             self._running_workers += 1
             self.context.task(self._run_worker(), "worker")
 
