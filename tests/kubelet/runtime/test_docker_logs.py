@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from orchestrator.kubelet.runtime.docker.logs.entries import HEADER_BYTES
 from orchestrator.kubelet.runtime.docker.logs.reader import read_log
 from orchestrator.kubelet.runtime.runtime import LogOptions
 from tests.kubelet.runtime.test_log_entries import frame
@@ -74,6 +75,30 @@ class FakeLogEngine:
         else:
             response.chunks.put_nowait(b"")
         yield response
+
+
+class FakePodmanTerminal(FakeLogEngine):
+    """Podman with a container that has a terminal. Only Podman's own endpoint sends the headers of frames."""
+
+    async def show(self):
+        return {"Config": {"Tty": True}}
+
+    @contextlib.asynccontextmanager
+    async def _query(self, path, method, params, timeout):
+        response = FakeResponse()
+        for _, data in self.entries:
+            response.chunks.put_nowait(data if path.startswith("libpod/") else data[HEADER_BYTES:])
+        response.chunks.put_nowait(b"")
+        yield response
+
+
+async def test_podmans_timestamps_stay_out_of_a_terminals_line():
+    engine = FakePodmanTerminal()
+    engine.write(1, b"working")
+    engine.write(2, b" since 2020-01-01T00:00:00Z ")
+    engine.write(3, b"done\n")
+    chunks = [chunk async for chunk in read_log(engine, "one", LogOptions(timestamps=True), is_podman=True)]
+    assert b"".join(chunks) == b"2027-01-15T08:00:01.000000000Z working since 2020-01-01T00:00:00Z done\n"
 
 
 async def follow_log(engine, **options):

@@ -558,11 +558,12 @@ class DockerRuntime:
         return await open_attach(self._docker_client, container_id, fetch_exit_code, stdin=stdin)
 
     def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
-        return read_log(self._docker_client, container_id, options, tail_counts_lines=self._is_podman)
+        return read_log(self._docker_client, container_id, options, is_podman=self._is_podman)
 
     async def fetch_log_lines(self, container_id: str, count: int | None) -> list[bytes]:
         inspected = self._inspect_cache.get_cached(container_id) or await self._inspect_container(container_id)
-        return await fetch_cri_lines(self._docker_client, container_id, count, tty=bool(inspected["Config"]["Tty"]))
+        tty = bool(inspected["Config"]["Tty"])
+        return await fetch_cri_lines(self._docker_client, container_id, count, tty=tty, is_podman=self._is_podman)
 
     async def disk_bytes(self, container_id: str) -> int:
         inspected: parsing.InspectResult = {}  # A pruned container uses no space.

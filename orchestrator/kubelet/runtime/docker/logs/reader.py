@@ -43,17 +43,14 @@ class ResponseCloser:
 
 
 async def read_log(
-    docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tail_counts_lines: bool = False
+    docker: aiodocker.Docker, container_id: str, options: LogOptions, *, is_podman: bool = False
 ) -> AsyncIterator[bytes]:
-    """Yield the log by ``options``. Raises ``RuntimeFailure``.
-
-    ``tail_counts_lines`` says that the engine's ``tail`` parameter counts whole lines (Podman), not entries (Docker).
-    """
+    """Yield the log by ``options``. Raises ``RuntimeFailure``."""
     with translate_engine_errors("LogFailed"):
         inspected = await docker.containers.container(container_id).show()
-        log = _LogReader(docker, container_id, options, tty=bool(inspected["Config"]["Tty"]))
+        log = _LogReader(docker, container_id, options, tty=bool(inspected["Config"]["Tty"]), is_podman=is_podman)
         lines, remaining = LineJoiner(), options.limit_bytes
-        async with contextlib.aclosing(log.read_batches(tail_counts_lines=tail_counts_lines)) as batches:
+        async with contextlib.aclosing(log.read_batches()) as batches:
             async for batch in batches:
                 if not (data := b"".join(map(lines.format_entry, batch))):
                     continue
@@ -64,10 +61,13 @@ async def read_log(
                         return
 
 
-async def fetch_cri_lines(docker: aiodocker.Docker, container_id: str, count: int | None, *, tty: bool) -> list[bytes]:
+async def fetch_cri_lines(
+    docker: aiodocker.Docker, container_id: str, count: int | None, *, tty: bool, is_podman: bool
+) -> list[bytes]:
     """The last ``count`` entries, or all of them, as lines in the CRI format. Raises ``RuntimeFailure``."""
     options, lines = LogOptions(timestamps=True), []
-    batches = _LogReader(docker, container_id, options, tty=tty).stream_entries(str(count or "all"), options)
+    log = _LogReader(docker, container_id, options, tty=tty, is_podman=is_podman)
+    batches = log.stream_entries(str(count or "all"), options)
     with translate_engine_errors("LogFailed"):
         async with contextlib.aclosing(batches):
             async for batch in batches:
@@ -79,17 +79,23 @@ async def fetch_cri_lines(docker: aiodocker.Docker, container_id: str, count: in
 
 
 class _LogReader:
-    def __init__(self, docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tty: bool) -> None:
+    def __init__(
+        self, docker: aiodocker.Docker, container_id: str, options: LogOptions, *, tty: bool, is_podman: bool
+    ) -> None:
         self._docker = docker
-        self._path = f"containers/{container_id}/logs"
         self._options = options
-        self._tty = tty
+        self._is_podman = is_podman
+        # Podman splits a line wherever a read of the terminal ends, so only frames show where an entry begins.
+        # Its own endpoint sends frames even for a terminal.
+        self._path = f"{'libpod/' if is_podman else ''}containers/{container_id}/logs"
+        self._is_unframed = tty and not is_podman
 
-    async def read_batches(self, *, tail_counts_lines: bool) -> AsyncGenerator[list[LogEntry], None]:
+    async def read_batches(self) -> AsyncGenerator[list[LogEntry], None]:
         options = self._options
         tail_entries = None if options.tail_lines is None else await self._fetch_tail(options.tail_lines)
         if options.follow:
-            tail = options.tail_lines if tail_counts_lines or tail_entries is None else len(tail_entries)
+            # The parameter ``tail`` counts whole lines on Podman, and entries on Docker.
+            tail = options.tail_lines if self._is_podman or tail_entries is None else len(tail_entries)
             async with contextlib.aclosing(self._follow_entries("all" if tail is None else str(tail))) as batches:
                 async for batch in batches:
                     yield [
@@ -164,7 +170,7 @@ class _LogReader:
         }
         if options.since:
             params["since"] = f"{options.since:.9f}"
-        entries = LogEntryParser(tty=self._tty, timestamps=options.timestamps)
+        entries = LogEntryParser(tty=self._is_unframed, timestamps=options.timestamps)
         query = open_request(self._docker, self._path, params=params, timeout=None)
         async with query as response, contextlib.aclosing(ResponseCloser(response)):
             seconds = SILENT_SECONDS
