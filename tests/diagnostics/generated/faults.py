@@ -288,6 +288,9 @@ def hold_rollout(scenario):
     }
     field, change = scenario.random.choice([*choices[scenario.kind], ("minReadySeconds", {"minReadySeconds": 500})])
     scenario.spec |= change
+    if field == "updateStrategy.type" and scenario.kind == "StatefulSet":
+        # A later apply would keep the default ``rollingUpdate``, which Kubernetes refuses beside OnDelete.
+        scenario.healthy_workload["spec"] |= change
     scenario.container["image"] = "app:2"
     scenario.expect(field)
 
