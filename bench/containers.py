@@ -23,6 +23,7 @@ import aiodocker
 from aiodocker.containers import DockerContainer
 
 from bench.store.servers import cpu_seconds
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.client import kubeconfig
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
@@ -172,8 +173,8 @@ async def measure(daemon: Daemon, folder: Path, pods: int, rounds: int) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--pods", type=int, default=50)
-    parser.add_argument("--rounds", type=int, default=5)
+    parser.add_argument("--pods", type=parse_count, default=50)
+    parser.add_argument("--rounds", type=parse_count, default=5)
     options = parser.parse_args()
     require_docker()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as data, tempfile.TemporaryDirectory() as copies:

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.measure import measure_cell
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.process import configure_logging, tune_process
 from tests.store import etcd
@@ -40,8 +41,8 @@ def measure_and_print(name: str, cell: BenchmarkCell, folder: Path, store: str =
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--nodes", type=int, default=CELL.nodes)
-    parser.add_argument("--pods", type=int, default=CELL.pods)
+    parser.add_argument("--nodes", type=parse_count, default=CELL.nodes)
+    parser.add_argument("--pods", type=parse_count, default=CELL.pods)
     options = parser.parse_args()
     cell = replace(CELL, nodes=options.nodes, pods=options.pods)
     if etcd.find_etcd_binary() is None:

@@ -19,6 +19,7 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from bench.store.machine import machine_info
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.daemon.datadir import read_record
 
 SETTLE_SECONDS = 60
@@ -59,8 +60,8 @@ def read_written_bytes(pid: int) -> int:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--minutes", type=int, default=45)
-    parser.add_argument("--nodes", type=int, nargs="+", default=[1, 3])
+    parser.add_argument("--minutes", type=parse_count, default=45)
+    parser.add_argument("--nodes", type=parse_count, nargs="+", default=[1, 3])
     parser.add_argument("--runtime", default="process")
     parser.add_argument("--out", type=Path, default=Path("bench/results/idle.json"))
     options = parser.parse_args()

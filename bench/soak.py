@@ -23,6 +23,7 @@ from typing import Any
 
 from bench.store.growth import run_tuned
 from bench.store.machine import machine_info
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.client import requests
 from orchestrator.client.client import Client, raise_for_status
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NAMESPACES, SERVICES
@@ -39,6 +40,8 @@ NODES, PODS, CONFIG_MAPS, UPDATES = 20, 200, 300, 8
 """The size of the cluster, and of one round: some 5,000 writes."""
 WORKERS = 2
 """Rounds that run at the same time, so that the cluster is busy while a round waits for the controllers."""
+MIN_SAMPLES = 4
+"""A sample for each quarter of the run."""
 POLL_SECONDS = 0.05
 MAX_GROWTH = 0.1
 CURVES = {"resident_bytes": "memory", "data_bytes": "data directory", "history_bytes": "of which recorded history"}
@@ -105,7 +108,7 @@ async def run_soak(data_dir: Path, writes: int) -> list[Sample]:
         await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
 
         async def run_worker(worker: int) -> None:
-            while not samples or samples[-1]["writes"] < writes:
+            while len(samples) < MIN_SAMPLES or samples[-1]["writes"] < writes:
                 await run_round(cluster.client, f"soak-{worker}-{len(samples)}")
                 samples.append(await take_sample(cluster, data_dir))
                 print(json.dumps(samples[-1]), flush=True)
@@ -149,7 +152,7 @@ def plot_samples(samples: list[Sample], path: Path) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--writes", type=int, default=1_000_000)
+    parser.add_argument("--writes", type=parse_count, default=1_000_000)
     parser.add_argument("--out", type=Path, default=Path("bench/results/soak.json"))
     options = parser.parse_args()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:

@@ -18,6 +18,7 @@ from typing import Any
 
 from actors import Actor, Ask, Ref, Secret, System, Tell
 from bench.actors.peers.measure import MESSAGE
+from orchestrator.cli.bench.options import parse_count
 
 SECRET = Secret(b"known to both processes of the bench")
 TELLS = 100_000
@@ -163,7 +164,7 @@ async def measure(runs: int) -> None:
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.actors.remote", description=__doc__)
-    parser.add_argument("--runs", type=int, default=5)
+    parser.add_argument("--runs", type=parse_count, default=5)
     parser.add_argument("--loop", choices=("asyncio", "uvloop"), default="asyncio")
     parser.add_argument("--serve", action="store_true", help="be the other process")
     options = parser.parse_args()

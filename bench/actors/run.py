@@ -21,6 +21,7 @@ from typing import Any
 from bench.actors.environment import ROOT, Unavailable, build_command
 from bench.actors.libraries import CASES, FRESH_PROCESS_CASES, LIBRARIES, MEMORY_CASES, SINGLE_RUN_CASES, Library
 from bench.actors.report import format_tables, plot, summarize
+from orchestrator.cli.bench.options import parse_count
 
 RESULTS = ROOT / "bench" / "results"
 ROUND_SECONDS = 600.0
@@ -125,17 +126,22 @@ def write_reports(measured: Sequence[LibraryResults], machine_info: dict[str, An
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.actors", description=__doc__)
-    parser.add_argument("--runs", type=int, default=20, help="of each timed case")
-    parser.add_argument("--rounds", type=int, default=2, help="processes over which the runs are spread")
+    parser.add_argument("--runs", type=parse_count, default=20, help="of each timed case")
+    parser.add_argument("--rounds", type=parse_count, default=2, help="processes over which the runs are spread")
     parser.add_argument("--only", default="", help="names of libraries, comma-separated")
     parser.add_argument("--cases", default=",".join(CASES))
     parser.add_argument("--out", type=Path, default=RESULTS)
     options = parser.parse_args()
-    wanted = options.only.split(",") if options.only else [library.name for library in LIBRARIES]
-    chosen = [library for library in LIBRARIES if library.name.split(",")[0] in wanted or library.name in wanted]
+    cases = options.cases.split(",")
+    names = dict.fromkeys(library.name.split(",")[0] for library in LIBRARIES)
+    wanted = options.only.split(",") if options.only else list(names)
+    for given, known in ((wanted, names), (cases, CASES)):
+        if unknown := [name for name in given if name not in known]:
+            parser.error(f"expected names among {', '.join(known)}, found {', '.join(unknown)}")
+    chosen = [library for library in LIBRARIES if library.name.split(",")[0] in wanted]
     machine_info = describe_machine()
     measured = [LibraryResults(library) for library in chosen]
-    for rounds in measure_rounds(measured, options.runs, options.rounds, options.cases.split(",")):
+    for rounds in measure_rounds(measured, options.runs, min(options.rounds, options.runs), cases):
         text = write_reports(measured, machine_info, rounds, options.out)
     print(text)
     return int(any(results.failure for results in measured if "podium" in results.library.name))  # Peers may fail.

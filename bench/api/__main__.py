@@ -22,6 +22,7 @@ from rich.table import Table
 from bench import wrk
 from bench.api.servers import ApiServerUnderLoad, prepare, run_kubernetes, run_podium
 from bench.store.machine import machine_info
+from orchestrator.cli.bench.options import parse_count
 
 SCRIPT = Path(__file__).with_name("load.lua")
 CONNECTIONS = 64
@@ -95,9 +96,9 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--apiserver", help="the path of kube-apiserver")
     parser.add_argument("--etcd", help="the path of etcd")
-    parser.add_argument("--cells", nargs="*", default=list(CELLS), choices=list(CELLS))
-    parser.add_argument("--seconds", type=int, default=5)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--cells", nargs="+", default=list(CELLS), choices=list(CELLS))
+    parser.add_argument("--seconds", type=parse_count, default=5)
+    parser.add_argument("--rounds", type=parse_count, default=3)
     parser.add_argument("--place", default="", help="as in podium up")
     parser.add_argument("--out", type=Path, default=Path("bench/results/api.json"))
     options = parser.parse_args()

@@ -32,6 +32,8 @@ def main() -> int:
     parser.add_argument("--results", type=Path, default=RESULTS)
     parser.add_argument("--one", help=argparse.SUPPRESS)
     options = parser.parse_args()
+    if options.rounds < 1:  # Importing ``parse_count`` would shorten the measured imports.
+        parser.error(f"argument --rounds: expected a whole number of at least 1, found {options.rounds}")
     if options.one:
         print(json.dumps(CONTESTANTS[options.one](options)))
         return 0

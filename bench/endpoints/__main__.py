@@ -20,6 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.bench.machine import describe_machine
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
@@ -34,8 +35,8 @@ BATCH = 100
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="bench.endpoints", description=__doc__)
-    parser.add_argument("--services", type=int, default=1000)
-    parser.add_argument("--changes", type=int, default=300)
+    parser.add_argument("--services", type=parse_count, default=1000)
+    parser.add_argument("--changes", type=parse_count, default=300)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
         data_dir_flags = ("--data-dir", folder)

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from bench.reconcile.plots import plot_growth, plot_ready_pods
 from orchestrator.bench.cell import CELLS, LONG_CELLS, SHORT_CHURN_SECONDS
+from orchestrator.cli.bench.options import parse_count, parse_positive_number
 
 RESULTS = Path(__file__).parents[1] / "results"
 
@@ -22,8 +23,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="bench.reconcile", description=__doc__)
     parser.add_argument("cells", nargs="*", metavar="CELL", help=f"of {', '.join(CELLS)}")
     parser.add_argument("--short", action="store_true", help="without the largest cell, a minute of churn")
-    parser.add_argument("--churn-seconds", type=float)
-    parser.add_argument("--pods", type=int, help="the number of pods, in place of each cell's own")
+    parser.add_argument("--churn-seconds", type=parse_positive_number)
+    parser.add_argument("--pods", type=parse_count, help="the number of pods, in place of each cell's own")
     options = parser.parse_args()
     churn = options.churn_seconds or (SHORT_CHURN_SECONDS if options.short else CELLS["churn"].seconds)
     if unknown := sorted(set(options.cells) - set(CELLS)):

@@ -24,6 +24,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.bench.machine import describe_machine
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import ENDPOINTSLICES, INGRESSES, SERVICES
@@ -54,8 +55,8 @@ PROXY_ACTION = 'proxy_pass http://server; proxy_http_version 1.1; proxy_set_head
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="bench.router", description=__doc__)
-    parser.add_argument("--seconds", type=int, default=10)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--seconds", type=parse_count, default=10)
+    parser.add_argument("--rounds", type=parse_count, default=3)
     parser.add_argument("--nginx", default="nginx")
     options = parser.parse_args()
     backend_port, port = find_free_port(), find_free_port()

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.bench.machine import describe_machine
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
 from orchestrator.network.proxy.service_ports import ProxyLocation, ServicePort, build_service_ports
@@ -29,7 +30,7 @@ ENDPOINTS = 2
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="bench.rules", description=__doc__)
-    parser.add_argument("--services", type=int, nargs="*", default=[1000, 5000])
+    parser.add_argument("--services", type=parse_count, nargs="+", default=[1000, 5000])
     options = parser.parse_args()
     rounds = [measure_rules(count) for count in options.services]
     RESULT.write_text(json.dumps({"machine": describe_machine(), "rounds": rounds}, indent=1) + "\n")

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from bench.scheduler.cells import CELLS, Cell
+from orchestrator.cli.bench.options import parse_positive_number
 
 RESULTS = Path(__file__).parents[1] / "results"
 
@@ -23,7 +24,9 @@ RESULTS = Path(__file__).parents[1] / "results"
 def main() -> int:
     parser = argparse.ArgumentParser(prog="python -m bench.scheduler", description=__doc__)
     parser.add_argument("--cell", default="", help="run the cells whose name begins with this")
-    parser.add_argument("--scale", type=float, default=1.0, help="multiply the numbers of nodes and pods")
+    parser.add_argument(
+        "--scale", type=parse_positive_number, default=1.0, help="multiply the numbers of nodes and pods"
+    )
     parser.add_argument("--results", type=Path, default=RESULTS, help="where the JSON and the plot go")
     parser.add_argument("--https", action="store_true", help="the pods come over HTTPS, from another process")
     parser.add_argument("--profile", type=Path, help="where the stacks of the measured part go")

@@ -6,6 +6,7 @@ cases whose titles contain one of them; without words, the results are written t
 
 from __future__ import annotations
 
+import argparse
 import http.client
 import json
 import signal
@@ -108,7 +109,12 @@ def measure_case(daemon: MeasuredDaemon, title: str) -> dict[str, Any]:
     return {"size": largest, **reports[1], "full_gc_ms": full_gc_ms, "cpu_ms_at_a_tenth": reports[0]["cpu_ms"]}
 
 
-def main(words: list[str]) -> int:
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m bench.stalls", description=__doc__)
+    parser.add_argument("words", nargs="*", metavar="WORD")
+    words = parser.parse_args().words
+    if unknown := [word for word in words if not any(word in title for title in CASES)]:
+        parser.error(f"no title contains {', '.join(map(repr, unknown))}; the cases are:\n" + "\n".join(CASES))
     results = {}
     with tempfile.TemporaryDirectory() as directory, closing(MeasuredDaemon(Path(directory))) as daemon:
         for title in CASES:
@@ -123,4 +129,4 @@ def main(words: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    sys.exit(main())

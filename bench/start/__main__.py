@@ -24,6 +24,7 @@ from typing import Any
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.bench.machine import describe_machine
 from orchestrator.bench.objects import build_pod
+from orchestrator.cli.bench.options import parse_count, parse_positive_number
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
@@ -39,8 +40,8 @@ TIMEOUT_SECONDS = 60.0
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="bench.start", description=__doc__)
-    parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--idle-seconds", type=float, default=30.0)
+    parser.add_argument("--rounds", type=parse_count, default=5)
+    parser.add_argument("--idle-seconds", type=parse_positive_number, default=30.0)
     options = parser.parse_args()
     rounds = [measure_start(0.0) for _ in range(options.rounds - 1)]
     rounds.append(measure_start(options.idle_seconds))

@@ -20,6 +20,7 @@ from rich.table import Table
 from bench import wrk
 from bench.store.machine import machine_info
 from bench.store.servers import StoreUnderLoad, etcd_version, run_etcd, run_podium
+from orchestrator.cli.bench.options import parse_count
 
 CLIENTS = (1, 8, 32, 128)
 SCRIPT = Path(__file__).with_name("put.lua")
@@ -91,9 +92,9 @@ def print_table(result: dict[str, Any]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--members", type=int, nargs="*", default=[1, 3])
-    parser.add_argument("--seconds", type=int, default=3)
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--members", type=parse_count, nargs="+", default=[1, 3])
+    parser.add_argument("--seconds", type=parse_count, default=3)
+    parser.add_argument("--rounds", type=parse_count, default=3)
     parser.add_argument("--out", type=Path, default=Path("bench/results/store-beside.json"))
     options = parser.parse_args()
     rows = []

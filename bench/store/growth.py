@@ -19,6 +19,7 @@ from typing import Any
 
 from actors import Mailbox, Ref, System, child
 from bench.store.machine import machine_info
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.daemon.memory.large_pages import LargePages, resident_bytes
 from orchestrator.daemon.process import tune_process
@@ -148,8 +149,8 @@ def run_tuned(work: Any) -> Any:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--keys", type=int, default=1_000_000)
-    parser.add_argument("--restart-objects", type=int, default=150_000)
+    parser.add_argument("--keys", type=parse_count, default=1_000_000)
+    parser.add_argument("--restart-objects", type=parse_count, default=150_000)
     parser.add_argument("--out", type=Path, default=Path("bench/results/store-growth.json"))
     parser.add_argument("--restarted", help=argparse.SUPPRESS)
     options = parser.parse_args()

@@ -22,6 +22,7 @@ from rich.table import Table
 from actors import Mailbox, Ref, System, child
 from bench.store.growth import run_tuned
 from bench.store.machine import machine_info
+from orchestrator.cli.bench.options import parse_count, parse_positive_number
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, Range, StoreStatus
 from orchestrator.store.store import Store
@@ -112,8 +113,8 @@ def print_results(results: dict[str, Any]) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seconds", type=float, default=3.0)
-    parser.add_argument("--writers", type=int, default=64)
+    parser.add_argument("--seconds", type=parse_positive_number, default=3.0)
+    parser.add_argument("--writers", type=parse_count, default=64)
     parser.add_argument("--out", type=Path, default=Path("bench/results/store-run.json"))
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as directory:

@@ -20,6 +20,7 @@ from typing import Any
 from actors import Actor, Mailbox, Ref, System, child
 from bench.store.growth import run_tuned, store_spec
 from bench.store.machine import machine_info
+from orchestrator.cli.bench.options import parse_count, parse_positive_number
 from orchestrator.daemon.memory.large_pages import resident_bytes
 from orchestrator.store.protocol import Batch, Change, Changes, StoreStatus, Watch, WatchCredit
 
@@ -111,11 +112,13 @@ async def measure(path: str, watchers: int, rate: int, seconds: float) -> dict[s
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--watchers", type=int, nargs="*", default=[1_000, 10_000])
-    parser.add_argument("--rate", type=int, nargs="*", default=[2_000, 200])
-    parser.add_argument("--seconds", type=float, default=5.0)
+    parser.add_argument("--watchers", type=parse_count, nargs="+", default=[1_000, 10_000])
+    parser.add_argument("--rate", type=parse_count, nargs="+", default=[2_000, 200])
+    parser.add_argument("--seconds", type=parse_positive_number, default=5.0)
     parser.add_argument("--out", type=Path, default=Path("bench/results/store-watching.json"))
     options = parser.parse_args()
+    if len(options.watchers) != len(options.rate):
+        parser.error("expected one --rate for each number of --watchers")
     rows = []
     for watchers, rate in zip(options.watchers, options.rate, strict=True):
         with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:

@@ -27,7 +27,7 @@ BENCHMARKS = {
     "router": ("--seconds 1 --rounds 1", r"podium / nginx.*\d", "wrk nginx"),
     "rules": ("--services 10", r"services 10", ""),
     "scheduler": ("--cell SchedulingBasic/5000Nodes_10000Pods --scale 0.005", r"SchedulingBasic\S* +\d", ""),
-    "soak": ("--writes 14000", r"peaks_by_quarter", ""),
+    "soak": ("--writes 1", r"peaks_by_quarter", ""),
     "stalls": ("'YAML: aliases'", r"longest stall took \d", ""),
     "start": ("--rounds 1 --idle-seconds 1", r"idle_resident_mb +\d", ""),
     "store.beside": ("--members 1 --seconds 1 --rounds 1", r"etcd", "wrk etcd"),
@@ -72,6 +72,36 @@ def test_a_benchmark_reports_its_figures(name, folder):
     assert result.returncode in ((0, 1) if name in WITH_LIMITS else (0,))
     assert "Traceback" not in result.stderr
     assert re.search(pattern, result.stdout)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("command", "message"),
+    [
+        ("actors --only podium,pykkka", "found pykkka"),
+        ("actors --cases ask,tel", "found tel"),
+        ("embedding --rounds 0", "at least 1"),
+        ("scheduler --scale 0", "above 0"),
+        ("soak --writes -5", "at least 1"),
+        ("stalls YAML nothing-of-the-kind", "no title contains 'nothing-of-the-kind'"),
+        ("start --rounds 0", "at least 1"),
+        ("store.beside --members", "at least one argument"),
+        ("store.watching --watchers 10", "one --rate for each"),
+    ],
+)
+def test_a_benchmark_refuses_arguments_that_it_cannot_measure(command, message, folder):
+    result = run_python(folder, "-m", *f"bench.{command}".split())
+    assert (result.returncode, result.stdout) == (2, "")
+    assert message in result.stderr
+
+
+@pytest.mark.slow
+def test_the_benchmark_of_actors_fails_if_podium_cannot_be_measured(tmp_path):
+    shutil.copytree(ROOT / "bench", tmp_path / "bench")
+    (tmp_path / "bench/actors/peers/with_podium.py").write_text("raise ImportError('planted')")
+    result = run_python(tmp_path, "-m", "bench.actors", *BENCHMARKS["actors"][0].split())
+    assert result.returncode == 1
+    assert "podium: ImportError: planted" in result.stdout
 
 
 @pytest.mark.nightly
