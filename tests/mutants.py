@@ -23,6 +23,8 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+from orchestrator.cli.bench.options import parse_count
+
 ROOT = Path(__file__).parent.parent
 LIMITS = {
     "actors": 2000,
@@ -121,19 +123,24 @@ def _run_simulation(tree: Path, suite: str, first: int, count: int) -> tuple[boo
 def main() -> int:
     parser = argparse.ArgumentParser(description="run planted bugs against the simulations")
     parser.add_argument("suites", nargs="*", choices=[[], *LIMITS], help="all when none is named")
-    parser.add_argument("--patch", type=Path, help="one patch, not those of the suites")
-    parser.add_argument("--only", nargs="+", default=[""], help="patches whose name contains one of these texts")
+    selection = parser.add_mutually_exclusive_group()
+    selection.add_argument("--patch", type=Path, help="one patch, not those of the suites")
+    selection.add_argument("--only", nargs="+", default=[""], help="patches whose name contains one of these texts")
     parser.add_argument("--full", action="store_true", help="the suite's whole limit of seeds")
-    parser.add_argument("--jobs", type=int, default=2)
+    parser.add_argument("--jobs", type=parse_count, default=2)
     options = parser.parse_args()
     suites = options.suites or list(LIMITS)
+    pairs = [(path, suite) for suite in suites for path in sorted((ROOT / "tests" / suite / "mutants").glob("*.patch"))]
+    if unknown := [text for text in options.only if not any(text in path.stem for path, _ in pairs)]:
+        parser.error(f"no patch of {', '.join(suites)} has {' or '.join(map(repr, unknown))} in its name")
+    if options.patch and not options.patch.is_file():
+        parser.error(f"{options.patch} is not a file")
     for suite in suites:
         check_unpatched_copy(suite)
     if options.patch:
         verdicts = [evaluate_mutant(options.patch.resolve(), suite, full=True) for suite in suites]
         print("\n".join(map(str, verdicts)))
         return 0 if any(verdict.caught for verdict in verdicts) else 1
-    pairs = [(path, suite) for suite in suites for path in sorted((ROOT / "tests" / suite / "mutants").glob("*.patch"))]
     pairs = [(path, suite) for path, suite in pairs if any(text in path.stem for text in options.only)]
     with ThreadPoolExecutor(options.jobs) as pool:
         verdicts = []
@@ -142,7 +149,7 @@ def main() -> int:
             verdicts.append(verdict)
     missed = sum(not verdict.caught for verdict in verdicts)
     print(f"{len(verdicts) - missed} passed, {missed} failed")
-    return 1 if missed or not verdicts else 0
+    return 1 if missed else 0
 
 
 if __name__ == "__main__":

@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import Any
 
 from actors import Actor, Ask, Backoff, JobRules, Jobs, Keyed, PoolSize, PoolStatus, Ref, System, child, submit
+from orchestrator.cli.bench.options import parse_count
 from tests.actors.power_cut_scenarios import Count, Read, Story, Tally
 
 ROOT = Path(__file__).parents[2]
@@ -117,7 +118,7 @@ def run_kill_cycles(folder: Path, kills: int, seed: int) -> str:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition(":")[0])
-    parser.add_argument("--kills", type=int, default=20)
+    parser.add_argument("--kills", type=parse_count, default=20)
     parser.add_argument("--seed", type=int, default=0)
     parser.add_argument("--folder", type=Path, help=argparse.SUPPRESS)
     parser.add_argument("--run", help=argparse.SUPPRESS)

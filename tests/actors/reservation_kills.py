@@ -23,6 +23,7 @@ import httpx
 
 from actors.durable.etcd import EtcdStore
 from actors.durable.wakeups import PREFIX
+from orchestrator.cli.bench.options import parse_count
 from tests.store import etcd
 
 ROOT = Path(__file__).parents[2]
@@ -147,7 +148,7 @@ async def kill_servers(etcd_url: str, log_path: Path, kills: int, seed: int) -> 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition(":")[0])
-    parser.add_argument("--kills", type=int, default=50)
+    parser.add_argument("--kills", type=parse_count, default=50)
     parser.add_argument("--seed", type=int, default=0)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder, etcd.run_etcd(Path(folder, "etcd")) as etcd_url:

@@ -20,6 +20,8 @@ import time
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from orchestrator.cli.bench.options import parse_count
+
 ROOT = Path(__file__).parents[2]
 MARK = "PODIUM_STARTS"
 """A variable that all processes of a run inherit."""
@@ -75,7 +77,7 @@ def run_pair(folder: Path) -> list[str]:
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--runs", type=int, default=1000)
+    parser.add_argument("--runs", type=parse_count, default=1000)
     runs = parser.parse_args().runs
     seconds = []
     with tempfile.TemporaryDirectory(prefix="podium-starts-") as name:

@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.client.errors import TransportError
 from tests.differential.generator import generate_scenario
 from tests.differential.kubernetes import Kubernetes, ScenarioPlane, ServerUrls, run_control_plane
@@ -41,7 +42,7 @@ def main() -> None:
     parser.add_argument("--binaries", type=Path, required=True, help="the folder of kube-apiserver and its peers")
     parser.add_argument("--etcd", type=Path, required=True)
     parser.add_argument("--first", type=int, default=0)
-    parser.add_argument("--seeds", type=int, default=100)
+    parser.add_argument("--seeds", type=parse_count, default=100)
     options = parser.parse_args()
     scenarios = [generate_scenario(seed) for seed in range(options.first, options.first + options.seeds)]
     with run_control_plane(options.binaries, options.etcd) as urls:

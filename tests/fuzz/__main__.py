@@ -17,6 +17,8 @@ from pathlib import Path
 
 import atheris
 
+from orchestrator.cli.bench.options import parse_count
+
 HANG_SECONDS = 10
 """An input that takes more CPU time than this, under instrumentation, counts as a hang."""
 MAX_INPUT_BYTES = 8192
@@ -69,7 +71,7 @@ def main():
         from tests.fuzz.targets import TARGETS
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("target", choices=TARGETS)
-    parser.add_argument("--seconds", type=int, default=600)
+    parser.add_argument("--seconds", type=parse_count, default=600)
     parser.add_argument("--folder", type=Path, default=Path(".cache/fuzz"))
     options = parser.parse_args()
     target, folder = TARGETS[options.target], options.folder / options.target

@@ -15,6 +15,7 @@ from functools import partial
 from pathlib import Path
 
 from actors.testing.loop import run
+from orchestrator.cli.bench.options import parse_count
 from orchestrator.testing.swarm.exploring import prepare_process
 from tests.differential.pods.generator import generate_scenario
 from tests.differential.pods.play import Comparison, can_replay, record_scenario, replay_recording, run_limited
@@ -55,8 +56,8 @@ def main() -> int:
     parser.add_argument("file", type=Path, nargs="?", default=RECORDINGS)
     parser.add_argument("--kubeconfig", type=Path)
     parser.add_argument("--first", type=int, default=0)
-    parser.add_argument("--seeds", type=int, default=100)
-    parser.add_argument("--jobs", type=int, default=25, help="the most pods at once")
+    parser.add_argument("--seeds", type=parse_count, default=100)
+    parser.add_argument("--jobs", type=parse_count, default=25, help="the most pods at once")
     options = parser.parse_args()
     if options.kubeconfig is None and options.action != "simulated":
         parser.error(f"{options.action} needs --kubeconfig")

@@ -144,6 +144,8 @@ def report_results(results: Iterator[Result]) -> int:
             unlisted += 1
             totals["holes" if result.is_hole else "other unlisted differences"] += 1
             print("hole" if result.is_hole else "difference", result, flush=True)
+    if not totals:
+        raise SystemExit("no request was selected")
     for title, count in (("requests", totals.total()), *totals.most_common()):
         print(f"{count:8,} {title}")
     return unlisted

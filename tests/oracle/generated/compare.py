@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from orchestrator.apimachinery.meta import MAX_GENERATED_BASE
+from orchestrator.cli.bench.options import parse_count
 from tests.oracle.cases import Case
 from tests.oracle.cases import setup as namespace
 from tests.oracle.generated.episodes import generate_requests, setup
@@ -271,7 +272,7 @@ def main() -> int:
     parser.add_argument("--apiserver", help="record the answers first: path of kube-apiserver")
     parser.add_argument("--etcd", help="path of etcd")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--requests", type=int, default=5000)
+    parser.add_argument("--requests", type=parse_count, default=5000)
     parser.add_argument("--show", type=int, default=40, help="how many kinds of differences to print")
     parser.add_argument("--keep", type=int, default=0, help="write so many requests that agree for the unit tests")
     parser.add_argument("--version", default="", help="the Kubernetes version that both servers emulate")

@@ -20,6 +20,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
 
+from orchestrator.cli.bench.options import parse_count
 from tests.oracle.cases import Case
 from tests.oracle.generated.compare import prepare
 from tests.oracle.generated.episodes import generate_requests
@@ -96,12 +97,12 @@ def main() -> int:
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--requests", type=int, default=100_000)
+    parser.add_argument("--requests", type=parse_count, default=100_000)
     options = parser.parse_args()
     failures: list[str] = []
     with tempfile.TemporaryDirectory() as name, serve_podium(Path(name), on_disk=True) as server:
         prepare(server)
-        share = options.requests // 10 // CLIENTS
+        share = max(1, options.requests // 10 // CLIENTS)
         streams = [generate_requests(options.seed * CLIENTS + number, share * 10) for number in range(CLIENTS)]
         with LatencyProbe(server) as probe:
             for part in range(1, 11):

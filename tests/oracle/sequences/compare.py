@@ -23,6 +23,7 @@ from typing import Any, TypeVar
 import orjson
 
 from orchestrator.api.codec import protobuf_writer
+from orchestrator.cli.bench.options import parse_count
 from tests.oracle.cases import Case, collection
 from tests.oracle.generated import compare as requests
 from tests.oracle.generated.changes import Object
@@ -267,7 +268,7 @@ def main() -> int:
     parser.add_argument("--apiserver", help="record the sequences first: path of kube-apiserver")
     parser.add_argument("--etcd", help="path of etcd")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--sequences", type=int, default=1000)
+    parser.add_argument("--sequences", type=parse_count, default=1000)
     parser.add_argument("--show", type=int, default=40, help="how many kinds of differences to print")
     parser.add_argument("--keep", type=int, default=0, help="write so many sequences that agree for the unit tests")
     parser.add_argument("--version", default="", help="the Kubernetes version that both servers emulate")
