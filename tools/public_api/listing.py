@@ -18,8 +18,8 @@ HEADER = (
 )
 ADVICE = (
     "Programs, stored data or members of an earlier release depend on these entries of tests/public_api.txt. Keep the "
-    "old name as an alias, or give the new argument or field a default. If the break is intended, edit the list by "
-    "hand and describe the change in CHANGELOG.md. To list new API, run `python -m tools.public_api --add`."
+    "old name as a deprecated alias, or give the new argument or field a default. "
+    "To list new API, run `python -m tools.public_api --add`."
 )
 REQUIRED = " required"
 OWNER_KINDS = ("name", "member", "command", "message", "struct")
