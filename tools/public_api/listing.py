@@ -18,7 +18,7 @@ HEADER = (
 )
 ADVICE = (
     "Programs, stored data or members of an earlier release depend on these entries of tests/public_api.txt. Keep the "
-    "old name as a deprecated alias, or give the new argument or field a default. "
+    "old name as a deprecated alias, restore the changed default, or give the new argument or field a default. "
     "To list new API, run `python -m tools.public_api --add`."
 )
 REQUIRED = " required"
