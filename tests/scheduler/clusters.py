@@ -36,7 +36,7 @@ class ClusterGenerator:
             pod = self.pod()
             pod["started"] = number
             if self.chance(0.5):
-                pod["spec"]["priority"] = self.random.choice([3, 5, 20])
+                pod["spec"]["priority"] = self.random.choice([3, 5, 10, 20])
             pod["spec"]["nodeName"] = self.random.choice(nodes)["metadata"]["name"]
             if self.chance(0.1):
                 pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"

@@ -20,7 +20,7 @@ def check_seed(seed: int) -> bool:
     checked."""
     generator = ClusterGenerator(seed)
     state, pod = generator.state(), generator.pod()
-    pod["spec"]["priority"] = 10
+    pod["spec"]["priority"] = 10  # Some running pods have the same priority.
     budgets = generator.budgets()
     cluster, preemptor_shape = build_snapshot(state), pod_shape(pod)
     run = new_run(cluster, preemptor_shape, seed)
