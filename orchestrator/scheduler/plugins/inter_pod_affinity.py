@@ -45,7 +45,6 @@ class InterPodAffinity(Filter):
 
 class InterPodAffinityScore(Score):
     name = "InterPodAffinity"
-    weight = 2
     scope = Scope.CLUSTER
 
     def __init__(self, hard_weight: int = HARD_AFFINITY_WEIGHT, *, ignore_preferred_of_others: bool = False) -> None:

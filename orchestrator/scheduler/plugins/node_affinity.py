@@ -74,7 +74,6 @@ class NodeNameTerms(Filter):
 
 class PreferredNodeAffinity(Score):
     name = "NodeAffinity"
-    weight = 2
     scope = Scope.STATIC
     normalize = Normalize.HIGHEST_IS_BEST
 

@@ -48,7 +48,6 @@ class TaintToleration(Filter):
 
 class TaintScore(Score):
     name = "TaintToleration"
-    weight = 3
     scope = Scope.STATIC
     normalize = Normalize.LOWEST_IS_BEST
 

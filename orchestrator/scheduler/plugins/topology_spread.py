@@ -43,7 +43,6 @@ class TopologySpread(Filter):
 
 class SpreadScore(Score):
     name = "PodTopologySpread"
-    weight = 2
     scope = Scope.CLUSTER
 
     def applies(self, shape: Shape, snapshot: Snapshot) -> bool:
