@@ -183,7 +183,7 @@ def _find_untouched_parts(resource: Resource, patched: Object, old: Object | Non
     """The parts of a built-in kind's object that the patch left alone, which were checked when they were stored."""
     if old is None or isinstance(resource, CustomResource):
         return {}
-    return {key: value for key, value in patched.items() if key != "metadata" and value is old.get(key)}
+    return {key: value for key, value in patched.items() if key != "metadata" and key in old and value is old[key]}
 
 
 def _copy_sharing_managed_fields(obj: Object) -> Object:

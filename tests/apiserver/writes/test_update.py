@@ -57,6 +57,13 @@ async def test_a_json_patch_whose_test_fails_is_unprocessable() -> None:
         assert (await api.patch("configmaps", "a", patch, PatchType.JSON)).code == 422
 
 
+async def test_a_json_patch_that_adds_null_at_the_top_level_changes_nothing() -> None:
+    async with start_api_server() as api:
+        created = await api.create("configmaps", config_map("a", x="1"))
+        patch = [{"op": "add", "path": path, "value": None} for path in ("/immutable", "/binaryData")]
+        assert body_of(await api.patch("configmaps", "a", patch, PatchType.JSON)) == body_of(created)
+
+
 async def test_scale_changes_the_replicas_of_its_workload() -> None:
     async with start_api_server() as api:
         template = {"metadata": {"labels": {"a": "b"}}, "spec": {"containers": [{"name": "c", "image": "i"}]}}
