@@ -9,8 +9,8 @@ from orchestrator.apimachinery.encoded import Object
 ALL_PORTS = (0, 65535)
 
 
-def split_policy_ports(ports: Iterable[Object]) -> tuple[str, list[tuple[str, str]]]:
-    """The match for all ports given by number ("" if there are none), and the named ports as (protocol, name)."""
+def split_policy_ports(ports: Iterable[Object]) -> tuple[list[str], list[tuple[str, str]]]:
+    """A match for each protocol's ports that are given by number, and the named ports as (protocol, name)."""
     numbers: dict[str, list[tuple[int, int]]] = {}
     named: dict[tuple[str, str], None] = {}
     for port in ports:
@@ -21,13 +21,12 @@ def split_policy_ports(ports: Iterable[Object]) -> tuple[str, list[tuple[str, st
             numbers.setdefault(protocol, []).append(ALL_PORTS)
         else:
             numbers.setdefault(protocol, []).append((value, port.get("endPort") or value))
-    elements = [
-        f"{protocol.lower()} . {_format_range(*port_range)}"
+    # One set of ``meta l4proto . th dport`` cannot hold ranges: recent kernels refuse what nft 1.0.6 generates for it.
+    matches = [
+        f"{protocol.lower()} dport {{ {', '.join(_format_range(*ends) for ends in merge_port_ranges(ranges))} }}"
         for protocol, ranges in numbers.items()
-        for port_range in merge_port_ranges(ranges)
     ]
-    match = f"meta l4proto . th dport {{ {', '.join(elements)} }}" if elements else ""
-    return match, list(named)
+    return matches, list(named)
 
 
 def merge_port_ranges(ranges: Sequence[tuple[int, int]]) -> list[tuple[int, int]]:

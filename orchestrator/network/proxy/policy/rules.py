@@ -142,9 +142,8 @@ class _PolicyCompiler:
         if not policy_ports:
             yield ""
             return
-        numbers, named = ports.split_policy_ports(policy_ports)
-        if numbers:
-            yield numbers
+        matches, named = ports.split_policy_ports(policy_ports)
+        yield from matches
         for protocol, port in named:
             for ip_version in [version] if version else self._versions:
                 yield (

@@ -24,6 +24,8 @@ class Packet:
         address = {"saddr": self.source, "daddr": self.target}.get(name, "")
         if address:
             return address if (family == "ip6") == (":" in address) else ""
+        if family in ("tcp", "udp", "sctp") and name == "dport":
+            return str(self.port) if family == self.protocol else ""
         return {"meta l4proto": self.protocol, "th dport": str(self.port), "icmpv6 type": ""}[field]
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
 from itertools import product
 from typing import Any
 
@@ -9,9 +11,10 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from orchestrator.network.proxy.nftables.ruleset import Ruleset
+from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_replace_commands
 from orchestrator.network.proxy.policy.pod import NamedPort, PolicyPod, sort_labels
 from orchestrator.network.proxy.policy.rules import NetworkPolicy, compile_rules
+from tests.e2e.binaries import needs_program
 from tests.network.proxy.nftables.evaluation import Packet, accepts
 from tests.network.proxy.policy.reference import Object, is_allowed
 
@@ -141,6 +144,23 @@ def compare_verdicts(policies: list[Object], cluster_pods: list[Object], ipv6: b
             protocol,
             port,
         )
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+@needs_program("nft")
+def test_the_kernel_loads_every_form_of_peer_and_port() -> None:
+    port_forms = [{}, {"port": 80}, {"port": 90, "endPort": 100}, {"port": "web"}]
+    all_ports = [{"protocol": protocol, **form} for protocol in PROTOCOLS for form in port_forms]
+    port_lists = [[port] for port in all_ports] + [all_ports, [port for port in all_ports if "port" in port]]
+    all_peers = [{"podSelector": {}}, {"ipBlock": {"cidr": "10.0.0.0/8", "except": ["10.0.0.1/32"]}}]
+    rules = [{"from": peer_list, "ports": port_list} for peer_list in ([], all_peers) for port_list in port_lists]
+    spec = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": rules}
+    named_ports = [{"name": "web", "protocol": "TCP", "containerPort": 80}]
+    members = [{"namespace": "x", "labels": {}, "ip": ip, "ports": named_ports} for ip in ("10.0.0.1", "fd00::1")]
+    commands = build_replace_commands("inet policies", compile_policies([{"namespace": "x", "spec": spec}], members))
+    result = subprocess.run(["unshare", "--net", "nft", "-f", "-"], input=commands, capture_output=True, text=True)
+    assert (result.returncode, result.stderr) == (0, "")
 
 
 def test_a_named_port_is_that_of_the_target_with_the_protocol_of_the_rule() -> None:
