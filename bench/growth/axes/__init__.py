@@ -1,0 +1,1 @@
+"""The axes, in one module for each area. Every module in this folder is loaded."""

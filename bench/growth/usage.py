@@ -1,0 +1,51 @@
+"""Measures the CPU time and the memory of a workload at one size."""
+
+from __future__ import annotations
+
+import asyncio
+import gc
+import os
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from typing import NamedTuple
+
+from bench.growth.axis import Axis
+from bench.processes import list_process_tree, read_cpu_seconds, read_memory_bytes
+
+WARM_UP_SIZE = 4
+
+
+class Usage(NamedTuple):
+    cpu_seconds: float
+    """The CPU time for each unit of work."""
+    memory_bytes: int
+    """The peak of the resident memory."""
+
+
+def measure_usage(axis: Axis, size: int, profiler: AbstractContextManager[object] | None = None) -> Usage:
+    """Run a workload after a tiny run that loads its code. The memory of the tiny run is subtracted."""
+    warm_up = _run_workload(axis, WARM_UP_SIZE, nullcontext())
+    usage = _run_workload(axis, size, profiler or nullcontext())
+    return Usage(usage.cpu_seconds, max(usage.memory_bytes - warm_up.memory_bytes, 0))
+
+
+def _run_workload(axis: Axis, size: int, profiler: AbstractContextManager[object]) -> Usage:
+    results: list[Usage] = []
+
+    @contextmanager
+    def record_usage(*, units: int | None = None, pid: int | None = None) -> Iterator[None]:
+        root = pid or os.getpid()
+        gc.collect()
+        start = sum(map(read_cpu_seconds, list_process_tree(root)))
+        with profiler:
+            yield
+        # The root is read first, because listing the processes takes CPU time.
+        seconds = read_cpu_seconds(root) - start
+        tree = list_process_tree(root)
+        seconds += sum(map(read_cpu_seconds, tree[1:]))
+        results.append(Usage(seconds / (units or size), sum(read_memory_bytes(member, "VmHWM") for member in tree)))
+
+    gc.collect()
+    asyncio.run(axis.workload(size, record_usage))
+    [usage] = results
+    return usage
