@@ -61,12 +61,12 @@ class Informers:
 
     async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> Cache:
         """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet."""
-        feed = self._get_or_create_entry(kind)
+        entry = self._get_or_create_entry(kind)
         for name, function in (indexes or {}).items():
-            feed.cache.add_index(name, function)
-        if feed.informer is None and not feed.is_dormant:
-            await self._start_informer(feed)
-        return feed.cache
+            entry.cache.add_index(name, function)
+        if entry.informer is None and not entry.is_dormant:
+            await self._start_informer(entry)
+        return entry.cache
 
     async def subscribe(self, kind: Kind, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> Cache:
         """Send ``ref`` an ``Enqueue`` for each existing object and each later change; the pure ``keys`` gives its keys.
@@ -74,11 +74,11 @@ class Informers:
         A second subscription with the same ref and tag replaces the first, as after a restart.
         """
         cache = await self.cache(kind)
-        feed = self._entries[kind]
-        feed.subscriptions.add(ref, keys, tag)
+        entry = self._entries[kind]
+        entry.subscriptions.add(ref, keys, tag)
         self._subscribers.add(ref.path)
         self.on_subscribe(kind)
-        self._notify_new_subscriber(feed, ref)
+        self._notify_new_subscriber(entry, ref)
         return cache
 
     async def notify_of_first_object(self, kind: Kind, ref: Ref[Enqueue]) -> None:
@@ -105,11 +105,11 @@ class Informers:
 
     def request_progress(self, kind: Kind) -> None:
         """Make the cache of ``kind`` catch up with the server's revision now, even if no object of the kind changes."""
-        feed = self._entries.get(kind)
-        if feed is not None and feed.informer is not None:
-            feed.informer.tell_nowait(RequestProgress())
-        elif feed is not None:
-            self._wake_informer(feed)
+        entry = self._entries.get(kind)
+        if entry is not None and entry.informer is not None:
+            entry.informer.tell_nowait(RequestProgress())
+        elif entry is not None:
+            self._wake_informer(entry)
 
     hasten = DeprecatedAlias("request_progress")
 
@@ -127,10 +127,10 @@ class Informers:
 
     def verify(self) -> list[str]:
         """Compare the indexes of all caches with rebuilt ones. Returns the differences."""
-        return [error for feed in self._entries.values() for error in feed.cache.verify_indexes()]
+        return [error for entry in self._entries.values() for error in entry.cache.verify_indexes()]
 
     def statistics(self) -> dict[str, CacheStatistics]:
-        return {kind.label: feed.cache.statistics() for kind, feed in self._entries.items()}
+        return {kind.label: entry.cache.statistics() for kind, entry in self._entries.items()}
 
     def has_informer(self, name: str) -> bool:
         """Whether a running or dormant informer has this actor name."""

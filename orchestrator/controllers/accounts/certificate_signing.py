@@ -14,12 +14,11 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import CERTIFICATESIGNINGREQUESTS, SUBJECTACCESSREVIEWS
-from orchestrator.client.protocol import Request
 from orchestrator.client.requests import delete, update, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after
 
 DECIDED_SECONDS = 3600.0
 """A request is deleted this long after it was signed, denied or failed, as upstream."""
@@ -101,7 +100,9 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
             return DONE
         remaining = compute_deletion_time(request, self.correct_timestamp) - self.now()
         if remaining <= 0:
-            return await self._write_or_retry(key, delete(CERTIFICATESIGNINGREQUESTS, key, uid=request.uid))
+            return await self._write_or_retry(
+                key, CERTIFICATESIGNINGREQUESTS, delete(CERTIFICATESIGNINGREQUESTS, key, uid=request.uid)
+            )
         kubelet = self._find_kubelet_user(request) if is_undecided(request) else ""
         if kubelet:
             message = await self._review_auto_approval(request.spec, kubelet)
@@ -111,11 +112,15 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
                 return requeue_after(min(remaining, PERMISSION_SECONDS))
             approved = request.encoded.decode()
             approved["status"] = {**request.status, "conditions": [build_approved_condition(message)]}
-            return await self._write_or_retry(key, update(CERTIFICATESIGNINGREQUESTS, approved, subresource="approval"))
+            return await self._write_or_retry(
+                key, CERTIFICATESIGNINGREQUESTS, update(CERTIFICATESIGNINGREQUESTS, approved, subresource="approval")
+            )
         status = self._build_signed_status(request) if needs_signing(request) else None
         if status is None:
             return requeue_after(remaining)
-        return await self._write_or_retry(key, update_status(CERTIFICATESIGNINGREQUESTS, request, status))
+        return await self._write_or_retry(
+            key, CERTIFICATESIGNINGREQUESTS, update_status(CERTIFICATESIGNINGREQUESTS, request, status)
+        )
 
     def _find_kubelet_user(self, request: View) -> str:
         try:
@@ -151,7 +156,3 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
         if certificate is None:
             return None
         return {**request.status, "certificate": base64.b64encode(certificate).decode()}
-
-    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
-        failures = list_failed_writes(await self.write(key, CERTIFICATESIGNINGREQUESTS, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

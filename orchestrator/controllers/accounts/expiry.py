@@ -11,7 +11,7 @@ from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after
 
 TOKEN_TYPE = "bootstrap.kubernetes.io/token"
 TOKEN_NAMESPACE = "kube-system"
@@ -37,8 +37,7 @@ class ExpiryController(Controller):
         if self.now() < expires_at:
             return requeue_after(expires_at - self.now())
         request = delete(self.kind, obj.name, obj.namespace, uid=obj.uid)
-        failures = list_failed_writes(await self.write(key, self.kind, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(key, self.kind, request)
 
 
 class BootstrapTokenCleaner(ExpiryController, kind=SECRETS):

@@ -13,7 +13,7 @@ from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome
 
 CLUSTERROLES = Kind("rbac.authorization.k8s.io", "v1", "clusterroles", "ClusterRole", namespaced=False)
 AGGREGATED = "aggregated"
@@ -67,5 +67,4 @@ class RoleAggregationController(Controller, kind=CLUSTERROLES):
         change = patch(
             CLUSTERROLES, role.name, "", {"metadata": metadata, "rules": rules}, want=ResponseDetail.REVISION
         )
-        failures = list_failed_writes(await self.write(key, CLUSTERROLES, [change]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(key, CLUSTERROLES, change)

@@ -14,7 +14,7 @@ from typing import Any
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import SECRETS, SERVICEACCOUNTS
-from orchestrator.client.protocol import Request, ResponseDetail
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.accounts.key_publisher import KeyPublisher
@@ -104,7 +104,9 @@ class TokenSecretController(KeyPublisher, kind=SECRETS):
         name = secret.annotations.get(ACCOUNT_NAME_ANNOTATION, "")
         uid = await self._fetch_account_uid(secret.namespace, name)
         if uid is None or secret.annotations.get(ACCOUNT_UID_ANNOTATION, uid) != uid:
-            return await self._write_or_retry(key, delete(SECRETS, secret.name, secret.namespace, uid=secret.uid))
+            return await self._write_or_retry(
+                key, SECRETS, delete(SECRETS, secret.name, secret.namespace, uid=secret.uid)
+            )
         data = find_missing_data(secret, secret.namespace, self.signing_keys.certificate)
         if needs_token((secret.rest.get("data") or {}).get("token") or "", self.signing_keys.token_key_id):
             try:
@@ -120,7 +122,7 @@ class TokenSecretController(KeyPublisher, kind=SECRETS):
         metadata = {"resourceVersion": str(secret.revision), "annotations": {ACCOUNT_UID_ANNOTATION: uid}}
         change: Object = {"metadata": metadata, "data": data}
         return await self._write_or_retry(
-            key, patch(SECRETS, secret.name, secret.namespace, change, want=ResponseDetail.REVISION)
+            key, SECRETS, patch(SECRETS, secret.name, secret.namespace, change, want=ResponseDetail.REVISION)
         )
 
     async def _remove_reference(self, key: str) -> Outcome:
@@ -161,7 +163,3 @@ class TokenSecretController(KeyPublisher, kind=SECRETS):
         response = await self.client.create_sub(SERVICEACCOUNTS, account, secret.namespace, "token", request)
         token: str = response["status"]["token"]
         return token
-
-    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
-        failures = list_failed_writes(await self.write(key, SECRETS, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

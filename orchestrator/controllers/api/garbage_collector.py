@@ -322,7 +322,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             )
             if label not in self._polled_caches:
                 by_label.setdefault(label, []).append(request)
-            elif (outcome := await self._write_or_retry(key, self._kinds[label], dependent, request)).retry:
+            elif (outcome := await self._write_object(key, self._kinds[label], dependent, request)).retry:
                 return outcome
         for label, requests in by_label.items():
             responses = await self.write(key, self._kinds[label], requests)
@@ -332,13 +332,13 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
     async def _patch_object(self, key: str, kind: Kind, view: View, change: dict[str, Any]) -> Outcome:
         request = patch(kind, view.name, view.namespace, change, want=ResponseDetail.REVISION)
-        return await self._write_or_retry(key, kind, view, request)
+        return await self._write_object(key, kind, view, request)
 
     async def _delete_object(self, key: str, kind: Kind, view: View, policy: str) -> Outcome:
         request = delete(kind, view.name, view.namespace, uid=view.uid, revision=view.revision, propagation=policy)
-        return await self._write_or_retry(key, kind, view, request)
+        return await self._write_object(key, kind, view, request)
 
-    async def _write_or_retry(self, key: str, kind: Kind, view: View, request: Request) -> Outcome:
+    async def _write_object(self, key: str, kind: Kind, view: View, request: Request) -> Outcome:
         if self._aggregated is not None and kind.label in self._polled_caches:
             code = await self._aggregated.write(request, view)
             self.queue.add_after(AGGREGATED_KEY, POLL_AFTER_WRITE_SECONDS)

@@ -19,7 +19,7 @@ from orchestrator.api.groups.devices.allocation import (
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import PODS, RESOURCECLAIMS, RESOURCECLAIMTEMPLATES, Kind
-from orchestrator.client.protocol import Request, ResponseDetail
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete, get, patch, update_status
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import PartDecoder, View
@@ -131,10 +131,6 @@ class ResourceClaimController(Controller, kind=RESOURCECLAIMS):
             if view.uid not in reserved:
                 self.queue.add(f"{POD} {view.key}", ())
         return DONE if claim is None else await self._release_claim(key, claim)
-
-    async def _write_or_retry(self, key: str, kind: Kind, request: Request) -> Outcome:
-        failures = list_failed_writes(await self.write(key, kind, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
     async def _fetch_live_object(self, kind: Kind, name: str, namespace: str) -> View | None:
         """The object as the server has it, for when the cache may be behind."""

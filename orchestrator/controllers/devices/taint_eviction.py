@@ -189,8 +189,7 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
         if desired == current:
             return DONE
         request = update_status(DEVICETAINTRULES, rule, {"conditions": desired})
-        failures = list_failed_writes(await self.write(name, DEVICETAINTRULES, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(name, DEVICETAINTRULES, request)
 
     def _describe_rule_progress(self, rule: View) -> tuple[str, str]:
         """The reason and the message of a rule's condition."""

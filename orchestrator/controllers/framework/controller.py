@@ -14,6 +14,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
+from orchestrator.client.protocol import Request
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.view import View
 from orchestrator.controllers.framework import actions
@@ -88,9 +89,13 @@ class Controller(Reconciler):
 
     async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
         change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}
-        failures = list_failed_writes(
-            await self.write(key, self.kind, [patch(self.kind, view.name, view.namespace, change)])
-        )
+        return await self._write_or_retry(key, self.kind, patch(self.kind, view.name, view.namespace, change))
+
+    async def _write_or_retry(self, key: str, kind: Kind, request: Request | None) -> Outcome:
+        """Send the request, if there is one. A refusal causes a retry, unless the object is gone."""
+        if request is None:
+            return DONE
+        failures = list_failed_writes(await self.write(key, kind, [request]))
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
     async def _perform_actions(self, key: str, view: View, planned: Sequence[actions.Action], now: float) -> Outcome:

@@ -22,7 +22,7 @@ MAX_GENERATED_PREFIX = 58
 """The API server truncates a longer ``generateName``, which would cut off the index."""
 
 
-class JobInfo(msgspec.Struct, frozen=True):
+class JobInfo(msgspec.Struct, frozen=True, kw_only=True):
     """The spec of a Job, with defaults."""
 
     selector: Selector
@@ -48,20 +48,20 @@ def read_job_info(view: View) -> JobInfo:
     per_index = spec.get("backoffLimitPerIndex")
     template = (spec.get("template") or {}).get("spec") or {}
     return JobInfo(
-        from_label_selector(spec.get("selector")),
-        spec.get("parallelism", 1),
-        spec.get("completions"),
-        spec.get("completionMode") == "Indexed",
-        bool(spec.get("suspend")),
-        spec.get("backoffLimit", 6 if per_index is None else 2**31 - 1),
-        per_index,
-        spec.get("maxFailedIndexes"),
-        spec.get("activeDeadlineSeconds"),
-        failure,
-        (spec.get("successPolicy") or {}).get("rules") or [],
-        bool(failure) or spec.get("podReplacementPolicy") == "Failed",
-        template.get("restartPolicy") == "OnFailure",
-        spec.get("managedBy", "kubernetes.io/job-controller") != "kubernetes.io/job-controller",
+        selector=from_label_selector(spec.get("selector")),
+        parallelism=spec.get("parallelism", 1),
+        completions=spec.get("completions"),
+        indexed=spec.get("completionMode") == "Indexed",
+        suspended=bool(spec.get("suspend")),
+        backoff_limit=spec.get("backoffLimit", 6 if per_index is None else 2**31 - 1),
+        index_limit=per_index,
+        max_failed_indexes=spec.get("maxFailedIndexes"),
+        deadline=spec.get("activeDeadlineSeconds"),
+        failure_rules=failure,
+        success_rules=(spec.get("successPolicy") or {}).get("rules") or [],
+        only_failed=bool(failure) or spec.get("podReplacementPolicy") == "Failed",
+        restarts_in_place=template.get("restartPolicy") == "OnFailure",
+        managed_elsewhere=spec.get("managedBy", "kubernetes.io/job-controller") != "kubernetes.io/job-controller",
     )
 
 

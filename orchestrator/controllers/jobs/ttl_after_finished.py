@@ -10,7 +10,7 @@ from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after
 
 
 def compute_expiry_time(job: View, correct_timestamp: Callable[[float], float] = float) -> float | None:
@@ -44,5 +44,4 @@ class TtlAfterFinishedController(Controller, kind=JOBS):
         if expires_at > self.now():
             return requeue_after(expires_at - self.now())
         request = delete(JOBS, job.name, job.namespace, uid=job.uid, revision=job.revision, propagation="Foreground")
-        failures = list_failed_writes(await self.write(key, JOBS, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(key, JOBS, request)

@@ -20,7 +20,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import LEASES, NODES, PODS, Kind
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.protocol import Request, ResponseDetail
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.recorder import NORMAL, InvolvedObject, build_event_record, build_involved_object
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
@@ -219,7 +219,7 @@ class NodeLifecycleController(Controller, kind=NODES):
             return await self._mark_node_unknown(node, changed)
         if labels := compute_beta_labels(node):
             change = {"metadata": {"uid": node.uid, "labels": labels}}
-            return await self._write_or_retry(key, patch(NODES, key, "", change, want=ResponseDetail.REVISION))
+            return await self._write_or_retry(key, NODES, patch(NODES, key, "", change, want=ResponseDetail.REVISION))
         state = get_ready_status(node)
         self._report_lost_readiness(node, state)
         if failure := await self._update_taints(node, state, now):
@@ -232,7 +232,7 @@ class NodeLifecycleController(Controller, kind=NODES):
         observed_revision = self._heartbeats[node.name].lease
         if await self._fetch_lease_revision(node.name) > observed_revision:
             return retry("the node has renewed its Lease, which is not in the cache yet")
-        return await self._write_or_retry(node.name, _build_conditions_patch(node, changed))
+        return await self._write_or_retry(node.name, NODES, _build_conditions_patch(node, changed))
 
     async def _fetch_lease_revision(self, name: str) -> int:
         try:
@@ -242,10 +242,6 @@ class NodeLifecycleController(Controller, kind=NODES):
                 raise
             return 0
         return int(lease["metadata"]["resourceVersion"])
-
-    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
-        failures = list_failed_writes(await self.write(key, NODES, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
     def _report_lost_readiness(self, node: View, state: str) -> None:
         if state == "True":

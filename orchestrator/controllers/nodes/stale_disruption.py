@@ -15,7 +15,7 @@ from orchestrator.client.requests import update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after
 from orchestrator.controllers.framework.pods import find_pod_condition, is_pod_active
 from orchestrator.controllers.nodes.disruption_target import DISRUPTION_TARGET
 
@@ -46,8 +46,7 @@ class StaleDisruptionController(Controller, kind=PODS):
             "observedGeneration": pod.generation,
         }
         status = {**pod.status, "conditions": conditions.put(pod.status["conditions"], reset)}
-        failures = list_failed_writes(await self.write(key, PODS, [update_status(PODS, pod, status)]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(key, PODS, update_status(PODS, pod, status))
 
 
 def _keys_if_disruption_target(old: View | None, new: View | None) -> Iterable[str]:

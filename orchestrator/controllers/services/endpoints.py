@@ -7,13 +7,13 @@ from typing import Any, ClassVar
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, PODS, SERVICES
-from orchestrator.client.protocol import Request, ResponseDetail
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.requests import create, delete, update
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome
 from orchestrator.controllers.framework.pace import BUILT_IN_BURST
 from orchestrator.controllers.services.membership import (
     BY_LABEL,
@@ -151,7 +151,9 @@ class EndpointsController(Controller, kind=SERVICES):
         if desired is None:
             return DONE
         build_request = update if existing is not None else create
-        return await self._write_or_retry(key, build_request(ENDPOINTS, desired, want=ResponseDetail.REVISION))
+        return await self._write_or_retry(
+            key, ENDPOINTS, build_request(ENDPOINTS, desired, want=ResponseDetail.REVISION)
+        )
 
     async def _delete_abandoned(self, key: str, endpoints: View | None) -> Outcome:
         """Delete Endpoints without a Service, unless a user has created them ahead of their Service."""
@@ -161,9 +163,5 @@ class EndpointsController(Controller, kind=SERVICES):
             self._abandoned_uids.pop(key, None)
             return DONE
         return await self._write_or_retry(
-            key, delete(ENDPOINTS, endpoints.name, endpoints.namespace, uid=endpoints.uid)
+            key, ENDPOINTS, delete(ENDPOINTS, endpoints.name, endpoints.namespace, uid=endpoints.uid)
         )
-
-    async def _write_or_retry(self, key: str, request: Request) -> Outcome:
-        failures = list_failed_writes(await self.write(key, ENDPOINTS, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE

@@ -193,7 +193,7 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
             self._unused_since.pop(key, None)
             self._reported.pop(key, None)
             managed = [view for view in attachments if view.name.startswith(NAME_PREFIX) and not view.deleting]
-            return await self._write_or_retry(key, [_build_detach_request(view) for view in managed])
+            return await self._write_attachments(key, [_build_detach_request(view) for view in managed])
         if "csi" not in volume.spec or not self._requires_attachment(volume):
             return DONE
         users = self._list_consuming_pods(volume)
@@ -203,7 +203,7 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
         plan = plan_attachments(volume.spec.get("accessModes") or (), use, attachments)
         self._record_pod_events(key, users, attachments, plan)
         requests = [create(VOLUMEATTACHMENTS, build_attachment(volume, node)) for node in plan.attach]
-        outcome = await self._write_or_retry(key, [*requests, *map(_build_detach_request, plan.detach)])
+        outcome = await self._write_attachments(key, [*requests, *map(_build_detach_request, plan.detach)])
         remaining = [waits[name] for name in plan.mounted_on if waits[name] > 0]
         return requeue_after(min(remaining)) if outcome == DONE and remaining else outcome
 
@@ -241,10 +241,9 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
             return DONE
         change = {"status": {"volumesAttached": [{"name": name, "devicePath": ""} for name in names] or None}}
         request = patch(NODES, node.name, "", change, subresource="status", want=ResponseDetail.REVISION)
-        failures = list_failed_writes(await self.write(key, NODES, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(key, NODES, request)
 
-    async def _write_or_retry(self, key: str, requests: list[Request]) -> Outcome:
+    async def _write_attachments(self, key: str, requests: list[Request]) -> Outcome:
         if not requests:
             return DONE
         failures = list_failed_writes(await self.write(key, VOLUMEATTACHMENTS, requests))

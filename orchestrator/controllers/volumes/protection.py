@@ -26,7 +26,7 @@ from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
-from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import BY_CLAIM, list_pod_claim_keys
 
@@ -97,16 +97,10 @@ class _ProtectionController(Controller):
             return DONE
         metadata = {"finalizers": [*view.meta.finalizers, finalizer], "resourceVersion": str(view.revision)}
         request = patch(self.kind, view.name, view.namespace, {"metadata": metadata}, want=ResponseDetail.REVISION)
-        return await self._write_or_retry(key, request)
+        return await self._write_or_retry(key, self.kind, request)
 
     async def _remove_finalizer(self, key: str, view: View, finalizer: str) -> Outcome:
-        return await self._write_or_retry(key, build_unprotect_patch(self.kind, view, finalizer))
-
-    async def _write_or_retry(self, key: str, request: Request | None) -> Outcome:
-        if request is None:
-            return DONE
-        failures = list_failed_writes(await self.write(key, self.kind, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(key, self.kind, build_unprotect_patch(self.kind, view, finalizer))
 
 
 class ClaimProtectionController(_ProtectionController, kind=PERSISTENTVOLUMECLAIMS):
@@ -130,7 +124,7 @@ class ClaimProtectionController(_ProtectionController, kind=PERSISTENTVOLUMECLAI
         if not claim.deleting and CLAIM_FINALIZER not in claim.meta.finalizers:
             return await self._restore_finalizer(key, claim, CLAIM_FINALIZER)
         if not claim.deleting:
-            return await self._write_or_retry(key, build_unused_patch(claim, pods, self.now()))
+            return await self._write_or_retry(key, self.kind, build_unused_patch(claim, pods, self.now()))
         if any(is_holding_claim(pod, claim) for pod in pods):
             return DONE
         parts, live = PartDecoder(), await self.client.list(PODS, claim.namespace)

@@ -385,8 +385,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             if errors:
                 raise errors[0]
         request = delete(PERSISTENTVOLUMES, name, uid=volume.uid, want=ResponseDetail.REVISION)
-        failures = list_failed_writes(await self.write(name, PERSISTENTVOLUMES, [request]))
-        return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
+        return await self._write_or_retry(name, PERSISTENTVOLUMES, request)
 
 
 def _require_single_holder(holders: list[VolumeDirectory]) -> list[VolumeDirectory]:

@@ -63,7 +63,7 @@ class FaultUsage:
                 case Lag(seconds=seconds, kind=kind):
                     has_hit = not seconds or any(find_longest_lag({kind: 1.0}, late) for late in links.delayed_kinds)
                 case CrashAfterWrite(user=user):
-                    has_hit = user not in links.ambushes
+                    has_hit = user not in links.kills_after_write
             if not has_hit:
                 self._add(NO_EFFECT_MESSAGE, fault)
         self._lasting_faults.clear()

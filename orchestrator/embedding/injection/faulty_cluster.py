@@ -420,7 +420,7 @@ class FaultyCluster(ClusterRuntime):
             case Compact():
                 return self._compact_store()
             case CrashAfterWrite(path=path, user=user):
-                self.links.ambushes[user] = path
+                self.links.kills_after_write[user] = path
             case SlowDisk(seconds=seconds):
                 self._set_disk_delay(seconds)
             case FailPull(image=image, message=message):

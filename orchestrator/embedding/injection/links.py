@@ -84,7 +84,7 @@ class SimulatedLinks:
         """A call of each of the first HTTPS clients, by user and User-Agent."""
         self.cut_client_watches = 0
         """How many watches and streams of HTTPS clients were cut."""
-        self.ambushes: dict[str, str] = {}
+        self.kills_after_write: dict[str, str] = {}
         """By user: the path of the actor to kill after its next write."""
         self.reports_silence = isinstance(clock, VirtualClock)
         """Whether the link itself ends a silenced watch after a delay. Components then need no progress frames to
@@ -129,14 +129,14 @@ class SimulatedLinks:
     @property
     def is_healthy(self) -> bool:
         """Whether no fault that affects requests is active."""
-        return not (self.faults or self._cut_users or self.ambushes)
+        return not (self.faults or self._cut_users or self.kills_after_write)
 
     def heal(self) -> None:
         self.faults.clear()
         self.clients.release()
         self.lags.clear()
         self.delayed_kinds.clear()
-        self.ambushes.clear()
+        self.kills_after_write.clear()
         self._cut_users.clear()
         for timer in self._outage_timers:
             timer.cancel()
@@ -266,7 +266,7 @@ class SimulatedLinks:
 
     async def kill_writer_if_armed(self, user: str) -> None:
         """Kill the author of an applied write of ``user`` before its response, if a ``CrashAfterWrite`` is set."""
-        path = self.ambushes.pop(user, None)
+        path = self.kills_after_write.pop(user, None)
         if path is not None and self.kill(path):
             self.counts["writer killed"] += 1
             await self.clock.sleep(UNREACHABLE_SECONDS)
