@@ -48,21 +48,21 @@ class Plugin(msgspec.Struct, frozen=True):
     name: str
     run: Callable[[Write], Any]
     """Reads ``write.call``, ``write.old`` and ``write.new``; changes ``write.new`` in place if it ``mutates``. Raises
-    ``StatusError`` to refuse. A coroutine function if ``outside`` is true."""
+    ``StatusError`` to refuse. A coroutine function if ``is_external`` is true."""
     handles: RequestFilter = lambda operation, resource, subresource: True
     mutates: bool = False
     """A mutating plugin runs before preparation and validation. Other plugins see the object as it will be stored."""
-    outside: bool = False
+    is_external: bool = False
     """Whether the plugin waits for an external service, such as a webhook. The write leaves the queue meanwhile."""
     reinvokes: bool = False
-    """Whether the plugin may set ``Write.reinvokes`` although it is not an ``outside`` plugin."""
+    """Whether the plugin may set ``Write.reinvokes`` although it is not an external plugin."""
     concerns: Callable[[Write], bool] = lambda write: True
-    """Whether an ``outside`` plugin has to call its service for this write. If no such plugin has to, the write stays
-    in the queue; if one has to, the other ``outside`` plugins run too."""
-    again: Callable[[Write], bool] | None = None
-    """Says whether a mutating ``outside`` plugin runs a second time, after the built-in plugins have seen the changes
+    """Whether an external plugin has to call its service for this write. If no such plugin has to, the write stays
+    in the queue; if one has to, the other external plugins run too."""
+    needs_reinvocation: Callable[[Write], bool] | None = None
+    """Says whether a mutating external plugin runs a second time, after the built-in plugins have seen the changes
     of the external services. None means never."""
-    concerns_alike: RequestFilter = lambda operation, resource, subresource: False
+    is_selection_cacheable: RequestFilter = lambda operation, resource, subresource: False
     """Says, for an operation, resource and subresource, whether ``concerns`` depends only on the new object and on
     mirrored objects. If so, ``writes.template_cache`` may be used for the writes that stay in the queue."""
     versions: Callable[[Write], Iterable[Resource]] | None = None
@@ -116,10 +116,14 @@ def build_builtin_plugins(
     existing_pods = partial(security.warn_of_existing_pods, storage)
     restriction = NodeRestriction(storage, authorizer)
     external = (
-        Plugin("NodeDeclaredFeatureValidator", partial(check_declared_features, storage), _is_pod_resize, outside=True),
-        Plugin("PodResizeValidator", partial(check_resize_fits_node, storage), _is_pod_resize, outside=True),
-        Plugin("PodSecurity", existing_pods, pod_security.handles_relabelling, outside=True),
-        Plugin("NodeRestriction", restriction.check, restriction.handles, mutates=True, outside=True, of_nodes=True),
+        Plugin(
+            "NodeDeclaredFeatureValidator", partial(check_declared_features, storage), _is_pod_resize, is_external=True
+        ),
+        Plugin("PodResizeValidator", partial(check_resize_fits_node, storage), _is_pod_resize, is_external=True),
+        Plugin("PodSecurity", existing_pods, pod_security.handles_relabelling, is_external=True),
+        Plugin(
+            "NodeRestriction", restriction.check, restriction.handles, mutates=True, is_external=True, of_nodes=True
+        ),
     )
     internal = [
         Plugin(
@@ -156,7 +160,7 @@ def _build_topology_plugins(storage: StoreClient) -> tuple[Plugin, Plugin]:
     make_plugin = partial(Plugin, "PodTopologyLabels", handles=may_assign_node, mutates=True, repeatable=True)
     return (
         make_plugin(labels.copy_from_local_store),
-        make_plugin(labels.copy_from_remote_store, outside=True, concerns=labels.needs_remote_read),
+        make_plugin(labels.copy_from_remote_store, is_external=True, concerns=labels.needs_remote_read),
     )
 
 

@@ -55,13 +55,15 @@ class WriteProfile(NamedTuple):
     subresource: str
     plugins: tuple[Plugin, ...]
 
-    def select_plugins(self, *, mutates: bool, outside: bool) -> tuple[Plugin, ...]:
-        return tuple(plugin for plugin in self.plugins if plugin.mutates is mutates and plugin.outside is outside)
+    def select_plugins(self, *, mutates: bool, is_external: bool) -> tuple[Plugin, ...]:
+        return tuple(
+            plugin for plugin in self.plugins if plugin.mutates is mutates and plugin.is_external is is_external
+        )
 
     @property
     def repeats_mutation(self) -> bool:
         """Whether a plugin may change the object so that the mutating plugins run a second time."""
-        return any(plugin.mutates and (plugin.outside or plugin.reinvokes) for plugin in self.plugins)
+        return any(plugin.mutates and (plugin.is_external or plugin.reinvokes) for plugin in self.plugins)
 
     @property
     def has_other_stored_version(self) -> bool:
@@ -79,7 +81,7 @@ class WriteProfile(NamedTuple):
 
     @property
     def reinvokes_webhooks(self) -> bool:
-        return any(plugin.again is not None for plugin in self.plugins)
+        return any(plugin.needs_reinvocation is not None for plugin in self.plugins)
 
 
 def is_too_large_for_loop(write: Write, current: Value | None) -> bool:
@@ -100,7 +102,7 @@ def needs_reinvocation(plugins: Sequence[Plugin], write: Write) -> bool:
 
 
 def should_run_again(plugin: Plugin, write: Write) -> bool:
-    return plugin.again is not None and plugin.again(write)
+    return plugin.needs_reinvocation is not None and plugin.needs_reinvocation(write)
 
 
 def has_conversion_webhook(profile: WriteProfile) -> bool:

@@ -118,7 +118,8 @@ class WritePipeline:
         profile = WriteProfile(action, resource, subresource, plugins)
         steps = tuple(stage.build_step() for stage in self._list_stages(profile) if stage.applies)
         reusable = not isinstance(resource, CustomResource) and all(
-            plugin.repeatable or plugin.concerns_alike(action.operation, resource, subresource) for plugin in plugins
+            plugin.repeatable or plugin.is_selection_cacheable(action.operation, resource, subresource)
+            for plugin in plugins
         )
         template_spec = (
             TEMPLATE_SPECS.get((resource.api_version, resource.plural, subresource, verb)) if reusable else None
@@ -153,10 +154,10 @@ class WritePipeline:
     def _list_stages(self, profile: WriteProfile) -> tuple[WriteStage, ...]:
         """All stages in their order, each with whether it applies to the writes of ``profile``."""
         action, plugins = profile.action, profile.plugins
-        mutators = profile.select_plugins(mutates=True, outside=False)
-        external_mutators = profile.select_plugins(mutates=True, outside=True)
-        validators = profile.select_plugins(mutates=False, outside=False)
-        external_validators = profile.select_plugins(mutates=False, outside=True)
+        mutators = profile.select_plugins(mutates=True, is_external=False)
+        external_mutators = profile.select_plugins(mutates=True, is_external=True)
+        validators = profile.select_plugins(mutates=False, is_external=False)
+        external_validators = profile.select_plugins(mutates=False, is_external=True)
         is_converted = has_conversion_webhook(profile)
         pure_stage = partial(WriteStage, thread_safe=True)
         is_claim = is_claim_status(profile.resource, profile.subresource)

@@ -189,11 +189,6 @@ class History:
             if record.previous is None or record.deleted:
                 yield record.value.key, record.deleted
 
-    def oldest_record(self) -> ChangeRecord | None:
-        if self._blocks:
-            return self._expand_row(unpack_block(self._blocks[0])[self._compacted_rows])
-        return self._uncompressed[0] if self._uncompressed else None
-
     def revision_before(self, timestamp: int) -> int:
         """The last revision before the time ``timestamp`` (Unix milliseconds), or ``compacted``."""
         position = bisect_left(self._uncompressed, timestamp, key=_get_timestamp)

@@ -75,7 +75,7 @@ class EnvtestApiServer(ClusterRuntime):
     A later ``EnvtestApiServer`` with the same ``memory`` finds all objects again.
     """
 
-    plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, outside=True, concerns=_is_removed_next),)
+    plugins = (Plugin("PodRemoval", _wait_for_watchers, _deletes_pods, is_external=True, concerns=_is_removed_next),)
 
     def __init__(
         self,

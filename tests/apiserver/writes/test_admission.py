@@ -131,7 +131,7 @@ async def test_a_plugin_can_refuse_every_verb(asked: str, mutates: bool, outside
         seen.append(write.action.operation)
         return refuse_outside(write) if outside else refuse(write)
 
-    async with start_with_plugins(Plugin("Test", run, handles, mutates=mutates, outside=outside)) as api:
+    async with start_with_plugins(Plugin("Test", run, handles, mutates=mutates, is_external=outside)) as api:
         await create_sample_objects(api)
         before = await list_all_objects(api)
         enabled = True
@@ -165,7 +165,7 @@ async def add_seen_label_outside(write: Write) -> None:
 @pytest.mark.parametrize("run", [add_seen_label, add_seen_label_outside])
 async def test_a_plugin_can_change_what_is_written(asked: str, run: Any) -> None:
     message = REQUESTS[asked][1]
-    plugin = Plugin("Test", run, mutates=True, outside=run is add_seen_label_outside)
+    plugin = Plugin("Test", run, mutates=True, is_external=run is add_seen_label_outside)
     async with start_with_plugins(plugin) as api:
         await create_sample_objects(api)
         response = await api.ask(message)
@@ -183,7 +183,7 @@ async def test_built_in_plugins_see_what_was_changed_outside() -> None:
     def handles(operation: Operation, resource: Any, subresource: str) -> bool:
         return resource.kind == "Pod"
 
-    async with start_with_plugins(Plugin("Test", add_sidecar, handles, mutates=True, outside=True)) as api:
+    async with start_with_plugins(Plugin("Test", add_sidecar, handles, mutates=True, is_external=True)) as api:
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})
         created = body_of(await api.create("pods", pod("p")))
         mounts = [[mount["name"] for mount in container["volumeMounts"]] for container in created["spec"]["containers"]]
@@ -219,8 +219,8 @@ async def test_a_dry_run_asks_only_those_without_side_effects() -> None:
         calls.append("with side effects")
 
     plugins = (
-        Plugin("Pure", record_pure_call, outside=True),
-        Plugin("Other", record_side_effect_call, outside=True, side_effects=True),
+        Plugin("Pure", record_pure_call, is_external=True),
+        Plugin("Other", record_side_effect_call, is_external=True, side_effects=True),
     )
     async with start_with_plugins(*plugins) as api:
         await api.create("configmaps", config_map("a"), options=Options(dry_run=True))
@@ -239,7 +239,7 @@ async def wait_if_labelled_slow(write: Write) -> None:
         await asyncio.sleep(SLOW_SECONDS)
 
 
-SLOW = Plugin("Slow", wait_if_labelled_slow, is_config_map_or_service, outside=True)
+SLOW = Plugin("Slow", wait_if_labelled_slow, is_config_map_or_service, is_external=True)
 
 
 async def test_a_write_that_waits_outside_holds_up_no_other_of_the_same_object() -> None:
@@ -273,7 +273,7 @@ async def test_nobody_outside_sees_an_object_that_is_not_committed() -> None:
     def updates(operation: Operation, resource: Any, subresource: str) -> bool:
         return resource.kind == "ConfigMap" and operation is Operation.UPDATE
 
-    async with start_with_plugins(Plugin("Look", look, updates, outside=True, concerns=concerns)) as api:
+    async with start_with_plugins(Plugin("Look", look, updates, is_external=True, concerns=concerns)) as api:
         await api.create("configmaps", config_map("a"))
         patches = [{"data": {"look" if number == 20 else f"k{number}": "x"}} for number in range(40)]
         responses = await asyncio.gather(*[api.patch("configmaps", "a", patch) for patch in patches])
@@ -312,7 +312,7 @@ async def test_reserved_addresses_are_given_back_on_every_way_out(end: str) -> N
         return resource.kind == "Service"
 
     config = ServerConfig(service_cidr="10.96.0.0/29", node_port_first=30000, node_port_last=30000)
-    async with start_with_plugins(Plugin("Test", plugin, handles, outside=True), config=config) as api:
+    async with start_with_plugins(Plugin("Test", plugin, handles, is_external=True), config=config) as api:
         spec = {"type": "NodePort", "ports": [{"port": 80}]}
         if end == "taken":
             headless = {"ports": [{"port": 80}], "clusterIP": "None"}
@@ -342,7 +342,7 @@ async def test_a_generated_name_survives_an_answer_from_outside_that_comes_at_on
     async def at_once(write: Write) -> None:
         return None
 
-    plugins = Plugin("First", at_once, mutates=True, outside=True), Plugin("Second", at_once, outside=True)
+    plugins = Plugin("First", at_once, mutates=True, is_external=True), Plugin("Second", at_once, is_external=True)
     async with start_with_plugins(*plugins) as api:
         await api.create("serviceaccounts", {"metadata": {"name": "default"}})
         responses = await api.batch(*(request(Verb.CREATE, "pods", body=pod()) for _ in range(20)))
@@ -373,7 +373,7 @@ async def test_no_object_enters_a_namespace_that_was_deleted_while_a_webhook_dec
     def handles(operation: Operation, resource: Any, subresource: str) -> bool:
         return resource.kind == "ConfigMap"
 
-    async with start_with_plugins(Plugin("Test", delete_namespace, handles, outside=True)) as api:
+    async with start_with_plugins(Plugin("Test", delete_namespace, handles, is_external=True)) as api:
         await api.create("namespaces", {"metadata": {"name": "team"}})
         refusal = body_of(await api.create("configmaps", {"metadata": {"name": "late"}}, namespace="team"))
         assert refusal["details"]["causes"][0]["reason"] == "NamespaceTerminating"

@@ -212,6 +212,6 @@ def test_a_full_store_takes_deletes_only() -> None:
 def test_the_cause_is_kept_beside_the_revision() -> None:
     machine = StateMachine()
     write(machine, put("a/1", cause=b"why"), at=7)
-    record = machine.history.oldest_record()
+    record = machine.history.get_record(1)
     assert record is not None
     assert (record.revision, record.at, record.cause) == (1, 7, b"why")

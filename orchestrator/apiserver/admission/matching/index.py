@@ -66,7 +66,7 @@ class CoverageIndex(ABC, Generic[PhaseT, EntryT, MatchT]):
         return may_create and bool(self.find_matches(phase, Operation.CREATE, resource, subresource))
 
     def is_selection_cacheable(self, phase: PhaseT, operation: Operation, resource: Resource, subresource: str) -> bool:
-        """Whether equal creates select the same entries. Implements ``Plugin.concerns_alike``."""
+        """Whether equal creates select the same entries. Implements ``Plugin.is_selection_cacheable``."""
         if operation is not Operation.CREATE or subresource:
             return False
         return all(map(self._selects_by_labels_only, self.find_matches(phase, operation, resource, subresource)))

@@ -34,7 +34,11 @@ def build_optional_plugins(
         pod_plugin("PodNodeSelector", restrict_to_creates(partial(pods.check_node_selector, mirror))),
         pod_plugin("ExtendedResourceToleration", pods.tolerate_extended_resources, mutates=True),
         Plugin(
-            "OwnerReferencesPermissionEnforcement", owners.check, owners.handles, outside=True, concerns=changes_owners
+            "OwnerReferencesPermissionEnforcement",
+            owners.check,
+            owners.handles,
+            is_external=True,
+            concerns=changes_owners,
         ),
         pure_plugin("DenyServiceExternalIPs", deny_new_external_ips, make_write_filter("Service")),
     )

@@ -33,7 +33,7 @@ class PolicyAdmission:
                 partial(configurations.covers_request, MUTATING),
                 mutates=True,
                 reinvokes=True,
-                concerns_alike=partial(configurations.is_selection_cacheable, MUTATING),
+                is_selection_cacheable=partial(configurations.is_selection_cacheable, MUTATING),
                 thread_safe=True,
             ),
             Plugin(
@@ -43,7 +43,7 @@ class PolicyAdmission:
                 versions=lambda write: [
                     invocation.resource for invocation in selection.iter_invocations(VALIDATING, write)
                 ],
-                concerns_alike=partial(configurations.is_selection_cacheable, VALIDATING),
+                is_selection_cacheable=partial(configurations.is_selection_cacheable, VALIDATING),
                 thread_safe=True,
             ),
         )
