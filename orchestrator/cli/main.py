@@ -22,8 +22,8 @@ from orchestrator.cli.commands import (
     list_subparsers,
 )
 from orchestrator.cli.errors import CommandError, print_error
-from orchestrator.cli.show.escaping import restore_standard_streams, wrap_standard_streams
 from orchestrator.daemon.joining.errors import JoinError
+from orchestrator.terminal.escaping import restore_standard_streams, wrap_standard_streams
 
 
 def index_commands() -> dict[str, Command]:

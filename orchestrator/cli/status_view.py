@@ -10,6 +10,7 @@ from orchestrator.cli.hints import adapt_quoted_commands
 from orchestrator.cluster.degradation import RENEWAL_PROBLEM, Degradation
 from orchestrator.daemon.progress import format_duration
 from orchestrator.health import describe_actor
+from orchestrator.terminal.table import format_number_table
 
 Object = dict[str, Any]
 HEALTHY, DEGRADED, DOWN = "●", "◐", "○"
@@ -96,12 +97,11 @@ def format_queues(tree: Object) -> Iterator[str]:
         return
     queues.sort(key=lambda entry: (-entry[1]["depth"], -entry[1]["cpuSeconds"]))
     del queues[max(MAX_QUEUES_LISTED, sum(queue["depth"] > 0 for _, queue in queues)) :]
-    name_width = max(len("BUSIEST QUEUES"), *(len(name) for name, _ in queues))
-    yield "BUSIEST QUEUES".ljust(name_width) + "".join(column.rjust(COLUMN_WIDTH) for column in QUEUE_COLUMNS)
+    rows = [["BUSIEST QUEUES", *QUEUE_COLUMNS]]
     for name, queue in queues:
         oldest = format_seconds(queue["oldestSeconds"]) if queue["depth"] else "-"
-        cells = (format_thousands(queue["depth"]), oldest, format_seconds(queue["cpuSeconds"]))
-        yield name.ljust(name_width) + "".join(cell.rjust(COLUMN_WIDTH) for cell in cells)
+        rows.append([name, format_thousands(queue["depth"]), oldest, format_seconds(queue["cpuSeconds"])])
+    yield from format_number_table(rows, gap=0, number_width=COLUMN_WIDTH)
     yield ""
 
 
@@ -268,15 +268,11 @@ def format_restarts(actor: Object) -> str:
 
 def format_actor_tree(root: Object, width: int) -> list[str]:
     """Indented names on the left, columns of numbers on the right."""
-    rows = list(iter_tree_rows(root, "", ""))
-    label_width = max((len(text) for text, _ in rows), default=0)
-    label_width = max(len("ACTOR"), min(label_width, width - COLUMN_WIDTH * len(COLUMNS) - 1))
-    head = "ACTOR".ljust(label_width) + "".join(column.rjust(COLUMN_WIDTH) for column in COLUMNS)
-    lines = [head]
-    for text, cells in rows:
-        truncated = text if len(text) <= label_width else text[: label_width - 1] + "…"
-        lines.append(truncated.ljust(label_width) + "".join(cell.rjust(COLUMN_WIDTH) for cell in cells))
-    return lines
+    label_width = max(len("ACTOR"), width - COLUMN_WIDTH * len(COLUMNS) - 1)
+    rows = [["ACTOR", *COLUMNS]]
+    for text, cells in iter_tree_rows(root, "", ""):
+        rows.append([text if len(text) <= label_width else text[: label_width - 1] + "…", *cells])
+    return format_number_table(rows, gap=0, number_width=COLUMN_WIDTH)
 
 
 def iter_tree_rows(node: Object, first_prefix: str, child_prefix: str) -> Iterator[tuple[str, list[str]]]:

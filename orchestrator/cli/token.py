@@ -25,7 +25,6 @@ from orchestrator.cli.remote import session
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.table import format_table
 from orchestrator.client.nodes.joining import (
     CLUSTER_INFO_PATH,
     CONTROL_PLANE_GROUP,
@@ -36,6 +35,7 @@ from orchestrator.client.nodes.joining import (
     decode_secret_data,
 )
 from orchestrator.daemon.progress import format_duration
+from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 ALPHABET = string.ascii_lowercase + string.digits

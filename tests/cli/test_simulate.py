@@ -11,9 +11,9 @@ import pytest
 import structlog
 
 from orchestrator.cli.main import main
-from orchestrator.cli.show.escaping import EscapingStream
 from orchestrator.cli.show.progress_line import ProgressLine
 from orchestrator.cli.simulate import seeds
+from orchestrator.terminal.escaping import EscapingStream
 
 ROOT = Path(__file__).parents[2]
 NODES = "--nodes count=1,cpu=1,memory=1Gi"

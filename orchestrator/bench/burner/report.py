@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from html import escape
 from itertools import groupby
 
 from orchestrator.bench.burner.results import JobResult, RunReport
 from orchestrator.bench.charts import render_bar_chart, render_line_chart, render_page, render_table
+from orchestrator.terminal.table import format_number_table
 
 TEXT_ACTORS = 5
 """The number of actors that the text lists. The HTML and JSON reports list all actors."""
@@ -72,22 +73,17 @@ def build_threshold_table(report: RunReport) -> Table:
     return rows
 
 
-def format_table(rows: Sequence[Sequence[str]]) -> list[str]:
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    return ["  ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]) for row in rows]
-
-
 def format_text(report: RunReport) -> str:
     lines = list(describe_conditions(report))
     for job in report.jobs:
-        details = [*describe_job(job), *(format_table(build_latency_table(job)) if job.latencies else ())]
+        details = [*describe_job(job), *(format_number_table(build_latency_table(job)) if job.latencies else ())]
         actors = list(job.cpu_seconds_by_actor.items())[:TEXT_ACTORS]
         for title, costs in (("CPU seconds", list(job.cpu_seconds_by_process.items())), ("Busiest actors", actors)):
             if costs:
                 details.append(f"{title}: {', '.join(f'{name} {seconds:.2f}' for name, seconds in costs)}")
         lines += ["", f"Job {job.name}", *(f"  {line}" for line in details)]
     if report.thresholds:
-        lines += ["", *format_table(build_threshold_table(report))]
+        lines += ["", *format_number_table(build_threshold_table(report))]
     return "\n".join(lines)
 
 

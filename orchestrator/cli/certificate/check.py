@@ -11,7 +11,6 @@ from typing import NamedTuple
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.cli.certificate.folders import list_key_folders
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.show.table import format_table
 from orchestrator.daemon.datadir import DataDirContents, DataDirKind
 from orchestrator.pki.certificates import DAY_SECONDS, NO_EXPIRY, CertKeyPair
 from orchestrator.pki.inspection import (
@@ -24,6 +23,7 @@ from orchestrator.pki.inspection import (
 )
 from orchestrator.pki.key_directory import KeyDirectory
 from orchestrator.pki.keyring import AUTHORITIES, TOKENS, KeyEntry, Keyring, parse_token_key
+from orchestrator.terminal.table import format_table
 
 VALID, OLD_KEY, NEW_KEY = "is valid", "is trusted until the rotation finishes", "is the new key of a rotation"
 USABLE_STATES = (VALID, OLD_KEY, NEW_KEY, EXPIRES_SOON)

@@ -10,11 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.show.table import format_table
 from orchestrator.daemon import datadir, kubeconfig_files, named_clusters
 from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
 from orchestrator.daemon.kubeconfig_entries import index_section
 from orchestrator.daemon.runtime_choice import read_last_runtime
+from orchestrator.terminal.table import format_table
 
 COLUMNS = ("name", "status", "runtime", "nodes", "server", "context")
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.cli.show import event_rows
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 GAP = 2

@@ -14,7 +14,7 @@ from orchestrator.cli.image import archive, source
 from orchestrator.cli.image.stores import ImageStore, find_stores
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.table import format_table
 
 MEGABYTE = 1_000_000
 DIGEST_CHARACTERS = 12

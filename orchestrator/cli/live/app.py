@@ -19,7 +19,7 @@ from textual.widgets import DataTable, Footer, Input, RichLog, Static, TabbedCon
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.live.snapshot import ACTORS, NODES, PODS, ClusterSnapshot, filter_rows, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.escaping import escape_line, escape_text
+from orchestrator.terminal.escaping import escape_line, escape_text
 
 PERIOD_SECONDS = 2.0
 INITIAL_LOG_LINES = 200

@@ -13,9 +13,9 @@ from orchestrator.cli.profile.flame_graph import render_flame_graph
 from orchestrator.cli.remote.connection import REQUEST_SECONDS, ApiConnection, ApiError, Object
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
-from orchestrator.cli.show.table import format_table
 from orchestrator.cli.status import find_running_daemon
 from orchestrator.daemon import datadir
+from orchestrator.terminal.table import format_table
 
 PROFILE_PATH = "/podium/v1/profile"
 LISTED_ACTORS = 10

@@ -11,7 +11,7 @@ from orchestrator.apimachinery import jsonpath
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.show import custom_columns
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 OUTPUT_FORMATS = "yaml, json, name, wide, jsonpath=TEMPLATE, go-template=TEMPLATE, custom-columns=HEADING:.path,..."

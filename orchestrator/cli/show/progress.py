@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from orchestrator.cli.show.escaping import escape_line, unwrap_stream, wrap_standard_streams
+from orchestrator.terminal.escaping import escape_line, unwrap_stream, wrap_standard_streams
 
 QUIET_SECONDS = 1.0
 """The delay before the spinner appears."""

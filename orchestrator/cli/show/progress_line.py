@@ -6,7 +6,7 @@ import shutil
 import sys
 import time
 
-from orchestrator.cli.show.escaping import escape_line, unwrap_stream
+from orchestrator.terminal.escaping import escape_line, unwrap_stream
 
 LOG_SECONDS = 5.0
 """The interval between two lines of progress in a log."""

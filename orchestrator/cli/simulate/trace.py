@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.show.progress_line import ProgressLine
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.table import format_table
 
 if TYPE_CHECKING:
     from orchestrator.bench.traces.pools import NodePool

@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.table import format_table
 
 HEADER = ["NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"]
 

@@ -10,7 +10,7 @@ from typing import Any
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 ALLOWED, DENIED = 0, 1

@@ -12,7 +12,7 @@ from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output
 from orchestrator.cli.show.event_rows import build_event_rows, event_sort_key, get_last_timestamp
-from orchestrator.cli.show.table import compute_column_widths, format_row, format_table
+from orchestrator.terminal.table import compute_column_widths, format_row, format_table
 
 Object = dict[str, Any]
 HEADER = ["LAST SEEN", "TYPE", "REASON", "OBJECT", "MESSAGE"]

@@ -17,7 +17,7 @@ from orchestrator.cli.remote.connection import TABLE, ApiError
 from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
-from orchestrator.cli.show.table import compute_column_widths, format_row
+from orchestrator.terminal.table import compute_column_widths, format_row
 
 Object = dict[str, Any]
 

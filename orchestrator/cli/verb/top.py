@@ -12,8 +12,8 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show.table import format_table
 from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
+from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 SORT_COLUMNS = {"cpu": 0, "memory": 1}

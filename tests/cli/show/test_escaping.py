@@ -11,9 +11,9 @@ import pytest
 import yaml
 
 from orchestrator.cli.main import main
-from orchestrator.cli.show.escaping import CONTROL_CHARACTERS, restore_standard_streams, wrap_standard_streams
 from orchestrator.cli.show.output import format_json, format_yaml
-from orchestrator.cli.show.table import format_table
+from orchestrator.terminal.escaping import CONTROL_CHARACTERS, restore_standard_streams, wrap_standard_streams
+from orchestrator.terminal.table import format_table
 
 
 def test_a_command_escapes_its_output_and_its_errors(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

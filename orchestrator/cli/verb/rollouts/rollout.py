@@ -16,9 +16,9 @@ from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.remote.watching import watch_object
 from orchestrator.cli.show.progress import show_progress
-from orchestrator.cli.show.table import format_table
 from orchestrator.cli.verb.rollouts import rollout_history as past
 from orchestrator.cli.verb.rollouts.rollout_state import get_rollout_state
+from orchestrator.terminal.table import format_table
 
 Object = dict[str, Any]
 KINDS = ("deployments", "statefulsets", "daemonsets")

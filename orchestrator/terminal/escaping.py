@@ -1,6 +1,6 @@
 """Shows control characters as text, so that the content of an object cannot control the user's terminal.
 
-``main`` escapes all text that a command writes to ``sys.stdout`` and ``sys.stderr``. The commands that pass a program's
+The CLI escapes all text that a command writes to ``sys.stdout`` and ``sys.stderr``. The commands that pass a program's
 bytes through, such as ``logs``, write to the ``buffer`` of these streams.
 """
 

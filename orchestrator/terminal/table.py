@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from orchestrator.cli.show.escaping import escape_line
+from orchestrator.terminal.escaping import escape_line
 
 GAP = 3
 
@@ -28,3 +28,11 @@ def format_table(rows: Sequence[Sequence[str]], gap: int = GAP) -> list[str]:
     """Format all rows, including the header row."""
     columns = compute_column_widths(rows)
     return [format_row(row, columns, gap) for row in rows]
+
+
+def format_number_table(rows: Sequence[Sequence[str]], *, gap: int = 2, number_width: int = 0) -> list[str]:
+    """Format rows of a name and its numbers. The numbers are right-aligned in columns of at least ``number_width``."""
+    name_width, *widths = compute_column_widths(rows)
+    widths = [max(width + gap, number_width) for width in widths]
+    escaped_rows = ([escape_line(cell) for cell in row] for row in rows)
+    return [name.ljust(name_width) + "".join(map(str.rjust, numbers, widths)) for name, *numbers in escaped_rows]

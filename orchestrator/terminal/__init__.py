@@ -1,0 +1,1 @@
+"""Text for terminals: ``escaping`` shows control characters as text, and ``table`` aligns columns."""
