@@ -14,6 +14,7 @@ Reading order:
   (``Status``), ``names``, ``addresses`` (IP addresses), ``meta`` (ObjectMeta).
 - Values: ``timestamps``, ``durations``, ``quantity``, ``selectors``, ``field_selectors``, ``node_terms`` (node
   selectors), ``jsonpath``, ``conditions`` (lists of status conditions).
+- Indexes: ``label_indexes`` (from a selector to objects, and from labels to selectors).
 - Templates in Go's language: ``gotemplate/``.
 - Changes: ``shapes`` (type information), ``patch/`` (three patch formats), ``managed_fields/`` (server-side apply).
 """

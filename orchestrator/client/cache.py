@@ -8,13 +8,17 @@ from typing import Any, Protocol, TypeVar
 
 import msgspec
 
+from orchestrator.apimachinery import selectors
 from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex
 from orchestrator.client.kinds import Kind
 from orchestrator.client.view import PartDecoder, View
 
 Index = Callable[[View], Iterable[str]]
 """A pure function that returns the values under which an index holds a view."""
 F = TypeVar("F", bound=Index)
+SelectorReader = Callable[[View], selectors.Selector]
+"""A pure, module-level function that returns an object's selector. It reads neither metadata nor status."""
 
 OWNER = "owner"
 """The name of the index that every cache has: objects by the uid of their controlling owner."""
@@ -97,6 +101,9 @@ class Cache:
         self._namespaces: dict[str, dict[str, None]] = {}
         self._functions: dict[str, Index] = {}
         self._indexes: dict[str, dict[str, dict[str, None]]] = {}
+        # The first query builds each of these indexes.
+        self._label_index: LabelIndex[str] | None = None
+        self._selector_indexes: dict[SelectorReader, SelectorIndex[str]] = {}
         self._parts = PartDecoder()
         self._events = 0
         self._relists = 0
@@ -144,8 +151,24 @@ class Cache:
         return self.by_index(OWNER, uid)
 
     def select(self, selector: Selector, namespace: str | None = None) -> Sequence[View]:
-        """The views whose labels match. This checks every view of the namespace."""
-        return [view for view in self.list(namespace) if selector.matches(view.labels)]
+        """The views whose labels match. A parsed selector uses an index, and any other selector checks every view."""
+        if not isinstance(selector, selectors.Selector):
+            return [view for view in self.list(namespace) if selector.matches(view.labels)]
+        if self._label_index is None:
+            self._label_index = LabelIndex()
+            for key, view in self._views.items():
+                self._label_index.put(key, view.labels, view.namespace)
+        return self._get_views(self._label_index.select(selector, namespace))
+
+    def find_selecting_keys(self, read_selector: SelectorReader, target: View) -> Sequence[str]:
+        """The keys of the objects whose selector matches ``target``. A namespaced object selects in its namespace."""
+        index = self._selector_indexes.get(read_selector)
+        if index is None:
+            index = SelectorIndex()
+            for key, view in self._views.items():
+                index.put(key, view.memoize(read_selector), view.namespace or None)
+            self._selector_indexes[read_selector] = index
+        return index.find_selecting(target.labels, target.meta.namespace)
 
     def has_index(self, index: str) -> bool:
         return index in self._functions
@@ -267,6 +290,8 @@ class MutableCache(Cache):
         deletions = [Change(view, None, revision) for view in self._views.values()]
         self._views.clear()
         self._namespaces.clear()
+        self._label_index = None
+        self._selector_indexes.clear()
         for index in self._indexes.values():
             index.clear()
         self.revision = 0
@@ -274,6 +299,11 @@ class MutableCache(Cache):
 
     def _store_and_index(self, key: str, old: View | None, view: View) -> None:
         self._views[key] = view
+        if self._label_index is not None and (old is None or old.meta is not view.meta):
+            self._label_index.put(key, view.labels, view.meta.namespace)
+        if self._selector_indexes and (old is None or old.encoded.rest != view.encoded.rest):
+            for read_selector, selector_index in self._selector_indexes.items():
+                selector_index.put(key, view.memoize(read_selector), view.namespace or None)
         if old is None:
             if view.meta.namespace:
                 self._namespaces.setdefault(view.meta.namespace, {})[key] = None
@@ -325,6 +355,10 @@ class MutableCache(Cache):
             self._indexes[name].setdefault(value, {})[key] = None
 
     def _remove_from_indexes(self, key: str, old: View) -> None:
+        if self._label_index is not None:
+            self._label_index.discard(key)
+        for selector_index in self._selector_indexes.values():
+            selector_index.discard(key)
         if old.meta.namespace:
             _discard_from_index(self._namespaces, old.meta.namespace, key)
         for index, values in zip(self._indexes.values(), old.indexed, strict=True):

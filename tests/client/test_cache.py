@@ -1,10 +1,12 @@
 from __future__ import annotations
 
+import random
 from collections.abc import Iterable
 
 import pytest
 
 from orchestrator.apimachinery.encoded import encode
+from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.kinds import PODS
 from orchestrator.client.view import View
@@ -47,3 +49,23 @@ def test_verify_finds_an_index_that_differs_from_the_objects() -> None:
     assert cache.verify_indexes() == []
     cache._indexes["label"]["nobody"] = {"default/a": None}
     assert cache.verify_indexes() == ["pods: the index label finds 1 under nobody, there are 0"]
+
+
+def read_selector(view):
+    return parse_label_selector(view.spec["selector"])
+
+
+def test_queries_by_label_agree_with_a_scan_after_changes_relists_and_rollbacks():
+    rng, cache = random.Random(1), MutableCache(PODS)
+    for revision in range(10, 200):
+        metadata = {"name": rng.choice("abcd"), "namespace": rng.choice("xy"), "labels": {"app": rng.choice("12")}}
+        cache.put(encode({"metadata": metadata, "spec": {"selector": f"app={rng.choice('12')}"}}, revision))
+        cache.revision = revision
+        if rng.random() < 0.2:
+            cache.replace([view.encoded for view in cache.list()[1:]], rng.choice((1, revision)))
+        for view in cache.list():
+            selector, neighbors = read_selector(view), cache.list(view.namespace)
+            selected = [other for other in neighbors if selector.matches(other.labels)]
+            selecting = [other.key for other in neighbors if read_selector(other).matches(view.labels)]
+            assert cache.select(selector, view.namespace) == selected
+            assert cache.find_selecting_keys(read_selector, view) == selecting
