@@ -6,8 +6,6 @@ from collections.abc import Iterator
 from itertools import islice, zip_longest
 from typing import Any
 
-from orchestrator.apimachinery.secret_masking import mask_secret_versions
-
 QUIET_FIELDS = ("metadata.resourceVersion", "metadata.managedFields", "metadata.generation")
 """Fields that change with every write, and are left out of the differences."""
 MAX_VALUE = 80
@@ -24,6 +22,8 @@ def describe_differences(
     The values of a Secret are masked unless ``show_secrets`` is true, so the objects must have their ``kind``.
     """
     if not show_secrets:
+        from orchestrator.apimachinery.secret_masking import mask_secret_versions  # The API server starts without it.
+
         before, after = mask_secret_versions({"before": before, "after": after})
     return _compare_values(before, after, "", leaves=leaves)
 
