@@ -16,14 +16,13 @@ from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome
 from orchestrator.controllers.framework.pace import BUILT_IN_BURST
 from orchestrator.controllers.services.membership import (
-    BY_LABEL,
-    BY_SELECTOR,
     HEADLESS_LABEL,
+    WITH_SELECTOR,
     ServiceMember,
     find_affected_services,
     get_ip_families,
-    index_by_labels,
-    index_by_selector,
+    has_selector,
+    index_services_with_selector,
     is_headless,
     list_service_members,
     select_service_pods,
@@ -121,10 +120,8 @@ class EndpointsController(Controller, kind=SERVICES):
 
     def watches(self) -> list[WatchedKind]:
         return [
-            WatchedKind(SERVICES, self._keys_for_service, {BY_SELECTOR: index_by_selector}),
-            WatchedKind(
-                PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
-            ),
+            WatchedKind(SERVICES, self._keys_for_service, {WITH_SELECTOR: index_services_with_selector}),
+            WatchedKind(PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod)),
             WatchedKind(ENDPOINTS, own_keys),
         ]
 
@@ -134,7 +131,7 @@ class EndpointsController(Controller, kind=SERVICES):
         return own_keys(old, new)
 
     def _has_no_selector_services(self) -> bool:
-        return self.cache(SERVICES).empty(BY_SELECTOR)
+        return self.cache(SERVICES).empty(WITH_SELECTOR)
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         return find_affected_services(self.cache(SERVICES), old, new)
@@ -145,7 +142,7 @@ class EndpointsController(Controller, kind=SERVICES):
         if service is None:
             return await self._delete_abandoned(key, existing)
         self._abandoned_uids.pop(key, None)
-        if not service.spec.get("selector") or service.spec.get("type") == "ExternalName":
+        if not has_selector(service):
             return DONE
         desired = plan_endpoints(service, select_service_pods(self.cache(PODS), service), existing)
         if desired is None:

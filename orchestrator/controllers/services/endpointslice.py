@@ -25,14 +25,13 @@ from orchestrator.controllers.framework.ownership import build_controller_refere
 from orchestrator.controllers.framework.pace import BUILT_IN_BURST
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.services.membership import (
-    BY_LABEL,
-    BY_SELECTOR,
     HEADLESS_LABEL,
+    WITH_SELECTOR,
     ServiceMember,
     find_affected_services,
     get_ip_families,
-    index_by_labels,
-    index_by_selector,
+    has_selector,
+    index_services_with_selector,
     is_headless,
     list_service_members,
     select_service_pods,
@@ -304,31 +303,31 @@ class EndpointSliceController(Controller, kind=SERVICES):
         super().__init__(*args, **options)
         self._hint_problems: dict[str, dict[str, str]] = {}
         """By key of a Service, the ``hint_problems`` that its last Events reported."""
+        self._zone_shares = NO_ZONES
+        self._node_changes = (0, 0)
+        """The events and relists of the node cache that ``_zone_shares`` includes."""
 
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(
-                SERVICES, own_keys, {BY_SELECTOR: index_by_selector, AUTOMATIC_HINTS: index_by_automatic_hints}
+                SERVICES,
+                own_keys,
+                {WITH_SELECTOR: index_services_with_selector, AUTOMATIC_HINTS: index_by_automatic_hints},
             ),
             WatchedKind(
                 NODES, IdleFilteredKeys(lambda: self.cache(SERVICES).empty(AUTOMATIC_HINTS), self._keys_for_node)
             ),
-            WatchedKind(
-                PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod), {BY_LABEL: index_by_labels}
-            ),
+            WatchedKind(PODS, IdleFilteredKeys(self._has_no_selector_services, self._keys_for_pod)),
             WatchedKind(ENDPOINTSLICES, self._keys_for_slice, {BY_SERVICE: index_by_service}),
         ]
 
     def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
         """The Services with topology aware routing, if the node changes the CPU of a zone."""
-        services = self.cache(SERVICES).by_index(AUTOMATIC_HINTS, AUTOMATIC_HINTS)
-        if not services:
-            return ()
         before, after = (node.memoize(read_zone_cpu) if node is not None else None for node in (old, new))
-        return [service.key for service in services] if before != after else ()
+        return self.cache(SERVICES).index(AUTOMATIC_HINTS).get(AUTOMATIC_HINTS, ()) if before != after else ()
 
     def _has_no_selector_services(self) -> bool:
-        return self.cache(SERVICES).empty(BY_SELECTOR)
+        return self.cache(SERVICES).empty(WITH_SELECTOR)
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         return find_affected_services(self.cache(SERVICES), old, new)
@@ -341,11 +340,11 @@ class EndpointSliceController(Controller, kind=SERVICES):
         if service is None or service.deleting:
             self._hint_problems.pop(key, None)
             return DONE
-        if not service.spec.get("selector") or service.spec.get("type") == "ExternalName":
+        if not has_selector(service):
             return DONE
         slices = self.cache(ENDPOINTSLICES).by_index(BY_SERVICE, key)
         pods = select_service_pods(self.cache(PODS), service)
-        shares = compute_zone_shares(self.cache(NODES).list()) if has_automatic_hints(service) else NO_ZONES
+        shares = self._get_zone_shares() if has_automatic_hints(service) else NO_ZONES
         planned = plan_slices(service, pods, slices, find_node_zones(self.cache(NODES), pods), shares)
         self._report_hints(service, planned.hint_problems)
         requests: list[Request] = [
@@ -358,6 +357,12 @@ class EndpointSliceController(Controller, kind=SERVICES):
         failures = list_failed_writes(await self.write(key, ENDPOINTSLICES, requests))
         persistent = [message for _, reason, message in failures if reason != "NotFound"]
         return retry(persistent[0]) if persistent else DONE
+
+    def _get_zone_shares(self) -> Mapping[str, float]:
+        statistics = self.cache(NODES).statistics()
+        if (changes := (statistics.events, statistics.relists)) != self._node_changes:
+            self._zone_shares, self._node_changes = compute_zone_shares(self.cache(NODES).list()), changes
+        return self._zone_shares
 
     def _report_hints(self, service: View, problems: dict[str, str]) -> None:
         """Record an Event for each address family whose topology aware routing has started or stopped."""

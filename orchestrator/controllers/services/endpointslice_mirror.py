@@ -92,7 +92,7 @@ def _remove_if_equal(view: View, desired: list[Object]) -> bool:
 
 def build_mirror_slices(endpoints: View) -> list[Object]:
     """Pure: one slice for the addresses of each family with equal ports."""
-    groups: dict[tuple[str, bytes], tuple[list[Object], list[Object]]] = {}
+    groups: dict[tuple[str, bytes], tuple[list[Object], dict[bytes, Object]]] = {}
     for subset in endpoints.rest.get("subsets") or ():
         ports = [_build_port(port) for port in subset.get("ports") or ()]
         key = msgspec.msgpack.encode(ports)
@@ -101,10 +101,12 @@ def build_mirror_slices(endpoints: View) -> list[Object]:
         for address, ready in addresses[:MAX_ENDPOINTS]:
             family = IPV6 if ":" in address["ip"] else IPV4
             entry = _build_endpoint(address, ready)
-            entries = groups.setdefault((family, key), (ports, []))[1]
-            if entry not in entries:
-                entries.append(entry)
-    return [_build_slice(endpoints, family, ports, entries) for (family, _), (ports, entries) in groups.items()]
+            entries = groups.setdefault((family, key), (ports, {}))[1]
+            entries.setdefault(msgspec.msgpack.encode(entry, order="sorted"), entry)
+    return [
+        _build_slice(endpoints, family, ports, list(entries.values()))
+        for (family, _), (ports, entries) in groups.items()
+    ]
 
 
 def _build_slice(endpoints: View, family: str, ports: list[Object], entries: list[Object]) -> Object:

@@ -10,8 +10,9 @@ replace the reserved ones, and the status lists all ports in the order of the sp
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from datetime import datetime, timedelta
+from heapq import heappop, heappush
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any
 
@@ -20,12 +21,38 @@ from orchestrator.client.kinds import SERVICES
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.actions import Action, Emit, RequeueAfter, SetStatus
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 
 RETRY_INTERVAL = timedelta(seconds=30)
 """How often a Service without an address looks for a free one."""
 LOOPBACK_PREFIX = "127."
 PORT_OFFSET = 8000
 """Added to a reserved port that has no node port: 80 becomes 8080, and 443 becomes 8443."""
+BY_INGRESS_IP = "ingress-ip"
+
+
+class FreeAddressFinder:
+    """Finds the first free address of a pool. An address in use is checked again only after ``reconsider``."""
+
+    def __init__(self, pool: Sequence[IPv4Network]) -> None:
+        self._unvisited = enumerate(str(host) for network in pool for host in network if _is_usable_host_address(host))
+        self._candidates: list[tuple[int, str]] = []
+        """A heap of the visited addresses that may be free, with their positions in the pool."""
+        self._used_positions: dict[str, int] = {}
+
+    def find_first(self, is_free: Callable[[str], bool]) -> str:
+        """Returns "" if all addresses are in use."""
+        while candidate := heappop(self._candidates) if self._candidates else next(self._unvisited, None):
+            position, address = candidate
+            if is_free(address):
+                heappush(self._candidates, candidate)
+                return address
+            self._used_positions.setdefault(address, position)
+        return ""
+
+    def reconsider(self, address: str) -> None:
+        if address in self._used_positions:
+            heappush(self._candidates, (self._used_positions.pop(address), address))
 
 
 class LoadBalancerController(Controller, kind=SERVICES):
@@ -47,11 +74,27 @@ class LoadBalancerController(Controller, kind=SERVICES):
         self._pool = pool
         self._assigned: dict[str, str] = {}
         """The address of each Service by its uid. The cache may not show the newest ones yet."""
+        self._assigned_addresses: set[str] = set()
+        self._free_addresses = FreeAddressFinder(pool)
+
+    def watches(self) -> Sequence[WatchedKind]:
+        if not self._pool:
+            return super().watches()
+        return [WatchedKind(SERVICES, self._keys_for_service, {BY_INGRESS_IP: list_ingress_ips})]
+
+    def _keys_for_service(self, old: View | None, new: View | None) -> Iterable[str]:
+        if old is not None:
+            for address in list_ingress_ips(old):
+                self._free_addresses.reconsider(address)
+            current = self.cache(SERVICES).get_key(old.key)
+            if current is None or current.uid != old.uid:
+                self._release_address(old.uid)
+        return own_keys(old, new)
 
     def plan(self, obj: View, observed: Any, now: datetime) -> tuple[Action, ...] | None:
         if obj.spec.get("loadBalancerClass"):
             return None
-        self._assigned.pop(obj.uid, None)
+        self._release_address(obj.uid)
         desired = cluster_ips = list_balancer_cluster_ips(obj.spec)
         if self._pool:
             desired = [
@@ -79,24 +122,25 @@ class LoadBalancerController(Controller, kind=SERVICES):
 
     def _assign_address(self, obj: View) -> str:
         """The address that the Service asks for, or has, or else the first free one of the pool; "" for none."""
-        others = {view.uid: list_ingress_ips(view) for view in self.cache(SERVICES).list() if view.uid != obj.uid}
-        self._assigned = {uid: address for uid, address in self._assigned.items() if uid in others}
-        used = {*self._assigned.values(), *(address for ingress_ips in others.values() for address in ingress_ips)}
+        holders = self.cache(SERVICES).index(BY_INGRESS_IP)
+
+        def is_free(address: str) -> bool:
+            return address not in self._assigned_addresses and all(key == obj.key for key in holders.get(address, ()))
+
         requested = obj.spec.get("loadBalancerIP")
-        usable = (
-            candidate
-            for candidate in ([requested] if requested else self._iter_candidate_addresses(obj))
-            if candidate not in used
-        )
-        chosen = next(filter(self._is_in_pool, usable), "")
+        preferred = [requested] if requested else list_ingress_ips(obj)
+        chosen = next((address for address in preferred if is_free(address) and self._is_in_pool(address)), "")
+        if not chosen and not requested:
+            chosen = self._free_addresses.find_first(is_free)
         if chosen:
             self._assigned[obj.uid] = chosen
+            self._assigned_addresses.add(chosen)
         return chosen
 
-    def _iter_candidate_addresses(self, obj: View) -> Iterator[str]:
-        yield from list_ingress_ips(obj)
-        for network in self._pool:
-            yield from (str(address) for address in network if _is_usable_host_address(address))
+    def _release_address(self, uid: str) -> None:
+        if address := self._assigned.pop(uid, ""):
+            self._assigned_addresses.remove(address)
+            self._free_addresses.reconsider(address)
 
     def _is_in_pool(self, address: str) -> bool:
         try:

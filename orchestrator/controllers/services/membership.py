@@ -8,16 +8,14 @@ from typing import Any
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.cache import Cache, mark_metadata_index
+from orchestrator.apimachinery.selectors import NOTHING, Selector, SelectorError, from_label_selector
+from orchestrator.client.cache import Cache, mark_spec_index
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import PodInfo, get_pod_info
 
 IPV4, IPV6 = "IPv4", "IPv6"
 HEADLESS_LABEL = "service.kubernetes.io/headless"
-BY_LABEL = "labels"
-BY_SELECTOR = "selector"
-UNINDEXED_LABEL = "pod-template-hash"
-"""Services hardly ever select by this label alone, so pods are not indexed by it."""
+WITH_SELECTOR = "with-selector"
 
 
 class ServiceMember(msgspec.Struct, frozen=True):
@@ -34,40 +32,21 @@ class ServiceMember(msgspec.Struct, frozen=True):
     hostname: str
 
 
-@mark_metadata_index
-def index_by_labels(view: View) -> Iterable[str]:
-    """Index of pods: each label, within the namespace."""
-    return view.memoize(_format_label_pairs)
+def has_selector(service: View) -> bool:
+    spec = service.spec
+    return bool(spec.get("selector")) and spec.get("type") != "ExternalName"
 
 
-def _format_label_pairs(view: View) -> tuple[str, ...]:
-    namespace = view.meta.namespace
-    return tuple([f"{namespace}\n{name}={value}" for name, value in view.labels.items() if name != UNINDEXED_LABEL])
+@mark_spec_index
+def index_services_with_selector(service: View) -> Iterable[str]:
+    return (WITH_SELECTOR,) if has_selector(service) else ()
 
 
-def index_by_selector(view: View) -> Iterable[str]:
-    """Index of Services: one label of the selector. A pod's labels then lead to all Services that may select it."""
-    selector: dict[str, str] = view.spec.get("selector") or {}
-    if not selector or view.spec.get("type") == "ExternalName":
-        return ()
-    indexed = [name for name in selector if name != UNINDEXED_LABEL]
-    name = min(indexed) if indexed else UNINDEXED_LABEL
-    return (f"{view.namespace}\n{name}={selector[name]}",)
-
-
-def find_selecting_services(services: Cache, view: View) -> list[str]:
-    """The keys of the Services that select this pod."""
-    pairs: list[str] = list(view.memoize(_format_label_pairs))
-    unindexed = view.labels.get(UNINDEXED_LABEL)
-    if unindexed is not None:
-        pairs.append(f"{view.namespace}\n{UNINDEXED_LABEL}={unindexed}")
-    keys: list[str] = []
-    for pair in pairs:
-        if services.count(BY_SELECTOR, pair):
-            candidates = services.by_index(BY_SELECTOR, pair)
-            labels = view.labels.items()
-            keys += [service.key for service in candidates if (service.spec.get("selector") or {}).items() <= labels]
-    return keys
+def _read_selector(service: View) -> Selector:
+    try:
+        return from_label_selector({"matchLabels": service.spec["selector"]}) if has_selector(service) else NOTHING
+    except SelectorError:  # No pod has an invalid label.
+        return NOTHING
 
 
 def find_affected_services(services: Cache, old: View | None, new: View | None) -> Iterable[str]:
@@ -76,19 +55,15 @@ def find_affected_services(services: Cache, old: View | None, new: View | None) 
     assert view is not None, "a change has a before or an after"
     if old is not None and new is not None and not affects_endpoints(old, new):
         return ()
-    keys = find_selecting_services(services, view)
+    keys = services.find_selecting_keys(_read_selector, view)
     if old is not None and new is not None and old.meta.labels != new.meta.labels:
-        keys = list(dict.fromkeys([*find_selecting_services(services, old), *keys]))
+        keys = list(dict.fromkeys([*services.find_selecting_keys(_read_selector, old), *keys]))
     return keys
 
 
-def select_service_pods(pods: Cache, service: View) -> list[View]:
+def select_service_pods(pods: Cache, service: View) -> Sequence[View]:
     """The pods that a Service selects."""
-    selector: dict[str, str] = service.spec.get("selector") or {}
-    pair = next(iter(index_by_selector(service)), "")
-    indexed = pair and not pair.split("\n", 1)[1].startswith(UNINDEXED_LABEL + "=")
-    candidates = pods.by_index(BY_LABEL, pair) if indexed else pods.list(service.namespace)
-    return [view for view in candidates if selector.items() <= view.labels.items()]
+    return pods.select(service.memoize(_read_selector), service.namespace)
 
 
 def affects_endpoints(old: View | None, new: View | None) -> bool:

@@ -33,6 +33,11 @@ Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 class ServiceCidrController(Controller, kind=SERVICECIDRS):
     finalizer = "networking.k8s.io/service-cidr-finalizer"
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._blocking_addresses: dict[str, list[str]] = {}
+        """By key of a deleted range, the addresses that needed the range when all addresses were last checked."""
+
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(SERVICECIDRS, self._keys_for_range),
@@ -45,14 +50,23 @@ class ServiceCidrController(Controller, kind=SERVICECIDRS):
         return SetCondition(READY, True, "", "Kubernetes Service CIDR is ready")
 
     def cleanup(self, obj: View, observed: Any, now: datetime) -> Action | tuple[Action, ...] | None:
-        others = [
-            network for view in self.cache(SERVICECIDRS).list() if view.key != obj.key for network in parse_cidrs(view)
-        ]
-        allocated = [view.name for view in self.cache(IPADDRESSES).list() if is_service_address(view)]
-        if is_range_needed(parse_cidrs(obj), others, allocated):
+        if self._is_range_needed(obj):
             return SetCondition(READY, False, "Terminating", IN_USE_MESSAGE), RequeueAfter(RECHECK_INTERVAL)
         remove_at = datetime.fromisoformat(obj.meta.deletionTimestamp or now.isoformat()) + GRACE
         return RequeueAt(remove_at) if now < remove_at else None
+
+    def _is_range_needed(self, obj: View) -> bool:
+        """Checks all addresses only once none of the known blocking addresses needs the range any more."""
+        addresses, own = self.cache(IPADDRESSES), parse_cidrs(obj)
+        others = [
+            network for view in self.cache(SERVICECIDRS).list() if view.key != obj.key for network in parse_cidrs(view)
+        ]
+        blocking = self._blocking_addresses.setdefault(obj.key, [])
+        while blocking and not needs_range(addresses.get_key(blocking[-1]), own, others):
+            blocking.pop()
+        if not blocking:
+            blocking.extend(address.key for address in addresses.list() if needs_range(address, own, others))
+        return bool(blocking)
 
     def _list_deleting_keys(self) -> list[str]:
         return [view.key for view in self.cache(SERVICECIDRS).list() if view.deleting]
@@ -61,6 +75,8 @@ class ServiceCidrController(Controller, kind=SERVICECIDRS):
         """The changed range. If it was added or removed, also all ranges being deleted, which may now be free to go."""
         view = new or old
         assert view is not None
+        if new is None:
+            self._blocking_addresses.pop(view.key, None)
         return (
             (view.key,)
             if old is not None and new is not None
@@ -80,11 +96,9 @@ def is_service_address(address: View) -> bool:
     return all(address.labels.get(name) == value for name, value in MANAGED_BY_LABELS.items())
 
 
-def is_range_needed(own: Iterable[Network], others: Iterable[Network], addresses: Iterable[str]) -> bool:
-    """Whether some address lies in a network of ``own`` and in no network of ``others``. Pure."""
-    own_networks, other_networks = list(own), list(others)
-    parsed = map(ipaddress.ip_address, addresses)
-    return any(
-        any(address in net for net in own_networks) and not any(address in net for net in other_networks)
-        for address in parsed
-    )
+def needs_range(address: View | None, own: Iterable[Network], others: Iterable[Network]) -> bool:
+    """Whether a Service's IPAddress lies in a network of ``own`` and in no network of ``others``. Pure."""
+    if address is None or not is_service_address(address):
+        return False
+    parsed = ipaddress.ip_address(address.name)
+    return any(parsed in network for network in own) and not any(parsed in network for network in others)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections import Counter
 from collections.abc import Iterable, Mapping
+from heapq import heappop, heappush
 
 import msgspec
 
@@ -72,13 +73,15 @@ def allocate_zones(home_zones: Mapping[str, str], shares: Mapping[str, float]) -
 def _rebalance(home_zones: Mapping[str, str], targets: Mapping[str, float]) -> dict[str, str]:
     """Lend endpoints from the zone with the largest surplus to the zone with the largest deficit, while that helps."""
     zones = dict(sorted(home_zones.items()))
-    counts = Counter(zones.values())
-    surplus = {zone: counts[zone] - target for zone, target in targets.items()}
+    heaps = {zone: [endpoint for endpoint, home in zones.items() if home == zone] for zone in targets}
+    surplus = {zone: len(heaps[zone]) - target for zone, target in targets.items()}
     while True:
         lender, borrower = max(surplus, key=surplus.__getitem__), min(surplus, key=surplus.__getitem__)
         amounts = (surplus[lender], -surplus[borrower])
         if min(amounts) < 0.5 or max(amounts) < 1:
             return zones
-        zones[next(endpoint for endpoint, zone in zones.items() if zone == lender)] = borrower
+        endpoint = heappop(heaps[lender])
+        heappush(heaps[borrower], endpoint)
+        zones[endpoint] = borrower
         surplus[lender] -= 1
         surplus[borrower] += 1
