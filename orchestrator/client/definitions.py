@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
 from functools import cached_property
 
 import msgspec
 
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind
 from orchestrator.client.view import View
+
+BY_KIND = "group-and-kind"
 
 
 class DefinitionNames(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -82,6 +87,17 @@ class DefinitionSummary(msgspec.Struct, frozen=True, dict=True):
 def get_definition_summary(view: View) -> DefinitionSummary:
     """The summary of the CustomResourceDefinition in ``view``, decoded once for each view."""
     return view.memoize(_decode_definition)
+
+
+def index_by_kind(definition: View) -> Iterable[str]:
+    kind = get_definition_summary(definition).kind
+    return (f"{kind.group}/{kind.kind}",)
+
+
+def find_definitions(definitions: Cache, reference: Object) -> Sequence[View]:
+    """The definitions of the ``apiVersion`` and ``kind`` of a reference. The cache needs the index ``BY_KIND``."""
+    group = reference.get("apiVersion", "").rpartition("/")[0]
+    return definitions.by_index(BY_KIND, f"{group}/{reference.get('kind')}")
 
 
 def _decode_definition(view: View) -> DefinitionSummary:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, encode
+from orchestrator.client.cache import MutableCache
 from orchestrator.controllers.accounts.role_aggregation import (
     CLUSTERROLES,
     RoleAggregationController,
@@ -66,5 +67,7 @@ async def test_the_roles_view_and_edit_may_read_usage():
 def test_rules_are_ordered_by_selector_and_then_by_role() -> None:
     selectors = [{"matchLabels": {"to": name}} for name in ("first", "second")]
     aggregate = view({**role("all", "secrets"), "aggregationRule": {"clusterRoleSelectors": selectors}})
-    roles = [view(role("a", "pods", {"to": "second"})), view(role("b", "services", {"to": "first"}))]
+    roles = MutableCache(CLUSTERROLES)
+    for name, resource, label in (("a", "pods", "second"), ("b", "services", "first"), ("c", "pods", "second")):
+        roles.put(encode(role(name, resource, {"to": label}), 1))
     assert [rule["resources"] for rule in collect_aggregated_rules(aggregate, roles)] == [["services"], ["pods"]]

@@ -21,8 +21,10 @@ from orchestrator.client.requests import update, update_status
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View, decode_metadata
 from orchestrator.controllers.api.aggregated_client import (
+    AGGREGATED,
     AggregatedClient,
     SendAggregatedRequest,
+    index_aggregated_services,
     select_aggregated_services,
 )
 from orchestrator.controllers.framework.controller import Controller
@@ -170,7 +172,7 @@ class NamespaceController(Controller, kind=NAMESPACES):
         return [WatchedKind(NAMESPACES, _list_terminating_keys)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {CUSTOMRESOURCEDEFINITIONS: {}, APISERVICES: {}}
+        return {CUSTOMRESOURCEDEFINITIONS: {}, APISERVICES: {AGGREGATED: index_aggregated_services}}
 
     async def reconcile(self, key: str) -> Outcome:
         namespace = self.cache(NAMESPACES).get_key(key)
@@ -207,7 +209,9 @@ class NamespaceController(Controller, kind=NAMESPACES):
 
     async def _delete_content(self, name: str) -> RemainingContent:
         """Delete the pods, then, once none is left, everything else. Returns what remains."""
-        remaining = RemainingContent({}, {}, [], list_unavailable_apis(self.cache(APISERVICES).list()))
+        remaining = RemainingContent(
+            {}, {}, [], list_unavailable_apis(self.cache(APISERVICES).by_index(AGGREGATED, AGGREGATED))
+        )
         await self._delete_all_of_kind(PODS, name, remaining)
         if not remaining.resources:
             kinds = [*list_built_in_kinds(), EVENTS, *list_custom_kinds(self.cache(CUSTOMRESOURCEDEFINITIONS).list())]
@@ -222,7 +226,7 @@ class NamespaceController(Controller, kind=NAMESPACES):
         self, client: AggregatedClient, namespace: str, remaining: RemainingContent
     ) -> None:
         kinds: dict[str, Kind] = {}
-        for service in select_aggregated_services(self.cache(APISERVICES).list()):
+        for service in select_aggregated_services(self.cache(APISERVICES).by_index(AGGREGATED, AGGREGATED)):
             group_version = f"{service.spec['group']}/{service.spec['version']}"
             try:
                 kinds = {kind.label: kind for kind in await client.discover_kinds(service, REQUIRED_VERBS)} | kinds

@@ -15,6 +15,8 @@ from orchestrator.client.view import View
 
 PAGE_SIZE = 500
 
+AGGREGATED = "aggregated"
+
 SendAggregatedRequest = Callable[[Verb, Target, Mapping[str, str], Object | None], Awaitable[Object]]
 """Takes a verb, a target, a query and a body, and returns the document of the response. Raises ``StatusError``."""
 
@@ -49,6 +51,11 @@ def _parse_document(document: Object, schema: type[Document], target: Target) ->
         raise errors.service_unavailable(
             f"{target.group}/{target.version} sent an invalid response: {error}"
         ) from error
+
+
+def index_aggregated_services(api_service: View) -> Iterable[str]:
+    """Index: the APIServices of other servers."""
+    return (AGGREGATED,) if api_service.spec.get("service") else ()
 
 
 def select_aggregated_services(api_services: Iterable[View]) -> list[View]:

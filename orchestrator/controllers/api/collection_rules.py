@@ -32,6 +32,15 @@ def index_by_owner_uids(view: View) -> Iterable[str]:
     return [reference.uid for reference in view.meta.ownerReferences]
 
 
+@mark_metadata_index
+def index_by_uid(view: View) -> Iterable[str]:
+    return (view.uid,)
+
+
+def blocks_deletion(dependent: View, owner_uid: str) -> bool:
+    return any(owner.uid == owner_uid and owner.blockOwnerDeletion for owner in dependent.meta.ownerReferences)
+
+
 def is_deleting_dependents(view: View) -> bool:
     return view.deleting and FOREGROUND in view.meta.finalizers
 

@@ -15,7 +15,7 @@ from orchestrator.api.custom.definition_validation import is_protected_group, re
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.definitions import get_definition_summary
+from orchestrator.client.definitions import DefinitionNames, get_definition_summary
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, Kind
 from orchestrator.client.protocol import Options, Request, ResponseDetail
 from orchestrator.client.requests import delete_collection, list_, patch, update_status
@@ -31,7 +31,8 @@ MAX_RECHECK_SECONDS = 0.25
 """The longest delay before the remaining objects of a deleted CRD are deleted again."""
 APPROVAL_CONDITION = "KubernetesAPIApprovalPolicyConformant"
 """The condition type that reports the API approval of a CRD in a group that the Kubernetes project reserves."""
-BY_GROUP = "group-of-definition"
+BY_ACCEPTED_NAME = "accepted-name"
+WAITING_BY_GROUP = "waiting-for-names"
 
 
 class AcceptedNames(msgspec.Struct, frozen=True):
@@ -108,9 +109,20 @@ def compute_definition_status(definition: View, accepted_names: AcceptedNames, n
     return {**definition.status, "conditions": crd_conditions, "acceptedNames": accepted_names.names}
 
 
-def index_by_group(definition: View) -> Iterable[str]:
-    """Index: the group of a definition."""
-    return (get_definition_summary(definition).group,)
+def _qualify_names(group: str, names: DefinitionNames) -> list[str]:
+    all_names = (names.plural, names.singular, names.kind, names.listKind, *(names.shortNames or ()))
+    return [f"{name}.{group}" for name in all_names if name]
+
+
+def index_by_accepted_name(definition: View) -> Iterable[str]:
+    summary = get_definition_summary(definition)
+    return _qualify_names(summary.group, summary.accepted)
+
+
+def index_waiting_by_group(definition: View) -> Iterable[str]:
+    """Index: the group of each definition whose names are not accepted."""
+    summary = get_definition_summary(definition)
+    return () if "NamesAccepted" in summary.holds else (summary.group,)
 
 
 class CrdController(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
@@ -125,18 +137,21 @@ class CrdController(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         """By key: the next delay before the remaining objects are deleted again."""
 
     def watches(self) -> list[WatchedKind]:
-        return [WatchedKind(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, {BY_GROUP: index_by_group})]
+        indexes = {BY_ACCEPTED_NAME: index_by_accepted_name, WAITING_BY_GROUP: index_waiting_by_group}
+        return [WatchedKind(CUSTOMRESOURCEDEFINITIONS, self._keys_for_definition, indexes)]
 
     def _keys_for_definition(self, old: View | None, new: View | None) -> Iterable[str]:
-        """The key of the changed CRD. If it was removed, the keys of all CRDs in its group, which may wait for its
-        names."""
+        """The key of the changed CRD. If it was removed, the keys of the CRDs in its group that wait for names."""
         if new is not None:
             return (new.key,)
-        return [] if old is None else [view.key for view in self._list_group_definitions(old)]
+        waiting = self.cache(CUSTOMRESOURCEDEFINITIONS).index(WAITING_BY_GROUP)
+        return () if old is None else waiting.get(get_definition_summary(old).group, ())
 
-    def _list_group_definitions(self, definition: View) -> Sequence[View]:
-        """The definitions of the same group."""
-        return self.cache(CUSTOMRESOURCEDEFINITIONS).by_index(BY_GROUP, get_definition_summary(definition).group)
+    def _list_name_holders(self, definition: View) -> Sequence[View]:
+        """The definitions that have a name which ``definition`` requests."""
+        summary, definitions = get_definition_summary(definition), self.cache(CUSTOMRESOURCEDEFINITIONS)
+        names = _qualify_names(summary.group, summary.names)
+        return [holder for name in names for holder in definitions.by_index(BY_ACCEPTED_NAME, name)]
 
     async def reconcile(self, key: str) -> Outcome:
         definition = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(key)
@@ -145,7 +160,7 @@ class CrdController(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         if definition.deleting:
             return await self._delete_objects(key, definition)
         new_status = compute_definition_status(
-            definition, accept_names(definition, self._list_group_definitions(definition)), self.now()
+            definition, accept_names(definition, self._list_name_holders(definition)), self.now()
         )
         if new_status == definition.status:
             return DONE

@@ -19,18 +19,25 @@ from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Request, ResponseDe
 from orchestrator.client.requests import delete, patch
 from orchestrator.client.served_kinds import list_built_in_kinds
 from orchestrator.client.subscription import Keys
-from orchestrator.client.view import Owner, View
+from orchestrator.client.view import Metadata, Owner, View
 from orchestrator.controllers.api.aggregated_caches import POLL_AFTER_WRITE_SECONDS, POLL_SECONDS, AggregatedCaches
-from orchestrator.controllers.api.aggregated_client import AggregatedClient, SendAggregatedRequest
+from orchestrator.controllers.api.aggregated_client import (
+    AGGREGATED,
+    AggregatedClient,
+    SendAggregatedRequest,
+    index_aggregated_services,
+)
 from orchestrator.controllers.api.collection_rules import (
     FOREGROUND,
     ORPHAN,
     ClassifiedOwners,
+    blocks_deletion,
     build_remove_finalizer_patch,
     build_remove_owners_patch,
     build_unblock_patch,
     choose_propagation_policy,
     index_by_owner_uids,
+    index_by_uid,
     is_deleting_dependents,
     is_orphaning_dependents,
 )
@@ -39,6 +46,7 @@ from orchestrator.controllers.framework.keys import WatchedKind
 from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
 
 BY_OWNER_UID = "owners"
+BY_UID = "metadata.uid"
 MAX_ABSENT = 4096
 """The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
 UNKNOWN_KIND_SECONDS = 60.0
@@ -59,7 +67,8 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         super().__init__(*args, **options)
         self._aggregated: AggregatedCaches | None = None
         if send_aggregated is not None:
-            self._aggregated = AggregatedCaches(AggregatedClient(send_aggregated), {BY_OWNER_UID: index_by_owner_uids})
+            indexes = {BY_OWNER_UID: index_by_owner_uids, BY_UID: index_by_uid}
+            self._aggregated = AggregatedCaches(AggregatedClient(send_aggregated), indexes)
         self._polled_caches: dict[str, Cache] = {}
         """The caches of aggregated kinds, by label. They have no informer and are not in ``caches``."""
         self._kinds: dict[str, Kind] = {}
@@ -68,12 +77,16 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         self._owner_indexes: dict[str, Mapping[str, Collection[str]]] = {}
         """The index ``BY_OWNER_UID`` of each kind; rebuilt when another kind is added."""
         self._indexed_caches = 0
+        self._blockers: dict[str, tuple[Metadata, list[tuple[str, str]]]] = {}
+        """By uid of an owner in foreground deletion: its metadata when its dependents were last listed, and the kind's
+        label and the key of each dependent that blocked the deletion."""
 
     def watches(self) -> list[WatchedKind]:
         for kind in list_built_in_kinds():
             self._add_kind(kind)
         kind_watches = [self._build_watch(kind) for kind in self._kinds.values() if kind != CUSTOMRESOURCEDEFINITIONS]
-        return [self._build_definitions_watch(), *kind_watches, WatchedKind(APISERVICES, _keys_for_api_service)]
+        api_services = WatchedKind(APISERVICES, _keys_for_api_service, {AGGREGATED: index_aggregated_services})
+        return [self._build_definitions_watch(), *kind_watches, api_services]
 
     def _add_kind(self, kind: Kind) -> None:
         self._kinds[kind.label] = kind
@@ -116,6 +129,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return keys_for_change
 
     def _remember_absent(self, uid: str) -> None:
+        self._blockers.pop(uid, None)
         self._absent_owners[uid] = None
         if len(self._absent_owners) > MAX_ABSENT:
             self._absent_owners.popitem(last=False)
@@ -210,7 +224,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
 
     async def _poll_aggregated_kinds(self) -> Outcome:
         """Refresh the caches of aggregated kinds, and enqueue the objects that their changes concern."""
-        api_services = [view for view in self.cache(APISERVICES).list() if view.spec.get("service")]
+        api_services = self.cache(APISERVICES).by_index(AGGREGATED, AGGREGATED)
         if self._aggregated is None or not (api_services or self._polled_caches):
             return DONE
         changes = await self._aggregated.poll(api_services)
@@ -256,15 +270,17 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
                 owners.solid.append(reference)
             else:
                 owners.dangling.append(reference)
-                if self._is_in_other_namespace(reference):
+                if await self._is_in_other_namespace(reference):
                     self._report_invalid_namespace(kind, view, reference)
         return owners
 
-    def _is_in_other_namespace(self, reference: Owner) -> bool:
+    async def _is_in_other_namespace(self, reference: Owner) -> bool:
         """Whether the owner is in another namespace than the object that names it."""
         kind = self._find_owner_kind(reference)
         cache = self._find_cache(kind.label) if kind is not None else None
-        return cache is not None and any(candidate.uid == reference.uid for candidate in cache.list())
+        if cache is not None and not cache.has_index(BY_UID):  # Most kinds never need this index.
+            await self.informers.cache(cache.kind, {BY_UID: index_by_uid})
+        return cache is not None and cache.count(BY_UID, reference.uid) > 0
 
     async def _owner_exists(self, view: View, reference: Owner) -> bool:
         """Ask the server. The owner of an unknown kind counts as existing."""
@@ -302,14 +318,28 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         return await self._delete_object(key, kind, view, choose_propagation_policy(view))
 
     async def _finish_foreground_deletion(self, key: str, kind: Kind, view: View) -> Outcome:
+        if self._has_known_blocker(view):
+            return DONE
         dependents = self._list_dependents(view.uid)
         for label, dependent in dependents:
             if not dependent.deleting:
                 self.queue.add(f"{label} {dependent.key}")
-        references = (reference for _, dependent in dependents for reference in dependent.meta.ownerReferences)
-        if any(reference.uid == view.uid and reference.blockOwnerDeletion for reference in references):
+        blockers = [(label, dependent.key) for label, dependent in dependents if blocks_deletion(dependent, view.uid)]
+        if blockers:
+            self._blockers[view.uid] = view.meta, blockers
             return DONE
         return await self._patch_object(key, kind, view, build_remove_finalizer_patch(view, FOREGROUND))
+
+    def _has_known_blocker(self, owner: View) -> bool:
+        """Whether a dependent from the last list still blocks. Newer dependents are enqueued by their own changes."""
+        metadata, blockers = self._blockers.get(owner.uid, (None, []))
+        while blockers and metadata is owner.meta:
+            label, key = blockers[-1]
+            cache = self._find_cache(label)
+            if cache is not None and (dependent := cache.get_key(key)) and blocks_deletion(dependent, owner.uid):
+                return True
+            blockers.pop()
+        return False
 
     async def _orphan_dependents(self, key: str, kind: Kind, view: View) -> Outcome:
         await self._poll_aggregated_kinds()  # A dependent that is missed here would be deleted after its owner.

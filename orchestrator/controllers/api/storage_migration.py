@@ -39,7 +39,9 @@ RETRYABLE_CODES = frozenset((408, 429, 500, 503, 504))
 
 
 def index_by_resource(migration: View) -> Iterable[str]:
-    """Index: the migrated resource."""
+    """Index: the resource of each migration that runs or waits."""
+    if has_any_condition(migration, SUCCEEDED, FAILED) and not has_any_condition(migration, RUNNING):
+        return ()
     return (migration.memoize(_read_migrated_resource),)
 
 
@@ -78,7 +80,7 @@ class StorageMigrationController(Controller, kind=STORAGEVERSIONMIGRATIONS):
         ]
 
     def _keys_for_migration(self, old: View | None, new: View | None) -> Iterable[str]:
-        """All migrations of the resource: the next one may start when this one ends."""
+        """All unfinished migrations of the resource: the next one may start when this one ends."""
         view = new or old
         return (
             ()
@@ -96,7 +98,7 @@ class StorageMigrationController(Controller, kind=STORAGEVERSIONMIGRATIONS):
         definition = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(migration.memoize(_read_migrated_resource))
         if has_any_condition(migration, SUCCEEDED, FAILED):
             return await self._finish_migration(key, migration, definition)
-        kind = self._find_migrated_kind(migration)
+        kind = self._find_migrated_kind(migration, definition)
         if kind is None:
             created = parse_time(migration.meta.creationTimestamp or "1970-01-01T00:00:00Z")
             if self.now() - created < DISCOVERY_WAIT_SECONDS:
@@ -121,10 +123,10 @@ class StorageMigrationController(Controller, kind=STORAGEVERSIONMIGRATIONS):
             {"conditions": conditions.put(new_conditions, succeeded_condition), "resourceVersion": revision},
         )
 
-    def _find_migrated_kind(self, migration: View) -> Kind | None:
+    def _find_migrated_kind(self, migration: View, definition: View | None) -> Kind | None:
         resource = migration.spec.get("resource") or {}
         name = resource.get("group") or "", resource.get("resource")
-        kinds = [*list_built_in_kinds(), *list_custom_kinds(self.cache(CUSTOMRESOURCEDEFINITIONS).list())]
+        kinds = [*list_built_in_kinds(), *list_custom_kinds(filter(None, [definition]))]
         return next((kind for kind in kinds if (kind.group, kind.resource) == name), None)
 
     # The steps of a migration

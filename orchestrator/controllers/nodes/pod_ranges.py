@@ -55,9 +55,12 @@ def find_free_range(used: Iterable[Network], reached: Iterable[Network] = ()) ->
 
     The networks of one machine must not keep all other machines from joining.
     """
-    avoided = [*map(UsedNetwork, used), *(UsedNetwork(network, Usage.SUMMARY) for network in reached)]
+    taken = set(used)
+    avoided = [*map(UsedNetwork, taken), *(UsedNetwork(network, Usage.SUMMARY) for network in reached)]
     try:
-        return choose_range(Pool(POD_POOL, POD_PREFIX).list_ranges(), avoided)
+        return choose_range(
+            [network for network in Pool(POD_POOL, POD_PREFIX).list_ranges() if network not in taken], avoided
+        )
     except OSError:
         return None
 
