@@ -11,10 +11,8 @@ import pytest
 from actors import System, child
 from orchestrator.api.usage import Measurement, ResourceAmount, Usage
 from orchestrator.apimachinery.encoded import Object, encode
-from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.apiserver.registry.scale import build_scale
-from orchestrator.client.cache import MutableCache
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
 from orchestrator.client.view import PartDecoder, View
@@ -28,7 +26,6 @@ from orchestrator.controllers.workloads.autoscaler_behavior import (
 )
 from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose_for_resource_metric
 from orchestrator.controllers.workloads.autoscaler_target import (
-    PodsByLabel,
     ScaleTarget,
     parse_scale,
     read_workload_scale,
@@ -218,18 +215,6 @@ def test_a_repeated_recommendation_stays_in_every_window() -> None:
     ]
     history.drop_expired(NOW + 3550)
     assert [recommendation.replicas for recommendation in history.recommendations] == [2]
-
-
-def test_pods_by_label_selects_what_the_selector_matches() -> None:
-    cache = MutableCache(PODS)
-    index = PodsByLabel(cache)
-    for number, labels in enumerate(({"app": "a"}, {"app": "b", "tier": "x"}, {"app": "b"}, {})):
-        obj = {"metadata": {"name": f"p{number}", "namespace": "default", "labels": labels}}
-        cache.put(encode({"apiVersion": "v1", "kind": "Pod", **obj}, number + 1))
-        cache.revision = number + 1
-        for text in ("app=b", "app=b,tier=x", "app in (a,b)", "app", "!app", "app!=b", "app=none"):
-            selector = parse_label_selector(text)
-            assert list(index.select(selector, "default")) == cache.select(selector, "default"), text
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,10 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.api.quota_usage import compute_quota_usage
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.client.cache import MutableCache
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.controllers.accounts.quota_usage import UsageCounter
 from tests.controllers.manifests import (
@@ -19,7 +20,6 @@ from tests.controllers.manifests import (
     build_pod,
     build_scalable_definition,
 )
-from tests.controllers.views import view
 
 
 async def get_settled_usage(cluster: Cluster) -> Object:
@@ -52,21 +52,32 @@ async def test_every_container_must_specify_a_limited_resource(cluster: Cluster)
         )
 
 
-@pytest.mark.parametrize(("now", "used"), [(1020.0, "1"), (1040.0, "0")])
-def test_a_pod_that_is_stuck_terminating_frees_its_quota(now: float, used: str) -> None:
+def test_a_pod_that_is_stuck_terminating_frees_its_quota() -> None:
     pod = build_pod() | {
-        "metadata": {"name": "web", "deletionTimestamp": rfc3339(1000), "deletionGracePeriodSeconds": 30}
+        "metadata": {
+            "name": "web",
+            "namespace": "default",
+            "deletionTimestamp": rfc3339(1000),
+            "deletionGracePeriodSeconds": 30,
+        }
     }
-    assert UsageCounter({"hard": {"pods": "1"}}).count_usage({"pods": [view(pod)]}, now) == {"pods": used}
+    counter, pods = UsageCounter({"hard": {"pods": "1"}}), MutableCache(PODS)
+    pods.put(encode(pod, 1))
+    for now, used in ((1020.0, "1"), (1040.0, "0")):
+        counter.count_cached_objects(pods, "default", now)
+        assert counter.format_usage() == {"pods": used}
 
 
 def test_a_recount_follows_a_pod_that_is_resized_finishes_or_is_replaced() -> None:
-    counter = UsageCounter({"hard": {"requests.cpu": "9"}})
+    counter, pods = UsageCounter({"hard": {"requests.cpu": "9"}}), MutableCache(PODS)
 
     def count(cpu: str, uid: str = "a", generation: int = 1, phase: str = "Running") -> str:
-        metadata = {"name": "web", "uid": uid, "generation": generation}
+        metadata = {"name": "web", "namespace": "default", "uid": uid, "generation": generation}
         pod = build_pod(containers=[build_container(cpu=cpu)]) | {"metadata": metadata, "status": {"phase": phase}}
-        return counter.count_usage({"pods": [view(pod)]}, 0.0)["requests.cpu"]
+        pods.replace([encode(pod, 1)], 1)
+        counter.mark_changed("pods", "default/web")
+        counter.count_cached_objects(pods, "default", 0.0)
+        return counter.format_usage()["requests.cpu"]
 
     assert [count("1"), count("1"), count("2", generation=2)] == ["1", "1", "2"]
     assert [count("3", "b"), count("4", "c"), count("4", "c", phase="Failed")] == ["3", "4", "0"]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 
 from orchestrator.api.groups.devices.allocation import PER_CLASS
 from orchestrator.api.quota_scopes import is_in_quota_scope
@@ -17,11 +17,12 @@ from orchestrator.api.quota_usage import (
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.client.cache import Cache
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import is_pod_active
 
 SCOPED_KINDS = {"pods": "Pod", "persistentvolumeclaims": "PersistentVolumeClaim"}
 """The kinds that quotas may have scopes for."""
+_ZERO = Quantity(0)
 
 
 def get_counted_resource(name: str) -> str:
@@ -42,41 +43,66 @@ def get_counted_resource(name: str) -> str:
 
 
 class UsageCounter:
-    """Counts the usage of the quota with this ``spec``.
-
-    The usage of a running pod whose spec has never changed is constant, so later counts reuse it.
-    """
+    """Keeps the usage of the quota with this ``spec``. After the first count, only changed objects are measured."""
 
     def __init__(self, spec: Object) -> None:
         self.spec = spec
-        self._names = [name for name in spec.get("hard") or () if get_counted_resource(name)]
-        self._usage_by_pod: dict[str, Usage] = {}
+        self._names_by_resource: dict[str, list[str]] = {}
+        self._amounts: dict[str, dict[str, Quantity]] = {}
+        """For each limit, the amounts other than zero, by the key of the object."""
+        for name in spec.get("hard") or ():
+            if resource := get_counted_resource(name):
+                self._names_by_resource.setdefault(resource, []).append(name)
+                self._amounts[name] = {}
+        self._total_nanos = dict.fromkeys(self._amounts, 0)
+        self._stale_keys: dict[str, dict[str, None]] = {}
+        """For each resource that was counted from a cache, the objects that the next count measures."""
 
-    def count_usage(self, objects: Mapping[str, Iterable[View]], now: float) -> dict[str, str]:
-        """The usage of each limit. ``objects`` are those of the quota's namespace, by resource."""
-        totals = dict.fromkeys(self._names, Quantity(0))
-        previous, self._usage_by_pod = self._usage_by_pod, {}
-        for resource, views in objects.items():
-            for view in views:
-                is_constant = resource == "pods" and _has_constant_usage(view)
-                usage = previous.get(view.uid) if is_constant else None
-                if usage is None:
-                    usage = self._measure_object(resource, view, now)
-                if is_constant:
-                    self._usage_by_pod[view.uid] = usage
-                for name, amount in usage.items():
-                    totals[name] += amount
-        return {name: str(total) for name, total in totals.items()}
+    def mark_changed(self, resource: str, key: str) -> None:
+        if resource in self._stale_keys:
+            self._stale_keys[resource][key] = None
+
+    def count_cached_objects(self, cache: Cache, namespace: str, now: float) -> None:
+        """Count one resource. The caller must report all later changes in the namespace with ``mark_changed``."""
+        resource = cache.kind.label
+        if resource in self._stale_keys:
+            views = {key: cache.get_key(key) for key in self._stale_keys[resource]}
+        else:
+            views = {view.key: view for view in cache.list(namespace)}
+        for key, view in views.items():
+            self._record_usage(resource, key, {} if view is None else self._measure_object(resource, view, now))
+        # The usage of a terminating pod ends with its grace period, without a change of the pod.
+        self._stale_keys[resource] = {
+            key: None for key, view in views.items() if resource == "pods" and view is not None and view.deleting
+        }
+
+    def count_listed_objects(self, resource: str, views: Iterable[View], now: float) -> None:
+        """Count one resource from all its objects in the namespace."""
+        for name in self._names_by_resource[resource]:
+            self._amounts[name], self._total_nanos[name] = {}, 0
+        for view in views:
+            self._record_usage(resource, view.key, self._measure_object(resource, view, now))
+
+    def format_usage(self) -> dict[str, str]:
+        """The usage of each limit. Like any sum of quantities, a total has the format of its first amount."""
+        return {
+            name: str(Quantity(self._total_nanos[name], next(iter(amounts.values()), _ZERO).form))
+            for name, amounts in self._amounts.items()
+        }
+
+    def _record_usage(self, resource: str, key: str, usage: Usage) -> None:
+        for name in self._names_by_resource[resource]:
+            amounts, amount = self._amounts[name], usage.get(name, _ZERO)
+            self._total_nanos[name] += amount.nanos - amounts.get(key, _ZERO).nanos
+            if amount.nanos:
+                amounts[key] = amount
+            else:
+                amounts.pop(key, None)
 
     def _measure_object(self, resource: str, view: View, now: float) -> Usage:
         if not is_in_quota_scope(self.spec, SCOPED_KINDS.get(resource, ""), view.spec, view.status):
             return {}
-        usage = _compute_object_usage(resource, view, now)
-        return {name: usage[name] for name in self._names if name in usage}
-
-
-def _has_constant_usage(pod: View) -> bool:
-    return pod.generation == 1 and is_pod_active(pod)
+        return _compute_object_usage(resource, view, now)
 
 
 def _compute_object_usage(resource: str, view: View, now: float) -> Usage:

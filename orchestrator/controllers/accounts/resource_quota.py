@@ -8,6 +8,7 @@ the quota still has that revision. No delay can therefore make it drop the charg
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any, ClassVar
 
 from orchestrator.api.pod_totals import include_actual_resources
@@ -57,7 +58,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
 
     def watches(self) -> list[WatchedKind]:
         counted = [
-            WatchedKind(kind, IdleFilteredKeys(self._has_no_quotas, self._keys_for_changed_usage))
+            WatchedKind(kind, IdleFilteredKeys(self._has_no_quotas, partial(self._keys_for_changed_usage, kind.label)))
             for kind in COUNTED_KINDS
         ]
         return [WatchedKind(RESOURCEQUOTAS, self._keys_for_quota, {"namespace": _index_by_namespace}), *counted]
@@ -67,39 +68,44 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
 
     def _keys_for_quota(self, old: View | None, new: View | None) -> Iterable[str]:
         """The quota itself. A created or deleted quota also changes the count of quotas in its namespace."""
-        counting_keys = self._keys_for_changed_usage(old, new) if old is None or new is None else ()
+        if old is not None and new is None:
+            self._counters.pop(old.key, None)  # The counter would miss changes until the quota is created again.
+        counting_keys = (
+            self._keys_for_changed_usage(RESOURCEQUOTAS.label, old, new) if old is None or new is None else ()
+        )
         return [*own_keys(old, new), *counting_keys]
 
     def _has_no_quotas(self) -> bool:
         return self.cache(RESOURCEQUOTAS).empty("namespace")
 
-    def _keys_for_changed_usage(self, old: View | None, new: View | None) -> Iterable[str]:
+    def _keys_for_changed_usage(self, resource: str, old: View | None, new: View | None) -> Iterable[str]:
         """A deleted object or a finished pod frees quota in its namespace, and so may a change of its spec. A created
         object is not charged if its API server did not know the quota yet."""
         view = new or old
-        if view is None or (old is not None and new is not None and not _may_free_quota(old, new)):
-            return ()
-        return [quota.key for quota in self.cache(RESOURCEQUOTAS).by_index("namespace", view.namespace)]
+        assert view is not None
+        quota_keys = self.cache(RESOURCEQUOTAS).index("namespace").get(view.namespace, ())
+        for counter in filter(None, map(self._counters.get, quota_keys)):
+            counter.mark_changed(resource, view.key)
+        return quota_keys if quota_keys and (old is None or new is None or _may_free_quota(old, new)) else ()
 
     async def reconcile(self, key: str) -> Outcome:
         quota = self.cache(RESOURCEQUOTAS).get_key(key)
         if quota is None:
-            self._counters.pop(key, None)
             return Outcome()
         hard: Object = quota.spec.get("hard") or {}
-        objects: dict[str, list[View]] = {}
+        counter = self._counters.get(key)
+        if counter is None or counter.spec != quota.spec:
+            counter = self._counters[key] = UsageCounter(quota.spec)
         for label in sorted({get_counted_resource(name) for name in hard} - {""}):
             kind = RESOURCEQUOTAS if label == RESOURCEQUOTAS.label else await self._watch_counted_kind(label)
             if kind is None:
-                objects[label] = await self._list_custom_objects(label, quota.namespace)
+                counter.count_listed_objects(label, await self._list_custom_objects(label, quota.namespace), self.now())
             elif await self._wait_for_cache(kind, quota.revision):
-                objects[label] = list(self.cache(kind).list(quota.namespace))
+                counter.count_cached_objects(self.cache(kind), quota.namespace, self.now())
             else:
                 self.expect(key, kind, quota.revision)
                 return requeue_after(self.pace_seconds)
-        if key not in self._counters or self._counters[key].spec != quota.spec:
-            self._counters[key] = UsageCounter(quota.spec)
-        status = {"hard": hard, "used": self._counters[key].count_usage(objects, self.now())}
+        status = {"hard": hard, "used": counter.format_usage()}
         if status != quota.status:
             failures = list_failed_writes(
                 await self.write(key, RESOURCEQUOTAS, [update_status(RESOURCEQUOTAS, quota, status)])
@@ -120,13 +126,15 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
 
     async def _list_custom_objects(self, label: str, namespace: str) -> list[View]:
         """List a custom kind from the server, because its cache would stall if the definition were deleted."""
-        kinds = list_custom_kinds(self.cache(CUSTOMRESOURCEDEFINITIONS).list())
+        kinds = list_custom_kinds(filter(None, [self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(label)]))
         kind = next((candidate for candidate in kinds if candidate.label == label and candidate.namespaced), None)
         if kind is None:
             return []
         if kind not in self._watched_custom_kinds:
             self._watched_custom_kinds.add(kind)
-            await self.informers.subscribe(kind, self.context.ref, self._keys_for_changed_usage, tag=label)
+            await self.informers.subscribe(
+                kind, self.context.ref, partial(self._keys_for_changed_usage, label), tag=label
+            )
         decoder = PartDecoder()
         return [View(encoded, decoder) for encoded in (await self.client.list(kind, namespace)).items]
 
@@ -140,7 +148,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
         )
         if kind is not None:
             self.caches[label] = await self.informers.subscribe(
-                kind, self.context.ref, self._keys_for_changed_usage, tag=label
+                kind, self.context.ref, partial(self._keys_for_changed_usage, label), tag=label
             )
             await self.informers.synced(kind)
             self._kinds[label] = kind

@@ -21,6 +21,7 @@ from orchestrator.apimachinery.quantity import NANO, Quantity
 from orchestrator.apimachinery.selectors import Selector, SelectorError, parse_label_selector
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.cache import Index
+from orchestrator.client.definitions import BY_KIND, find_definitions, index_by_kind
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, PODS, Kind
 from orchestrator.client.requests import update, update_status
 from orchestrator.client.view import View
@@ -53,7 +54,6 @@ from orchestrator.controllers.workloads.autoscaler_sources import (
 from orchestrator.controllers.workloads.autoscaler_sources import propose_for_aggregated_metric as propose_read
 from orchestrator.controllers.workloads.autoscaler_target import (
     CACHED_TARGET_KINDS,
-    PodsByLabel,
     ScaleTarget,
     SelectedPods,
     parse_scale,
@@ -261,7 +261,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         self._measure_lock = asyncio.Lock()
         self._measured: Mapping[str, Measurement] = {}
         self._measured_at = -math.inf
-        self._pods: PodsByLabel | None = None
+        self._uids_by_key: dict[str, str] = {}
         self._selected_pods = SelectedPods()
         self._unchanged: dict[str, tuple[View, ScaleTarget, AutoscalerPlan]] = {}
         # By uid: the last inputs and plan that led to no write. With the same ones there is nothing to do.
@@ -277,7 +277,11 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         return [WatchedKind(self.kind, _keys_if_spec_changed)]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {kind: {} for kind in (PODS, CUSTOMRESOURCEDEFINITIONS, *CACHED_TARGET_KINDS)}
+        return {
+            PODS: {},
+            CUSTOMRESOURCEDEFINITIONS: {BY_KIND: index_by_kind},
+            **{kind: {} for kind in CACHED_TARGET_KINDS},
+        }
 
     def _handle_clock_jump(self, seconds: float) -> None:
         self._histories.clear()  # As after a restart, the stabilization windows begin again.
@@ -289,11 +293,11 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         view = self.cache(self.kind).get_key(key)
         if view is None or view.deleting:
             self._selected_pods.forget_autoscaler(key)
-            live_uids = {autoscaler.uid for autoscaler in self.cache(self.kind).list()}
-            self._histories = {uid: history for uid, history in self._histories.items() if uid in live_uids}
-            self._unchanged = {uid: last for uid, last in self._unchanged.items() if uid in live_uids}
-            self._steady = {uid: last for uid, last in self._steady.items() if uid in live_uids}
+            self._forget_evaluations(key)
             return DONE
+        if self._uids_by_key.get(key) != view.uid:
+            self._forget_evaluations(key)
+            self._uids_by_key[key] = view.uid
         self._steady.pop(view.uid, None)
         outcome = await self._write_status(key, view, await self._evaluate_and_scale(view))
         if view.uid in self._steady:
@@ -301,11 +305,24 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
             return DONE
         return outcome if outcome.retry else requeue_after(seconds_until_next_period(self.now()))
 
+    def _forget_evaluations(self, key: str) -> None:
+        uid = self._uids_by_key.pop(key, "")
+        self._histories.pop(uid, None)
+        self._unchanged.pop(uid, None)
+        self._steady.pop(uid, None)
+
+    def _find_referenced_definitions(self, spec: Object) -> list[View]:
+        """The CustomResourceDefinitions of the target and of the objects that the metrics describe."""
+        described = ((metric.get("object") or {}).get("describedObject") for metric in spec.get("metrics") or ())
+        references = (spec["scaleTargetRef"], *filter(None, described))
+        definitions = self.cache(CUSTOMRESOURCEDEFINITIONS)
+        return [view for reference in references for view in find_definitions(definitions, reference)]
+
     async def _evaluate_and_scale(self, view: View) -> Object:
         """Scale the target if necessary. Returns the new status."""
         now = self.now()
         reference = view.spec["scaleTargetRef"]
-        definitions = self.cache(CUSTOMRESOURCEDEFINITIONS).list()
+        definitions = self._find_referenced_definitions(view.spec)
         kind = resolve_target_kind(reference, definitions)
         try:
             target = await self._read_target_scale(kind, reference["name"], view.namespace)
@@ -318,7 +335,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         history.drop_expired(now)
         measured = await self._get_pod_usage()
         has_selector = _find_selector_problem(target.selector, ()) is None
-        pods = self._select_pods(parse_label_selector(target.selector), view.namespace) if has_selector else ()
+        pods = self.cache(PODS).select(parse_label_selector(target.selector), view.namespace) if has_selector else ()
         rivals = self._find_rivals(view, pods)
         readings = await read_aggregated_metrics(
             view.spec, view.namespace, target.selector, self._read_metrics, definitions
@@ -366,7 +383,7 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         if self.cache(self.kind).get_key(view.key) is not view:
             return False
         same = self.cache(inputs.kind).get_key(workload.key) is workload
-        return same and self._select_pods(inputs.selector, view.namespace) == inputs.pods
+        return same and self.cache(PODS).select(inputs.selector, view.namespace) == inputs.pods
 
     def _record_steady_inputs(
         self,
@@ -426,11 +443,6 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
 
     def _has_recent_measurement(self) -> bool:
         return self.context.clock.monotonic() - self._measured_at < MEASUREMENT_CACHE_SECONDS
-
-    def _select_pods(self, selector: Selector, namespace: str) -> Sequence[View]:
-        if self._pods is None:
-            self._pods = PodsByLabel(self.cache(PODS))
-        return self._pods.select(selector, namespace)
 
     async def _write_scale(
         self, view: View, kind: Kind, target: ScaleTarget, replicas: int, reason: str

@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable
 
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.selectors import Selector, format_selector
-from orchestrator.client.cache import Cache
+from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.client.kinds import DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS, Kind, find_kind
 from orchestrator.client.served_kinds import list_built_in_kinds, list_custom_kinds
 from orchestrator.client.view import View
 
 CACHED_TARGET_KINDS = (DEPLOYMENTS, REPLICASETS, STATEFULSETS, REPLICATIONCONTROLLERS)
 """Kinds whose scale is read from the cache. Writes carry the revision that was read, so a stale one is refused."""
-
-MISSING_LABEL = "/"
-"""Stands for a missing label; it is not a valid label value."""
 
 
 class ScaleTarget(msgspec.Struct, frozen=True):
@@ -58,37 +54,6 @@ def resolve_target_kind(reference: Object, definitions: Iterable[View] = ()) -> 
     served_kinds = (*list_built_in_kinds(), *list_custom_kinds(definitions))
     served_kind = next((kind for kind in served_kinds if (kind.group, kind.kind) == (group, name)), None)
     return served_kind or Kind(group, bare_version, name.lower() + "s", name)
-
-
-class PodsByLabel:
-    """Selects pods for many autoscalers at once: it groups the pods of a namespace by label only once."""
-
-    def __init__(self, cache: Cache) -> None:
-        self._cache = cache
-        self._cache_state = (0, 0)
-        self._groups: dict[tuple[str, str], Mapping[str, Sequence[View]]] = {}
-
-    def select(self, selector: Selector, namespace: str) -> Sequence[View]:
-        exact = selector.exact_matches()
-        if not exact:
-            return self._cache.select(selector, namespace)
-        label, value = next(iter(exact.items()))
-        if len(selector.requirements) == 1:
-            return self._group_by_label(namespace, label).get(value, ())
-        return [view for view in self._group_by_label(namespace, label).get(value, ()) if selector.matches(view.labels)]
-
-    def _group_by_label(self, namespace: str, label: str) -> Mapping[str, Sequence[View]]:
-        cache_state = (self._cache.revision, len(self._cache))
-        if cache_state != self._cache_state:
-            self._cache_state = cache_state
-            self._groups.clear()
-        cached = self._groups.get((namespace, label))
-        if cached is None:
-            groups: dict[str, list[View]] = {}
-            for view in self._cache.list(namespace):
-                groups.setdefault(view.labels.get(label, MISSING_LABEL), []).append(view)
-            cached = self._groups[namespace, label] = groups
-        return cached
 
 
 class SelectedPods:

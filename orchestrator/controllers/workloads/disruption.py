@@ -7,6 +7,7 @@ for at most two minutes.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 import msgspec
 
@@ -14,9 +15,10 @@ from orchestrator.api.reason import Reason
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.apimachinery.selectors import Selector, from_label_selector
+from orchestrator.apimachinery.selectors import NOTHING, Selector, SelectorError, from_label_selector
 from orchestrator.apimachinery.timestamps import parse_time, predates_clock_change
-from orchestrator.client.cache import Index
+from orchestrator.client.cache import Cache, Index
+from orchestrator.client.definitions import BY_KIND, find_definitions, index_by_kind
 from orchestrator.client.kinds import (
     CUSTOMRESOURCEDEFINITIONS,
     DEPLOYMENTS,
@@ -44,12 +46,55 @@ RETRY_SECONDS = 15.0
 class DisruptionPlan(msgspec.Struct, frozen=True):
     status: Object
     requeue_seconds: float | None
-    reason: Reason | None = None
-    """Why the budget allows no eviction; None if it allows one."""
+
+
+class BudgetPods:
+    """The pods that a budget selects, by name. A refresh reads only the pods in ``changed_names``."""
+
+    def __init__(self, pods: Iterable[View]) -> None:
+        self.by_name: dict[str, View] = {}
+        self.by_owner: dict[str | None, dict[str, View]] = {}
+        """By the uid of the controller, which is None for unmanaged pods."""
+        self.healthy_names: set[str] = set()
+        self.changed_names: dict[str, None] = {}
+        self.unchecked: dict[str, View] = {}
+        """The pods that have not been checked for overlapping budgets since their last change."""
+        for pod in pods:
+            self._put_pod(pod)
+
+    def refresh(self, budget: View, cache: Cache) -> None:
+        for name in self.changed_names:
+            old, pod = self.by_name.get(name), cache.get(budget.namespace, name)
+            if pod is not None and not budget.memoize(selector_of).matches(pod.labels):
+                pod = None
+            if old is not None and (pod is None or pod.owner != old.owner):
+                self._remove_pod(old)
+            if pod is not None:
+                self._put_pod(pod)
+        self.changed_names.clear()
+
+    def _put_pod(self, pod: View) -> None:
+        self.by_name[pod.name] = self.unchecked[pod.name] = pod
+        self.by_owner.setdefault(pod.owner.uid if pod.owner else None, {})[pod.name] = pod
+        if get_pod_info(pod).ready and not pod.deleting:
+            self.healthy_names.add(pod.name)
+        else:
+            self.healthy_names.discard(pod.name)
+
+    def _remove_pod(self, pod: View) -> None:
+        owner_uid = pod.owner.uid if pod.owner else None
+        del self.by_name[pod.name], self.by_owner[owner_uid][pod.name]
+        if not self.by_owner[owner_uid]:
+            del self.by_owner[owner_uid]
+        self.healthy_names.discard(pod.name)
+        self.unchecked.pop(pod.name, None)
 
 
 def selector_of(view: View) -> Selector:
-    return from_label_selector(view.spec.get("selector"))
+    try:
+        return from_label_selector(view.spec.get("selector"))
+    except SelectorError:  # The informers call this function, and one stored budget must not stop them.
+        return NOTHING
 
 
 def needs_workload_sizes(spec: Object) -> bool:
@@ -57,11 +102,11 @@ def needs_workload_sizes(spec: Object) -> bool:
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
 
-def plan_budget_status(budget: View, pods: Sequence[View], replicas: int, now: float) -> DisruptionPlan:
+def plan_budget_status(budget: View, pods: BudgetPods, replicas: int, now: float) -> DisruptionPlan:
     """Pure: the budget's status. ``replicas`` is the total size of the pods' workloads, if the budget needs it."""
-    expected, desired = _count_expected_and_desired(budget.spec, len(pods), replicas)
+    expected, desired = _count_expected_and_desired(budget.spec, len(pods.by_name), replicas)
     disrupted, requeue_seconds = _prune_disrupted_pods(budget, pods, now)
-    healthy = sum(1 for view in pods if get_pod_info(view).ready and not view.deleting and view.name not in disrupted)
+    healthy = len(pods.healthy_names) - len(pods.healthy_names.intersection(disrupted))
     allowed = max(0, healthy - desired) if expected > 0 else 0
     reason = "SufficientPods" if allowed > 0 else "InsufficientPods"
     condition = conditions.make("DisruptionAllowed", allowed > 0, reason, "", now)
@@ -76,10 +121,14 @@ def plan_budget_status(budget: View, pods: Sequence[View], replicas: int, now: f
     }
     if disrupted:
         status["disruptedPods"] = disrupted
-    return DisruptionPlan(status, requeue_seconds, None if allowed else _explain_no_disruption(budget, pods, status))
+    return DisruptionPlan(status, requeue_seconds)
 
 
-def _explain_no_disruption(budget: View, pods: Sequence[View], status: Object) -> Reason:
+def explain_no_disruption(budget: View, pods: Sequence[View], replicas: int, now: float) -> Reason | None:
+    """Pure: why the budget allows no eviction; None if it allows one."""
+    status = plan_budget_status(budget, BudgetPods(pods), replicas, now).status
+    if status["disruptionsAllowed"]:
+        return None
     spec, expected, healthy = budget.spec, status["expectedPods"], status["currentHealthy"]
     field = next((name for name in ("maxUnavailable", "minAvailable") if spec.get(name) is not None), "")
     if not pods:
@@ -111,12 +160,11 @@ def _count_expected_and_desired(spec: Object, pod_count: int, replicas: int) -> 
     return (0, 0) if min_available is None else (pod_count, min_available)
 
 
-def _prune_disrupted_pods(budget: View, pods: Sequence[View], now: float) -> tuple[dict[str, str], float | None]:
-    pods_by_name = {view.name: view for view in pods}
+def _prune_disrupted_pods(budget: View, pods: BudgetPods, now: float) -> tuple[dict[str, str], float | None]:
     disrupted: dict[str, str] = {}
     requeue_seconds: float | None = None
     for name, timestamp in (budget.status.get("disruptedPods") or {}).items():
-        view, remaining = pods_by_name.get(name), parse_time(timestamp) + DELETION_SECONDS - now
+        view, remaining = pods.by_name.get(name), parse_time(timestamp) + DELETION_SECONDS - now
         if view is None or view.deleting or remaining <= 0 or predates_clock_change(parse_time(timestamp), now):
             continue
         disrupted[name] = timestamp
@@ -136,43 +184,49 @@ def _build_sync_failed_status(budget: View, message: str, now: float) -> Object:
 class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
     """Keeps the status of disruption budgets up to date."""
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._pods_by_budget: dict[str, BudgetPods] = {}
+
     def watches(self) -> list[WatchedKind]:
         return [
-            WatchedKind(PODDISRUPTIONBUDGETS, own_keys, {"namespace": _index_by_namespace}),
+            WatchedKind(PODDISRUPTIONBUDGETS, self._keys_for_budget),
             WatchedKind(PODS, IdleFilteredKeys(self._has_no_budgets, self._keys_for_pod)),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {kind: {} for kind in (*CACHED_TARGET_KINDS, CUSTOMRESOURCEDEFINITIONS)}
+        return {**{kind: {} for kind in CACHED_TARGET_KINDS}, CUSTOMRESOURCEDEFINITIONS: {BY_KIND: index_by_kind}}
 
     def _has_no_budgets(self) -> bool:
-        return self.cache(PODDISRUPTIONBUDGETS).empty("namespace")
+        return not self.cache(PODDISRUPTIONBUDGETS)
+
+    def _keys_for_budget(self, old: View | None, new: View | None) -> Iterable[str]:
+        if old is not None and (new is None or old.encoded.rest != new.encoded.rest):
+            self._pods_by_budget.pop(old.key, None)
+        return own_keys(old, new)
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         budgets = self.cache(PODDISRUPTIONBUDGETS)
-        view = new or old
-        if view is None or not budgets.count("namespace", view.namespace):
-            return ()
+        keys: dict[str, None] = {}
+        for pod in filter(None, (new,) if old and new and old.meta is new.meta else (old, new)):
+            for key in budgets.find_selecting_keys(selector_of, pod):
+                keys[key] = None
+                if key in self._pods_by_budget:
+                    self._pods_by_budget[key].changed_names[pod.name] = None
+        if not keys or _affects_budget(old, new):
+            return keys
         # Workloads are not watched, so any change of a pod is an occasion to read the size of its workload again.
-        affects_counts = _affects_budget(old, new)
-        return [
-            budget.key
-            for budget in budgets.by_index("namespace", view.namespace)
-            if (affects_counts or needs_workload_sizes(budget.spec))
-            and any(
-                budget.memoize(selector_of).matches(pod_view.labels) for pod_view in (old, new) if pod_view is not None
-            )
-        ]
+        return [budget.key for budget in filter(None, map(budgets.get_key, keys)) if needs_workload_sizes(budget.spec)]
 
-    async def _sum_workload_sizes(self, pods: Sequence[View]) -> int:
+    async def _sum_workload_sizes(self, pods: BudgetPods) -> int:
         """The total replicas of the workloads that control the pods. Raises ``LookupError`` if a size is unknown."""
-        pods_by_owner = {pod.owner.uid: pod for pod in pods if pod.owner is not None}
-        return sum(dict([await self._read_workload_size(pod) for pod in pods_by_owner.values()]).values())
+        samples = [next(reversed(owned.values())) for uid, owned in pods.by_owner.items() if uid is not None]
+        return sum(dict([await self._read_workload_size(pod) for pod in samples]).values())
 
     async def _read_workload_size(self, pod: View) -> tuple[str, int]:
         """The uid and the replicas of the workload that controls the pod."""
         reference = next(entry for entry in pod.metadata["ownerReferences"] if entry.get("controller"))
-        kind = resolve_target_kind(reference, self.cache(CUSTOMRESOURCEDEFINITIONS).list())
+        kind = resolve_target_kind(reference, find_definitions(self.cache(CUSTOMRESOURCEDEFINITIONS), reference))
         if kind in CACHED_TARGET_KINDS and (workload := self._find_cached_owner(pod, kind)) is not None:
             deployment = self._find_cached_owner(workload, DEPLOYMENTS) if kind == REPLICASETS else None
             workload = deployment or workload
@@ -195,7 +249,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         owner = self.cache(kind).get(view.namespace, view.owner.name)
         return owner if owner is not None and owner.uid == view.owner.uid else None
 
-    async def _plan_status(self, budget: View, pods: Sequence[View]) -> DisruptionPlan:
+    async def _plan_status(self, budget: View, pods: BudgetPods) -> DisruptionPlan:
         if not needs_workload_sizes(budget.spec):
             return plan_budget_status(budget, pods, 0, self.now())
         try:
@@ -204,40 +258,44 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             return DisruptionPlan(_build_sync_failed_status(budget, str(error), self.now()), RETRY_SECONDS)
         return plan_budget_status(budget, pods, replicas, self.now())
 
-    def _record_events(self, budget: View, pods: Sequence[View], status: Object) -> None:
+    def _record_events(self, budget: View, pods: BudgetPods, status: Object) -> None:
         """Record the Events that explain a status."""
         condition = conditions.find(status["conditions"], "DisruptionAllowed") or {}
-        if not pods:
+        if not pods.by_name:
             self.event(self.kind, budget, "NoPods", "No matching pods found")
         elif condition.get("reason") == "SyncFailed":
             text = f"Failed to calculate the number of expected pods: {condition['message']}"
             if status != budget.status:  # A warning at each retry would use up the budget's rate limit for Events.
                 self.event(self.kind, budget, "CalculateExpectedPodCountFailed", text, warning=True)
-        elif needs_workload_sizes(budget.spec) and any(pod.owner is None for pod in pods):
+        elif needs_workload_sizes(budget.spec) and None in pods.by_owner:
             text = (
                 "Some selected pods have no controller, so they are missing from the expected pods. "
                 "To account for these pods, set .spec.minAvailable to an integer."
             )
             self.event(self.kind, budget, "UnmanagedPods", text, warning=True)
 
-    def _record_pod_events(self, budget: View, pods: Sequence[View], status: Object) -> None:
+    def _record_pod_events(self, budget: View, pods: BudgetPods, status: Object) -> None:
         """Warn about evicted pods that still run, and about pods that cannot be evicted because budgets overlap."""
         expired = (budget.status.get("disruptedPods") or {}).keys() - (status.get("disruptedPods") or {}).keys()
-        budgets = self.cache(PODDISRUPTIONBUDGETS).by_index("namespace", budget.namespace)
-        later_budgets = [other for other in budgets if other.name > budget.name]
-        for pod in pods if expired or later_budgets else ():
-            if pod.name in expired and not pod.deleting:
+        for pod in filter(None, map(pods.by_name.get, sorted(expired))):
+            if not pod.deleting:
                 text = f"Pod was expected by PDB {budget.key} to be deleted but it wasn't"
                 self.event(PODS, pod, "NotDeleted", text, warning=True)
-            if any(other.memoize(selector_of).matches(pod.labels) for other in later_budgets):
+        for pod in pods.unchecked.values():
+            if any(key > budget.key for key in self.cache(PODDISRUPTIONBUDGETS).find_selecting_keys(selector_of, pod)):
                 text = f'Pod "{pod.namespace}"/"{pod.name}" matches multiple PodDisruptionBudgets'
                 self.event(PODS, pod, "MultiplePodDisruptionBudgets", text, warning=True)
+        pods.unchecked.clear()
 
     async def reconcile(self, key: str) -> Outcome:
         budget = self.cache(PODDISRUPTIONBUDGETS).get_key(key)
         if budget is None:
             return DONE
-        pods = self.cache(PODS).select(budget.memoize(selector_of), budget.namespace)
+        pods = self._pods_by_budget.get(key)
+        if pods is None:
+            selected = self.cache(PODS).select(budget.memoize(selector_of), budget.namespace)
+            pods = self._pods_by_budget[key] = BudgetPods(selected)
+        pods.refresh(budget, self.cache(PODS))
         planned = await self._plan_status(budget, pods)
         self._record_events(budget, pods, planned.status)
         if planned.status != budget.status:
@@ -247,10 +305,6 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             if errors and errors[0][1] != "NotFound":
                 return retry(errors[0][2])
         return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
-
-
-def _index_by_namespace(view: View) -> Iterable[str]:
-    return (view.namespace,)
 
 
 def _affects_budget(old: View | None, new: View | None) -> bool:

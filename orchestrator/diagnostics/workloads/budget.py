@@ -13,7 +13,7 @@ from orchestrator.client.kinds import (
     PODS,
 )
 from orchestrator.client.view import View
-from orchestrator.controllers.workloads.disruption import plan_budget_status
+from orchestrator.controllers.workloads.disruption import explain_no_disruption
 from orchestrator.diagnostics.node import explain_node
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
@@ -90,7 +90,7 @@ def explain_budget(obj: Object) -> Search[RootCause | None]:
         )
     reason = None
     if listed is not None:
-        reason = plan_budget_status(budget, pods, budget.status.get("expectedPods", 0), (yield from read_time())).reason
+        reason = explain_no_disruption(budget, pods, budget.status.get("expectedPods", 0), (yield from read_time()))
     if reason is not None:
         return report_reason(name, reason, (yield from explain_awaited_pod(reason, pods)))
     is_allowed = budget.status.get("disruptionsAllowed", 0) > 0
