@@ -48,6 +48,16 @@ runs:
     - if: ${{ (inputs.run == '') == (inputs.explore == '') }}
       shell: bash
       run: echo "::error::Give either the input run or the input explore." && exit 2
+    - if: ${{ inputs.explore != '' }}
+      name: Permit user namespaces
+      shell: bash
+      run: |
+        setting=kernel.apparmor_restrict_unprivileged_userns
+        [ "$(sysctl -n "$setting" 2>/dev/null)" = 1 ] || exit 0
+        # GitHub discards its runners after a job. The settings of any other machine are left to its owner.
+        if [ "$RUNNER_ENVIRONMENT" != github-hosted ] || ! sudo -n sysctl "$setting=0"; then
+          echo "::warning::Unless you set $setting=0, podium explore runs one plan at a time, and --deployment fails."
+        fi
     - id: explore
       if: ${{ inputs.explore != '' }}
       name: Explore the operator

@@ -21,3 +21,17 @@ jobs:
             docker build -t hello .
             podium apply -f hello.yaml
             podium rollout status deploy/hello --timeout 2m
+
+  explore:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.13"
+      - run: pip install --constraint requirements-dev.lock kopf lightkube
+      - uses: ./
+        with:
+          working-directory: examples/explore
+          explore: --setup definition.yaml --step 1-create.yaml --patience 3 -- kopf run --all-namespaces --standalone corrected.py

@@ -4,6 +4,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -40,6 +41,7 @@ jobs:
           python-version: | # The last version is the default.
             3.14
             3.11
+      - uses: ./.github/actions/prepare-runner
       - run: .ci/run --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}

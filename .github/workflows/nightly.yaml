@@ -37,6 +37,7 @@ jobs:
           go-version: "1.26"
           cache: false
       - uses: mamba-org/setup-micromamba@v2
+      - uses: ./.github/actions/prepare-runner
       - run: .ci/run --full --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
