@@ -9,7 +9,7 @@ DEV := $(VENV)/.installed-dev
 PYTEST = $(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml="$(JUNIT)")
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-engines test-vm test-full coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -55,6 +55,9 @@ test-vm: $(DEV) ## test systemd, cgroup v2 and a reboot in a virtual machine; ne
 test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS=--list or names of steps
 	@$(BIN)/python -m tools.runner full $(ARGS)
 
+release-check: ## run the gate of a release on a disposable machine; resumes after an interruption; E2E=directory of e2e.test
+	@E2E="$(E2E)" PYTHON="$(PYTHON)" bash .ci/run --release $(ARGS)
+
 oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
 	@$(BIN)/python -m tests.oracle.access.compare --apiserver "$(KUBE_APISERVER)" --etcd "$(ETCD)" $(ARGS)
 
@@ -80,7 +83,7 @@ fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel,
 bench-kubernetes: $(DEV)
 	@$(BIN)/python -m bench.kubernetes --peers "$(PEERS)" --scale $(or $(SCALE),1) $(ARGS)
 
-bench-%: $(DEV) ## run a benchmark: kubernetes, counts, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
+bench-%: $(DEV) ## run a benchmark: kubernetes, counts, growth, kubelet, reconcile, scheduler, store, api, etcd, containers, actors, start, embedding, rules, endpoints, router, soak, idle, stalls
 	@$(BIN)/python -m bench.$* $(ARGS)
 
 # Outside suites, which need other projects' programs or source. tests/conformance/README.md describes them.
@@ -174,13 +177,14 @@ docs-serve: $(DEV)
 ui: ## build the web page into orchestrator/ui/site; needs Node.js
 	@cd orchestrator/ui/web && npm ci --silent && npm run --silent build
 
-lock: $(DEV) ## update the locked dependencies
+lock: $(DEV) ## lock the dependencies of pyproject.toml; ARGS=--upgrade chooses their newest versions
 	@$(BIN)/python -m pip install --quiet uv
-	@$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-header pyproject.toml -o requirements.lock
-	@$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-header --group dev -c requirements.lock pyproject.toml -o requirements-dev.lock
-	@$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --no-header --no-annotate --group test -c requirements-dev.lock -o requirements-test.lock
+	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header pyproject.toml -o requirements.lock
+	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header --group dev -c requirements.lock pyproject.toml -o requirements-dev.lock
+	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header --no-annotate --group test -c requirements-dev.lock -o requirements-test.lock
 
 wheels: install ## build wheels of podium and podium-actors into dist/
+	@rm -f dist/podium-*.whl dist/podium_actors-*.whl
 	@$(BIN)/python -m pip wheel --quiet --no-deps --wheel-dir dist . ./actors
 
 # Build the OCI image of Podium on the current Docker engine: BASE_IMAGE=name TAG=name
@@ -220,7 +224,7 @@ install-packages = $(if $(UV),"$(UV)" pip install --quiet --python $(BIN)/python
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check $(3) $(1)
 
 # Only a new environment is compiled, because uv would compile every installed package.
-$(RUNTIME): requirements.lock pyproject.toml | $(VENV)/bin/python
+$(RUNTIME): requirements.lock pyproject.toml orchestrator/version.py | $(VENV)/bin/python
 	@$(call install-packages,-r requirements.lock,$(if $(wildcard $@),,--compile-bytecode))
 	@$(call install-packages,--no-deps --editable .)
 	@$(BIN)/python -m compileall -q actors orchestrator

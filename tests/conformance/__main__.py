@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from tests.conformance.report import format_outcomes, parse_outcomes
+from tests.conformance.report import format_outcomes, has_only_known_failures, parse_outcomes
 from tests.e2e.containerd import run_containerd
 from tests.e2e.daemon import Daemon
 
@@ -41,6 +41,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--runtime", choices=("docker", "cri"), default="docker", help="what runs the containers")
     parser.add_argument("--kubeconfig", type=Path, help="use this cluster instead of a new one")
     parser.add_argument("--output", type=Path, default=Path("conformance"), help="where log and report are written")
+    parser.add_argument("--check-programs", action="store_true", help="only check that the programs exist")
     return parser.parse_args()
 
 
@@ -101,8 +102,10 @@ def main() -> int:
     programs = (options.programs / "bin" if (options.programs / "bin").is_dir() else options.programs).absolute()
     missing = [name for name in ("ginkgo", "e2e.test", "kubectl") if shutil.which(programs / name) is None]
     if missing:
-        print(f"expected {', '.join(missing)} in {programs}: see docs/reference/conformance.md", file=sys.stderr)
+        print(f"expected {', '.join(missing)} in {programs}: see tests/conformance/README.md", file=sys.stderr)
         return 2
+    if options.check_programs:
+        return 0
     options.output.mkdir(parents=True, exist_ok=True)
     log, report = options.output / "log.txt", options.output / "report.json"
     report.unlink(missing_ok=True)
@@ -123,6 +126,9 @@ def main() -> int:
         print("expected tests of these areas and this focus, found none", file=sys.stderr)
         return 2
     print(format_outcomes(results))
+    if process.returncode and has_only_known_failures(report.read_bytes()):
+        print("\nThe failed tests expect text from the original images, which the rebuilt images lack.")
+        return 0
     return process.returncode
 
 

@@ -11,6 +11,11 @@ import msgspec
 
 NOT_RUN = ("skipped", "pending")
 AREA = re.compile(r"\[sig-([\w-]+)\]")
+KNOWN_FAILURES = {
+    "should not write to root filesystem": "line 1: /file: Read-only file system",
+    "ImageVolume should succeed with pod and pull policy of Always": "Debian",
+}
+"""The tests that expect text of the original images, each with the text that a rebuilt image gives instead."""
 
 
 class Failure(msgspec.Struct, rename="pascal"):
@@ -24,8 +29,14 @@ class Spec(msgspec.Struct, rename="pascal"):
     container_hierarchy_texts: list[str] | None = None
     failure: Failure | None = None
 
+    @property
+    def name(self) -> str:
+        return " ".join([*(self.container_hierarchy_texts or ()), self.leaf_node_text])
+
 
 class Suite(msgspec.Struct, rename="pascal"):
+    special_suite_failure_reasons: list[str] | None = None
+    """For example a timeout or an interruption, after which ginkgo skips the remaining tests."""
     spec_reports: list[Spec] | None = None
 
 
@@ -44,12 +55,24 @@ def parse_outcomes(report: bytes) -> list[SpecOutcome]:
         for spec in suite.spec_reports or ():
             if spec.leaf_node_type != "It" or spec.state in NOT_RUN:
                 continue
-            name = " ".join([*(spec.container_hierarchy_texts or ()), spec.leaf_node_text])
-            area = AREA.match(name)
+            area = AREA.match(spec.name)
             message = spec.failure.message if spec.failure else ""
             why = "" if spec.state == "passed" else message.strip().partition("\n")[0] or spec.state
-            outcomes.append(SpecOutcome(area[1] if area else "other", name, why))
+            outcomes.append(SpecOutcome(area[1] if area else "other", spec.name, why))
     return outcomes
+
+
+def has_only_known_failures(report: bytes) -> bool:
+    """Whether a failed run was complete, and failed only because its images are rebuilt."""
+    suites = msgspec.json.decode(report, type=list[Suite])
+    failed = [spec for suite in suites for spec in suite.spec_reports or () if spec.state not in ("passed", *NOT_RUN)]
+    is_complete = not any(suite.special_suite_failure_reasons for suite in suites)
+    return is_complete and bool(failed) and all(map(is_known_failure, failed))
+
+
+def is_known_failure(spec: Spec) -> bool:
+    message = spec.failure.message if spec.failure else ""
+    return any(name in spec.name and text in message for name, text in KNOWN_FAILURES.items())
 
 
 def format_outcomes(outcomes: Sequence[SpecOutcome]) -> str:

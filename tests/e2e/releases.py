@@ -6,9 +6,9 @@ import subprocess
 import sys
 from pathlib import Path
 
-import pytest
+from tests.e2e.binaries import skip_unavailable
 
-RELEASES = ("accc0bcf", "b3de7e72", "7b8cd725")
+RELEASES = ("accc0bcf", "b3de7e72", "7b8cd725", "2a87e8c4")
 CURRENT_TREE = Path(__file__).parents[2]
 TIMEOUT_SECONDS = 120
 
@@ -17,7 +17,7 @@ def extract_release(commit, tree):
     """Write the source of ``commit`` into the directory ``tree``, and return that directory."""
     git = ["git", "-C", str(CURRENT_TREE)]
     if subprocess.run([*git, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True).returncode:
-        pytest.skip(f"the commit {commit} is not in this clone; `git fetch --unshallow` gets it")
+        skip_unavailable(f"the commit {commit} is not in this clone; `git fetch --unshallow` gets it")
     archive = subprocess.run([*git, "archive", commit, "actors", "orchestrator"], capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", str(tree)], input=archive.stdout, check=True)
     program = "import actors, orchestrator; print(actors.__file__, orchestrator.__file__)"

@@ -10,7 +10,7 @@ import pytest
 
 from tests.e2e.machines import create_machines
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly]
 ROOT = Path(__file__).parents[2]
 
 

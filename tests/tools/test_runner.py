@@ -4,6 +4,7 @@ import fcntl
 import re
 import signal
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -82,7 +83,9 @@ def test_a_hanging_pytest_test_fails_the_run(run):
 
 
 def test_the_table_counts_skipped_tests_by_reason(run):
-    Path("test_a.py").write_text("import pytest\ndef test_a(): pytest.skip('no disk')\ntest_b = test_a")
+    Path("test_a.py").write_text(
+        "import pytest\ndef test_a(): pytest.skip('no disk')\ntest_b = test_a\ndef test_c(): pass"
+    )
     Path("test_b.py").write_text("import pytest\npytest.skip('no driver', allow_module_level=True)")
     status, output = run(Step("tests", "ci", PYTEST))
     assert status == 0
@@ -90,14 +93,51 @@ def test_the_table_counts_skipped_tests_by_reason(run):
 
 
 @pytest.mark.parametrize(
-    ("suite", "ci", "status", "row"),
-    [("full", "", 0, "not run .* no tool"), ("full", "true", 1, "failed"), ("ci", "", 1, "failed")],
+    ("command", "reason"), [("echo no tool; exit 77", "no tool"), (PYTEST, "all tests were skipped")]
 )
-def test_a_step_that_cannot_run_fails_only_in_ci(run, monkeypatch, suite, ci, status, row):
-    monkeypatch.setenv("CI", ci)
-    actual_status, output = run(Step("tool", suite, "echo no tool; exit 77"))
-    assert actual_status == status
-    assert re.search(f"tool +{row}", output)
+def test_a_step_that_did_not_run_fails_the_run(run, command, reason):
+    Path("test_a.py").write_text("import pytest\ndef test_a(): pytest.skip('no tool')")
+    status, output = run(Step("tool", "full", command))
+    assert status == 1
+    assert re.search(f"tool +not run .* {reason}", output)
+    assert output.endswith("\n0 passed, 1 failed\n")
+
+
+def commit_file(name):
+    Path(name).write_text("text")
+    subprocess.run(["git", "add", "."], check=True)
+    subprocess.run(
+        ["git", "-c", "user.name=Test", "-c", "user.email=test@example.com", "commit", "-qm", name], check=True
+    )
+    return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True).strip()
+
+
+def test_the_release_check_repeats_only_the_checks_of_prose_after_a_change_of_prose(run):
+    steps = [
+        replace(counting_step("docs"), suite="release", checks_prose=True),
+        replace(counting_step("unit"), suite="ci"),
+        replace(counting_step("upgrade"), blocks_release=True),
+        counting_step("search"),
+    ]
+    for name in ("first.py", "README.md", "second.py"):
+        commit = commit_file(name)
+        status, output = run(*steps)
+        assert status == 0
+        assert f"Commit {commit} has passed the release check" in output
+    assert read_runs() == ["docs", "unit", "upgrade", "docs", "docs", "unit", "upgrade"]
+    assert "release check" not in run(*steps, arguments=["unit"])[1]
+
+
+def test_the_release_check_passes_only_on_an_unchanged_commit(run):
+    commit_file("source.py")
+    step = replace(counting_step("edit", "touch new.py"), suite="release")
+    for message in ("has changed during the run", "Commit or remove the changes"):
+        status, output = run(step)
+        assert status == 1
+        assert message in output
+    Path("new.py").unlink()
+    assert run(step)[0] == 1
+    assert read_runs() == ["edit", "edit"]
 
 
 def test_an_interrupted_run_resumes_with_the_steps_that_did_not_pass(run):

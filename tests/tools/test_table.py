@@ -4,7 +4,7 @@ import fnmatch
 import re
 from pathlib import Path
 
-from tools.runner.table import STEPS, Part, find_nightly_files, split_tests
+from tools.runner.table import RELEASE_TESTS, STEPS, Part, find_nightly_files, split_tests
 
 ROOT = Path(__file__).parents[2]
 COMMANDS = "\n".join(step.command for step in STEPS)
@@ -49,3 +49,9 @@ def test_a_suite_runs_every_listed_make_target():
     called = re.findall(r"^make (\S+)", commands, re.MULTILINE)
     assert "test" in listed
     assert [target for target in listed if not fnmatch.filter(called, target.replace("%", "*"))] == []
+
+
+def test_the_release_check_has_its_nightly_tests_and_draws_no_new_seeds():
+    steps = [step for step in STEPS if step.belongs_to("release")]
+    assert {*RELEASE_TESTS, "unit", "lowest-dependencies", "conformance"} <= {step.name for step in steps}
+    assert [step.name for step in steps if "today" in step.command or "newest" in step.command] == []

@@ -5,12 +5,13 @@ from __future__ import annotations
 import argparse
 import signal
 import threading
+import time
 from collections.abc import Sequence
 from pathlib import Path
 
 from tools.runner.execution import Executor
 from tools.runner.report import format_row, format_table
-from tools.runner.state import hash_working_tree, load_results, save_results
+from tools.runner.state import find_clean_commit, hash_working_tree, load_results, save_results
 from tools.runner.step import Result, Step
 
 OUTPUT = Path(".cache/steps")
@@ -18,34 +19,46 @@ OUTPUT = Path(".cache/steps")
 
 
 def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
-    """Run steps in the current directory. The exit status is 1 if a step failed, and 130 after an interruption."""
+    """Run steps in the current directory. The exit status is 1 unless all steps passed, and 130 if interrupted."""
     options = _parse_arguments(table, arguments)
     if options.names:
         steps = [step for step in table if any(_matches_name(step, name) for name in options.names)]
     else:
-        steps = [step for step in table if step.suite == options.suite]
+        steps = [step for step in table if step.belongs_to(options.suite)]
     if options.shard:
         number, count = options.shard
         steps = steps[number - 1 :: count]
     if options.list:
         for step in steps:
-            print(f"{step.name:<24} {step.suite:<5} {step.command}")
+            print(f"{step.name:<24} {step.suite:<7} {step.command}")
         return 0
+    is_release_check = options.suite == "release" and not (options.names or options.shard)
+    commit, start = find_clean_commit(Path.cwd()) if is_release_check else None, time.monotonic()
+    if is_release_check and commit is None:
+        print("The release check runs on a commit. Commit or remove the changes that `git status` lists.")
+        return 1
     executor = Executor(Path.cwd(), OUTPUT.resolve() / options.suite, threading.Event())
     for signal_number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(signal_number, lambda *_: executor.interrupted.set())
-    results = _run_pending_steps(executor, steps, restart=options.restart)
+    results = _run_pending_steps(executor, table, steps, restart=options.restart)
     failed_steps = [step for step in steps if results[step.name].outcome == "failed"]
     for step in failed_steps:
         print(f"\n== {step.name} failed: {step.command}\n{executor.log_path(step).read_text(errors='replace')}")
     print(f"\n{format_table(results)}")
-    return 130 if executor.interrupted.is_set() else int(bool(failed_steps))
+    if any(result.outcome != "passed" for result in results.values()):
+        return 130 if executor.interrupted.is_set() else 1
+    if is_release_check:
+        if find_clean_commit(executor.root) != commit:
+            print("The working tree has changed during the run, so the release check has not passed.")
+            return 1
+        print(f"Commit {commit} has passed the release check. This run took {(time.monotonic() - start) / 60:.0f} min.")
+    return 0
 
 
 def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tools.runner", description="Run a suite of steps on two cores.")
-    parser.add_argument("suite", choices=["ci", "full"])
-    parser.add_argument("names", nargs="*", help="run only these steps, of either suite; `slow` selects all `slow-*`")
+    parser.add_argument("suite", choices=["ci", "full", "release"])
+    parser.add_argument("names", nargs="*", help="run only these steps, of any suite; `slow` selects all `slow-*`")
     parser.add_argument("--list", action="store_true", help="print the steps without running them")
     parser.add_argument("--restart", action="store_true", help="also run the steps that passed on this working tree")
     parser.add_argument("--shard", type=_parse_shard, metavar="N/COUNT", help="run one machine's share of the steps")
@@ -67,11 +80,13 @@ def _matches_name(step: Step, name: str) -> bool:
     return f"{step.name}-".startswith(f"{name}-")
 
 
-def _run_pending_steps(executor: Executor, steps: Sequence[Step], *, restart: bool) -> dict[str, Result]:
+def _run_pending_steps(
+    executor: Executor, table: Sequence[Step], steps: Sequence[Step], *, restart: bool
+) -> dict[str, Result]:
     """Run the steps that have not yet passed on this working tree, and return a result for every step."""
     executor.output.mkdir(parents=True, exist_ok=True)
-    state_path, tree_hash = executor.output / "state.json", hash_working_tree(executor.root)
-    results = load_results(state_path, tree_hash)
+    state_path, hashes = executor.output / "state.json", hash_working_tree(executor.root)
+    results = load_results(state_path, hashes, table)
     pending = [step for step in steps if restart or step.name not in results]
     results.update({step.name: Result("not run", reason="interrupted") for step in pending})
     print(f"Logs are in {executor.output}")
@@ -79,12 +94,13 @@ def _run_pending_steps(executor: Executor, steps: Sequence[Step], *, restart: bo
 
     def record_result(step: Step, result: Result) -> None:
         results[step.name] = result
-        save_results(state_path, tree_hash, results)
+        if hash_working_tree(executor.root) == hashes:  # Otherwise the step may have tested other files.
+            save_results(state_path, hashes, results)
         print(format_row(step.name, result), flush=True)
 
     gates, others = [step for step in pending if step.is_gate], [step for step in pending if not step.is_gate]
     executor.run_steps(gates, record_result)
-    if failed_gates := ", ".join(step.name for step in gates if results[step.name].outcome == "failed"):
+    if failed_gates := ", ".join(step.name for step in gates if results[step.name].outcome != "passed"):
         results.update({step.name: Result("not run", reason=f"{failed_gates} failed") for step in others})
     else:
         executor.run_steps(others, record_result)

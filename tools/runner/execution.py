@@ -78,7 +78,10 @@ class Executor:
             outcome, reason = self._wait_for_outcome(step, process, timeout_seconds)
         finally:
             _kill_process_group(process, min(GRACE_SECONDS, timeout_seconds))
-        return Result(outcome, time.monotonic() - start, reason, *_read_junit(junit))
+        test_count, skips = _read_junit(junit)
+        if outcome == "passed" and skips and sum(skips.values()) == test_count:
+            outcome, reason = "not run", "all tests were skipped"
+        return Result(outcome, time.monotonic() - start, reason, test_count, skips)
 
     def _wait_for_outcome(
         self, step: Step, process: subprocess.Popen[bytes], timeout_seconds: float
@@ -91,7 +94,7 @@ class Executor:
                 return "not run", "interrupted"
         if status == 0:
             return "passed", ""
-        if status == CANNOT_RUN_STATUS and step.suite != "ci" and os.environ.get("CI") != "true":
+        if status == CANNOT_RUN_STATUS:
             return "not run", self.log_path(step).read_text(errors="replace").strip().rpartition("\n")[2]
         return "failed", f"exit status {status}"
 

@@ -20,5 +20,5 @@ def format_table(results: Mapping[str, Result]) -> str:
         lines.append(format_row(name, result))
         lines += [f"{'':<24} {'skipped':<16} {count:>6}  {reason}" for reason, count in sorted(result.skips.items())]
     totals = Counter(result.outcome for result in results.values())
-    lines += ["", f"{totals['passed']} passed, {totals['failed']} failed"]
+    lines += ["", f"{totals['passed']} passed, {totals['failed'] + totals['not run']} failed"]
     return "\n".join(lines)

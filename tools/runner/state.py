@@ -6,38 +6,58 @@ import hashlib
 import json
 import os
 import subprocess
-from collections.abc import Mapping
-from dataclasses import asdict
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from tools.runner.step import Result
+from tools.runner.step import Result, Step
 
 
-def hash_working_tree(root: Path) -> str:
+@dataclass(frozen=True, slots=True)
+class TreeHashes:
+    """The hashes of a working tree's documentation, and of its other files."""
+
+    code: str
+    prose: str
+
+
+def is_prose(name: str) -> bool:
+    return name.endswith(".md") or name.startswith("docs/") or name == "mkdocs.yml"
+
+
+def hash_working_tree(root: Path) -> TreeHashes:
     """Hash the names and contents of all files that Git does not ignore, whether committed or not."""
-    command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    names = subprocess.run(command, cwd=root, stdout=subprocess.PIPE, check=True).stdout.split(b"\0")
-    digest = hashlib.sha256()
+    names = _run_git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard").split("\0")
+    code, prose = hashlib.sha256(), hashlib.sha256()
     for name in sorted(names):
-        path = root / os.fsdecode(name)
-        if path.is_file():
-            digest.update(name + b"\0" + hashlib.sha256(path.read_bytes()).digest())
-    return digest.hexdigest()
+        if (root / name).is_file():
+            digest = prose if is_prose(name) else code
+            digest.update(os.fsencode(name) + b"\0" + hashlib.sha256((root / name).read_bytes()).digest())
+    return TreeHashes(code.hexdigest(), prose.hexdigest())
 
 
-def load_results(path: Path, tree_hash: str) -> dict[str, Result]:
-    """Return the stored results by step name, or no results if they belong to another working tree."""
-    if not path.exists():
+def find_clean_commit(root: Path) -> str | None:
+    """Return the current commit, or None if the working tree differs from that commit."""
+    changes = _run_git(root, "status", "--porcelain", "--untracked-files=normal")
+    return None if changes else _run_git(root, "rev-parse", "HEAD").strip()
+
+
+def load_results(path: Path, hashes: TreeHashes, table: Sequence[Step]) -> dict[str, Result]:
+    """Return the stored results that still hold for the working tree, by step name."""
+    state = json.loads(path.read_text()) if path.exists() else {}
+    if state.get("code") != hashes.code:
         return {}
-    state = json.loads(path.read_text())
-    if state["tree"] != tree_hash:
-        return {}
-    return {name: Result(**fields) for name, fields in state["results"].items()}
+    outdated = {step.name for step in table if step.checks_prose and state["prose"] != hashes.prose}
+    return {name: Result(**fields) for name, fields in state["results"].items() if name not in outdated}
 
 
-def save_results(path: Path, tree_hash: str, results: Mapping[str, Result]) -> None:
+def save_results(path: Path, hashes: TreeHashes, results: Mapping[str, Result]) -> None:
     """Store the results of the passed steps atomically."""
     passed = {name: asdict(result) for name, result in results.items() if result.outcome == "passed"}
     draft = path.with_suffix(".tmp")
-    draft.write_text(json.dumps({"tree": tree_hash, "results": passed}, indent=1))
+    draft.write_text(json.dumps({**asdict(hashes), "results": passed}, indent=1))
     draft.replace(path)
+
+
+def _run_git(root: Path, *arguments: str) -> str:
+    return os.fsdecode(subprocess.check_output(["git", *arguments], cwd=root))

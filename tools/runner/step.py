@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-Suite = Literal["ci", "full"]
+Suite = Literal["ci", "full", "release"]
 Outcome = Literal["passed", "failed", "not run"]
 
-TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 2700, "full": 7200}
+TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 2700, "full": 7200, "release": 7200}
 """The default timeout of a step: at least twice the duration of the longest step of the suite."""
 
 
@@ -18,7 +18,7 @@ class Step:
 
     The command finds the runner's ``python`` first on the PATH, and may write a JUnit report to the file ``$JUNIT``.
     Exit status 77 means that the step cannot run on this machine; the last line of the output is the reason.
-    In the suite ``ci``, and with ``CI=true``, such a step fails.
+    A step whose tests are all skipped has not run either. A run passes only if every step has passed.
     """
 
     name: str
@@ -29,6 +29,13 @@ class Step:
     timeout_seconds: float | None = None
     is_gate: bool = False
     """Gates run first. If a gate fails, the other steps do not run."""
+    blocks_release: bool = False
+    """Whether this step of the suite ``full`` also belongs to the suite ``release``, as all steps of ``ci`` do."""
+    checks_prose: bool = False
+    """Whether the step runs again after a change that affects only the documentation."""
+
+    def belongs_to(self, suite: Suite) -> bool:
+        return self.suite == suite or (suite == "release" and (self.suite == "ci" or self.blocks_release))
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,10 +1,12 @@
 """All steps. ``.ci/run`` runs the suite ``ci``, and ``make test-full`` runs the suite ``full``.
 
+``make release-check`` runs the suite ``release``, which includes ``ci`` and a few steps of ``full``.
 The mark ``nightly`` moves a test to the suite ``full``. Steps start in the order of the table.
 """
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from pathlib import Path, PurePath
 
@@ -20,6 +22,17 @@ EXAMPLES = (
 NIGHTLY_OPTIONS = {"e2e-outages": " -n 4"}
 """Further options of pytest, by step. The cells of the outage table mostly wait, and each has its own namespaces."""
 MUTANTS = "python -m tests.mutants --jobs 1"
+CONFORMANCE = 'python -m tests.conformance "$E2E" --processes 10 --output .cache/conformance'
+RELEASE_TESTS = (
+    *("e2e-release-data", "e2e-hosts-service-upgrade"),  # upgrades
+    "e2e-backup",
+    *("e2e-high-availability", "e2e-members", "e2e-member-changes"),
+    "e2e-network-policy",
+    *("e2e-incarnations", "e2e-kill", "e2e-full-disk"),  # recovery
+    *("docs-getting-started", "docs-installation", "docs-reference", "docs-types"),
+)
+"""The steps of nightly tests that a release must pass."""
+READS_PROSE = re.compile(r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b""")
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,15 +69,27 @@ def find_nightly_files() -> list[Path]:
 def build_nightly_step(path: Path) -> Step:
     """Build the step for the nightly tests of one file. The step of ``e2e/test_full_disk.py`` is ``e2e-full-disk``."""
     name = "-".join([*path.parent.parts, path.stem.removeprefix("test_")]).replace("_", "-")
-    return Step(name, "full", f"{PYTEST} -m nightly tests/{path}{NIGHTLY_OPTIONS.get(name, '')}", serial=True)
+    command = f"{PYTEST} -m nightly tests/{path}{NIGHTLY_OPTIONS.get(name, '')}"
+    checks_prose = bool(READS_PROSE.search((TESTS / path).read_text()))
+    return Step(name, "full", command, serial=True, blocks_release=name in RELEASE_TESTS, checks_prose=checks_prose)
+
+
+def build_prose_step() -> Step:
+    """Build the step that repeats CI's tests of the documentation, so that a change of prose need not repeat CI."""
+    paths = sorted(path for path in TESTS.rglob("test_*.py") if READS_PROSE.search(path.read_text()))
+    command = " ".join([PYTEST, "-m 'not nightly'", *(str(path.relative_to(TESTS.parent)) for path in paths)])
+    return Step("docs-tests", "release", command, serial=True, checks_prose=True)
 
 
 def build_python_step(version: str, suite: Suite) -> Step:
-    """Build the step that runs the unit tests on another Python, in a virtual environment of its own."""
+    """Build the step that runs the unit tests on another Python, in a virtual environment of its own.
+
+    CI runs only the quick tests.
+    """
     python = f"python{version}"
     require_python = f"{python} --version || {{ echo 'no {python} on the PATH'; exit 77; }}"
     make = f"make PYTHON={python} VENV=.venv-pythons/{version}"
-    run_tests = f"{make} test && {make} test-medium JUNIT="
+    run_tests = f"{make} test" if suite == "ci" else f"{make} test && {make} test-medium JUNIT="
     return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
 
 
@@ -84,12 +109,14 @@ def build_launcher_step(framework: str) -> Step:
 
 
 STEPS = [
+    Step("conformance-programs", "release", f"{CONFORMANCE} --check-programs", is_gate=True),
     Step("check", "ci", "make check", is_gate=True),
     Step("counts", "ci", "make bench-counts", is_gate=True),
-    Step("docs", "ci", "make docs", is_gate=True),
+    Step("docs", "ci", "make docs", is_gate=True, checks_prose=True),
+    Step("growth", "ci", "make bench-growth ARGS=--counts"),
     Step("unit", "ci", "make test"),
     Step("unit-medium", "ci", "make test-medium"),
-    Step("newest-dependencies", "ci", "python3.14 tools/test_dependency_versions.py newest"),
+    build_python_step("3.14", "ci"),
     Step("examples", "ci", "make test-examples"),
     *split_tests(
         "e2e",
@@ -139,7 +166,9 @@ STEPS = [
     Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
     build_python_step("3.12", "full"),
     build_python_step("3.13", "full"),
-    Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest"),
+    Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest", blocks_release=True),
+    Step("newest-dependencies", "full", "python3.14 tools/test_dependency_versions.py newest"),
+    Step("wheels", "full", "make wheels && sh tools/check_wheels.sh dist", serial=True, blocks_release=True),
     Step("engines", "full", "python -m tests.engines", serial=True),
     Step("vm", "full", "make test-vm", serial=True),
     Step("targets", "full", "sh tests/tools/run_targets.sh", serial=True),
@@ -155,4 +184,6 @@ STEPS = [
     Step("access", "full", "make oracle-access"),
     Step("validation", "full", "python -m tests.oracle.validation.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
+    build_prose_step(),
+    Step("conformance", "release", CONFORMANCE, serial=True),
 ]

@@ -8,9 +8,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.binaries import skip_unavailable
+
 pytestmark = pytest.mark.slow
 
-RELEASES = ("b3de7e72", "7b8cd725")
+RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4")
 CURRENT_TREE = Path(__file__).parents[3]
 PROGRAM = Path(__file__).with_name("mixed_versions.py")
 
@@ -20,7 +22,7 @@ def trees(request, tmp_path_factory):
     """The directories that contain the package ``actors``."""
     archive = subprocess.run(["git", "-C", CURRENT_TREE, "archive", request.param, "actors"], capture_output=True)
     if archive.returncode:
-        pytest.skip(f"the commit {request.param} is not in this clone; `git fetch --unshallow` gets it")
+        skip_unavailable(f"the commit {request.param} is not in this clone; `git fetch --unshallow` gets it")
     tree = tmp_path_factory.mktemp("release")
     subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
     return {"release": tree, "current": CURRENT_TREE}
