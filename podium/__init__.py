@@ -8,8 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-import orchestrator
-from orchestrator import __version__ as __version__
+from podium import _packages
+
+_packages.refuse_hidden_package()
+
+import orchestrator  # noqa: E402
+from orchestrator import __version__ as __version__  # noqa: E402
 
 if TYPE_CHECKING:
     from orchestrator import Apply as Apply

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import sys
 from importlib import import_module
-from importlib.util import find_spec
 from pathlib import Path
+from runpy import run_path
 from types import ModuleType
 
 import pytest
-
-PACKAGE_FILES = {"actors": "testing/loop.py", "orchestrator": "testing/plugin.py"}
-"""The packages that the fixtures need, each with a file by which it is recognized."""
 
 
 def load_implementation(config: pytest.Config, name: str) -> ModuleType:
@@ -26,8 +22,7 @@ def load_implementation(config: pytest.Config, name: str) -> ModuleType:
 
 def describe_hidden_package() -> str | None:
     """A sentence that names the project's module with the name of a package of Podium, if there is such a module."""
-    for package, file in PACKAGE_FILES.items():
-        spec = getattr(sys.modules[package], "__spec__", None) if package in sys.modules else find_spec(package)
-        if spec and not any(Path(folder, file).exists() for folder in spec.submodule_search_locations or ()):
-            return f"{spec.origin} hides Podium's package {package!r}, so rename it to use Podium's fixtures."
-    return None
+    # The file is run by its path, because the project may have its own module ``podium`` too.
+    packages = run_path(str(Path(__file__).parents[1] / "podium/_packages.py"))
+    problem: str | None = packages["describe_hidden_package"]()
+    return problem

@@ -12,7 +12,7 @@ ROOT = Path(__file__).parents[1]
 NEWER_STANDARD_MODULES = {"annotationlib"}
 IMPORT = re.compile(r"^[ \t]*(?:from (\w+)[\w.]* import [\w(]|import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 """An import statement, with the top-level module in one of two groups."""
-PROVIDED_BY_CALLER = {"kopf", "opentelemetry", "pydantic_core", "pytest", "pytest_asyncio"}
+PROVIDED_BY_CALLER = {"hatchling", "kopf", "opentelemetry", "pydantic_core", "pytest", "pytest_asyncio"}
 """Packages that Podium integrates with. Only a program that already uses such a package reaches the import."""
 TYPE_CHECKING_ONLY = {"typing_extensions"}
 

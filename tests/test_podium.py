@@ -1,6 +1,8 @@
 """The package ``podium`` offers the public names of ``orchestrator``."""
 
 import re
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -29,3 +31,21 @@ def test_the_manual_and_the_examples_import_from_podium():
     root = Path(__file__).parents[1]
     files = [root / "README.md", *root.glob("docs/g*/*.md"), *root.glob("examples/**/*.py")]
     assert [path for path in files if re.search(r"^ *(from|import) orchestrator", path.read_text(), re.MULTILINE)] == []
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("statement", ["from podium import Cluster", "import podium.faults"])
+@pytest.mark.parametrize("file", ["orchestrator.py", "orchestrator/__init__.py", "actors.py", "actors/__init__.py"])
+def test_an_import_names_the_module_that_hides_a_package_without_running_that_module(tmp_path, file, statement):
+    (tmp_path / file).parent.mkdir(exist_ok=True)
+    (tmp_path / file).write_text("raise SystemExit('the module ran')")
+    errors = subprocess.run([sys.executable, "-c", statement], cwd=tmp_path, capture_output=True, text=True).stderr
+    assert errors.splitlines()[-1].startswith(f"ImportError: {tmp_path / file} hides Podium's package")
+
+
+def test_only_a_version_with_a_dated_changelog_entry_lacks_the_development_suffix():
+    heading = re.search(r"^## (.*)", (Path(__file__).parents[1] / "CHANGELOG.md").read_text(), re.MULTILINE)[1]
+    if podium.__version__.endswith(".dev0"):
+        assert heading == "Unreleased"
+    else:
+        assert re.fullmatch(rf"{re.escape(podium.__version__)} \(\d{{4}}-\d\d-\d\d\)", heading)

@@ -1,7 +1,7 @@
-# Podium under Docker Compose. `make image` builds the image.
+# Podium under Docker Compose. `make image TAG=podium:local` builds the image.
 services:
   podium:
-    image: podium:0.3.0
+    image: podium:local
     command: [up, --nodes, "1"]
     hostname: podium
     privileged: true

@@ -18,7 +18,7 @@ class ChildProcess:
     def __init__(self, module: str) -> None:
         """Run a module in its own session, so that Ctrl-C reaches only the parent, which then ends the child."""
         self._process = subprocess.Popen(
-            [sys.executable, "-m", module], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
+            [sys.executable, "-P", "-m", module], stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True
         )
         assert self._process.stdin is not None
         assert self._process.stdout is not None

@@ -63,7 +63,7 @@ def test_three_packages_and_what_they_need_suffice(tmp_path: Path) -> None:
 
 def test_both_distributions_have_the_same_version_and_bounds() -> None:
     alone, whole = read_project_table("actors/pyproject.toml"), read_project_table("pyproject.toml")
-    assert alone["version"] == whole["version"]
+    assert alone["dynamic"] == whole["dynamic"] == ["version"]
     assert alone["requires-python"] == whole["requires-python"]
     assert [line.partition(">")[0] for line in alone["dependencies"]] == ["anyio", "msgpack", "msgspec"]
     optional = [line for lines in alone["optional-dependencies"].values() for line in lines]

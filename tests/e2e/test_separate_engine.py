@@ -169,6 +169,7 @@ def test_a_cluster_in_the_foreground_stops_at_ctrl_c(user):
 def test_the_image_runs_with_the_settings_of_the_compose_example(user):
     service = yaml.safe_load((ROOT / "examples/compose/compose.yaml").read_text())["services"]["podium"]
     assert f"built podium:{__version__}" in user.run(sys.executable, "-m", "orchestrator.cli.container.image")
+    user.engine.docker("tag", f"podium:{__version__}", service["image"])
     user.engine.docker("network", "create", "compose")
     options = [f"--publish={port}" for port in service["ports"]] + [f"--volume={path}" for path in service["volumes"]]
     options += [f"--cgroupns={service['cgroup']}", "--network=compose"]

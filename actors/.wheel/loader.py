@@ -1,0 +1,15 @@
+"""Replaces itself with the package ``actors`` of the distribution podium-actors.
+
+The package is in the folder ``podium_actors``, so that podium-actors and podium share no file. If podium is installed
+too, Python prefers podium's package to this module. Type checkers find the folder through ``podium_actors.pth``, which
+Python does not read after ``pip install --target``.
+"""
+
+import sys
+from importlib.machinery import PathFinder
+from importlib.util import module_from_spec
+from pathlib import Path
+
+spec = PathFinder.find_spec(__name__, [str(Path(__file__).with_name("podium_actors"))])
+package = sys.modules[__name__] = module_from_spec(spec)
+spec.loader.exec_module(package)
