@@ -21,7 +21,7 @@ from tests.oracle.record import TOKEN, apiserver_command, free_port
 NODES = 100
 CLIENT_QPS = 5000
 """The limit of the controller manager's and the scheduler's requests, which is high enough never to apply."""
-PROGRAMS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kwok")
+CONTROL_PLANE = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 STAGE_PATTERNS = ("node/fast/*initialize.yaml", "node/heartbeat-with-lease/node-*.yaml", "pod/fast/pod-*.yaml")
 
 
@@ -33,13 +33,18 @@ class Peers:
     stages: list[Path]
 
 
-def find_peers(folder: Path, stages: Path | None) -> Peers:
+def find_programs(folder: Path, node_agent: str) -> dict[str, str]:
     programs = {}
-    for name in PROGRAMS:
+    for name in (*CONTROL_PLANE, node_agent):
         path = next((path for path in folder.rglob(name) if path.is_file()), None)
         if path is None:
             raise BenchmarkError(f"there is no program {name} in {folder}")
         programs[name] = str(path.absolute())
+    return programs
+
+
+def find_peers(folder: Path, stages: Path | None) -> Peers:
+    programs = find_programs(folder, "kwok")
     if stages is None:
         modules = Path(os.environ.get("GOMODCACHE") or Path.home() / "go/pkg/mod")
         stages = max(modules.glob("sigs.k8s.io/kwok@*/kustomize/stage"), default=folder)
@@ -92,43 +97,58 @@ def _has_exited(pid: int) -> bool:
     return os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
 
 
-def _are_nodes_ready(server: ApiServerUnderLoad) -> bool:
-    nodes = json.loads(server.get("/api/v1/nodes"))["items"]
-    return sum("Ready" in list_stages(node) and not node["spec"].get("taints") for node in nodes) == NODES
+def wait_for_nodes(server: ApiServerUnderLoad, count: int, folder: Path) -> None:
+    def are_nodes_ready() -> bool:
+        nodes = json.loads(server.get("/api/v1/nodes"))["items"]
+        return sum("Ready" in list_stages(node) and not node["spec"].get("taints") for node in nodes) == count
+
+    _wait_until(are_nodes_ready, server, folder)
 
 
 @contextmanager
-def run_podium(folder: Path, *, place: str = "", checkout: Path | None = None) -> Iterator[ApiServerUnderLoad]:
+def run_podium(
+    folder: Path, *, place: str = "", checkout: Path | None = None, runtime: str = "simulated", nodes: int = NODES
+) -> Iterator[ApiServerUnderLoad]:
     """``python -m`` imports Podium from its working directory, which is ``checkout``."""
     port = free_port()
     server = _describe_server(folder, port)
     (folder / "tokens.csv").write_text(f'{TOKEN},admin,admin-uid,"system:masters"\n')
-    command = [sys.executable, "-m", "orchestrator.cli.main", "up", "--runtime=simulated", f"--nodes={NODES}"]
+    command = [sys.executable, "-m", "orchestrator.cli.main", "up", f"--runtime={runtime}", f"--nodes={nodes}"]
     command += [f"--listen=127.0.0.1:{port}", f"--data-dir={folder / 'data'}"]
     command += [f"--token-auth-file={folder / 'tokens.csv'}", *([f"--place={place}"] if place else [])]
     with run_program(command, folder / "podium.log", checkout) as pid:
         server.pids = (pid,)
-        _wait_until(lambda: _are_nodes_ready(server), server, folder)
+        wait_for_nodes(server, nodes, folder)
         yield server
 
 
 @contextmanager
 def run_kubernetes(folder: Path, peers: Peers) -> Iterator[ApiServerUnderLoad]:
+    with run_control_plane(folder, peers.programs, {"kwok": _build_kwok_arguments(folder, peers)}) as server:
+        for number in range(NODES):
+            server.post("/api/v1/nodes", _build_node(number))
+        wait_for_nodes(server, NODES, folder)
+        yield server
+
+
+@contextmanager
+def run_control_plane(
+    folder: Path, programs: dict[str, str], node_agents: dict[str, list[str]]
+) -> Iterator[ApiServerUnderLoad]:
+    """Run Kubernetes' control plane, and the node agents with their arguments."""
     port, etcd_port = free_port(), free_port()
     server = _describe_server(folder, port)
     with ExitStack() as stack:
 
         def start_programs(arguments_by_name: dict[str, list[str]]) -> None:
             for name, arguments in arguments_by_name.items():
-                program = run_program([peers.programs[name], *arguments], folder / f"{name}.log")
+                program = run_program([programs[name], *arguments], folder / f"{name}.log")
                 server.pids += (stack.enter_context(program),)
 
         start_programs(_build_server_arguments(folder, port, etcd_port))
         _wait_until(lambda: server.get("/readyz"), server, folder)
-        start_programs(_build_client_arguments(folder, peers))
-        for number in range(NODES):
-            server.post("/api/v1/nodes", _build_node(number))
-        _wait_until(lambda: _are_nodes_ready(server), server, folder)
+        clients, kubeconfig = _build_client_arguments(folder) | node_agents, f"--kubeconfig={folder / 'admin.json'}"
+        start_programs({name: [kubeconfig, *arguments] for name, arguments in clients.items()})
         yield server
 
 
@@ -144,24 +164,26 @@ def _build_server_arguments(folder: Path, port: int, etcd_port: int) -> dict[str
     return {"etcd": [*etcd, f"--initial-cluster=default={peer_url}"], "kube-apiserver": apiserver}
 
 
-def _build_client_arguments(folder: Path, peers: Peers) -> dict[str, list[str]]:
-    kubeconfig = f"--kubeconfig={folder / 'admin.json'}"
-    common = [kubeconfig, "--leader-elect=false", "--secure-port=0"]
+def _build_client_arguments(folder: Path) -> dict[str, list[str]]:
+    common = ["--leader-elect=false", "--secure-port=0"]
     common += [f"--kube-api-qps={CLIENT_QPS}", f"--kube-api-burst={CLIENT_QPS}"]
     manager = [
         "--node-monitor-grace-period=10m",
         "--concurrent-deployment-syncs=20",
         "--concurrent-replicaset-syncs=20",
     ]
+    return {
+        "kube-controller-manager": [*common, *manager, f"--service-account-private-key-file={folder / 'sa.key'}"],
+        "kube-scheduler": common,
+    }
+
+
+def _build_kwok_arguments(folder: Path, peers: Peers) -> list[str]:
     parallelism = dict.fromkeys(("podPlayStageParallelism", "nodePlayStageParallelism", "nodeLeaseParallelism"), 16)
     settings = {"apiVersion": "config.kwok.x-k8s.io/v1alpha1", "kind": "KwokConfiguration", "options": parallelism}
     (folder / "kwok.yaml").write_text(json.dumps(settings))
     kwok = [f"--config={path}" for path in (folder / "kwok.yaml", *peers.stages)]
-    return {
-        "kube-controller-manager": [*common, *manager, f"--service-account-private-key-file={folder / 'sa.key'}"],
-        "kube-scheduler": common,
-        "kwok": [*kwok, kubeconfig, "--manage-all-nodes=true", "--node-lease-duration-seconds=200"],
-    }
+    return [*kwok, "--manage-all-nodes=true", "--node-lease-duration-seconds=200"]
 
 
 def _build_node(number: int) -> dict[str, Any]:

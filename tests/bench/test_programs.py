@@ -22,6 +22,8 @@ BENCHMARKS = {
     "embedding": ("--rounds 1", r"\| *\d", ""),
     "endpoints": ("--services 3 --changes 3", r"median_ms \d", "nft"),
     "etcd": ("--nodes 2 --pods 10", r"etcd +deleted +\d", "etcd"),
+    "growth": ("deployments", r"deployments +\d", ""),
+    "kubelet": ("--pods 2 --samples 1 --rounds 1", r"Job complete, s +\d", "containerd nft"),
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
     "reconcile": ("100x1000 --pods 10", r"pods", ""),
     "router": ("--seconds 1 --rounds 1", r"podium / nginx.*\d", "wrk nginx"),
@@ -35,7 +37,7 @@ BENCHMARKS = {
     "store.watching": ("--watchers 10 --rate 200 --seconds 1", r"0 missed, 0 wrong", ""),
     "store": ("run", r"list", ""),
 }
-WITH_LIMITS = ("soak", "stalls")
+WITH_LIMITS = ("growth", "soak", "stalls")
 """These benchmarks exit with status 1 above a limit, which holds only at full size on a quiet machine."""
 
 
