@@ -11,7 +11,7 @@ from orchestrator.daemon import datadir
 from tests.e2e.daemon import COMMAND, CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
-from tests.e2e.releases import CURRENT_TREE, install_release
+from tests.e2e.releases import CURRENT_TREE, RELEASES, install_release
 from tests.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1200)]
@@ -84,7 +84,7 @@ class Host:
         self.wait_for_log(f"write-{claim}", "end")
 
 
-@pytest.fixture(scope="module", params=[BEFORE_INCARNATIONS, WITH_MAPPED_LOGS])
+@pytest.fixture(scope="module", params=[BEFORE_INCARNATIONS, WITH_MAPPED_LOGS, RELEASES[-1]])
 def release(request, tmp_path_factory):
     return install_release(request.param, tmp_path_factory.mktemp("release"))
 
