@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Mapping, Sequence
 from typing import NamedTuple, TypeVar
 
@@ -31,6 +32,7 @@ from orchestrator.store.protocol import (
     Watch,
     WatchControl,
     WatchReply,
+    name_derived_field,
 )
 
 STORE_SECONDS = 30.0
@@ -109,7 +111,7 @@ class StoreClient:
         count_only: bool = False,
     ) -> RangeReply:
         """Read a range at one revision. A long range takes several messages, so that other tasks run meanwhile."""
-        request = Range(prefix, after, limit, revision, dict(fields or {}), count_only)
+        request = Range(prefix, after, limit, revision, dict(fields or {}), count_only, counted=not fields)
         if count_only:
             return await self._read_range(request)
         first = await self._read_range(replace(request, max_bytes=RANGE_SLICE_BYTES))
@@ -134,13 +136,15 @@ class StoreClient:
         return RangeReply(first.revision, values, more, first.count if more else len(values))
 
     async def _read_range(self, request: Range) -> RangeReply:
-        return await self._await_reply(self._store.ask(request, STORE_SECONDS))
+        while True:
+            reply = await self._await_reply(self._store.ask(request, STORE_SECONDS))
+            if reply.values or not reply.more:
+                return reply
+            await asyncio.tasks.sleep(0)  # The store builds an index in steps.
 
     async def read_range_stamp(self, prefix: str, fields: Mapping[str, str]) -> RangeReply:
         """The stamp of a range (its number of values and their highest mod revision), read without the values."""
-        return await self._await_reply(
-            self._store.ask(Range(prefix, fields=dict(fields), stamp_only=True), STORE_SECONDS)
-        )
+        return await self._read_range(Range(prefix, fields=dict(fields), stamp_only=True))
 
     async def commit(self, changes: Sequence[Change]) -> list[ChangeResult]:
         """Make independent changes. Returns their results in order."""
@@ -221,3 +225,14 @@ def to_encoded_object(value: Value) -> EncodedObject:
     """The object of a stored value."""
     metadata, status, rest = value.parts
     return EncodedObject(metadata, status, rest, value.mod_revision)
+
+
+def name_object_field(path: str, key: str = "") -> str:
+    """The derived field for a path in an object, such as ``status.phase``, or for a key of the map at that path."""
+    section, _, rest = path.partition(".")
+    part = {"metadata": 0, "status": 1}.get(section)
+    return name_derived_field(2, path, key) if part is None else name_derived_field(part, rest, key)
+
+
+def name_label_field(label: str) -> str:
+    return name_object_field("metadata.labels", label)

@@ -49,6 +49,15 @@ class Value(msgspec.Struct, frozen=True, array_like=True, gc=False):
     lease: int = 0
 
 
+def name_derived_field(part: int, path: str, key: str = "") -> str:
+    """The name of a field that the store reads from a MessagePack part, so that writers need not set the field.
+
+    ``path`` has dots, and leads to a string or to a map with the string ``key``. The store keeps an index for each
+    path that a range has used, so the paths must be few. Their steps, and the names of stored fields, have no colon.
+    """
+    return f"{part}.{path}:{key}"
+
+
 class Change(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """One independent write of a ``Batch`` or one operation of a ``Txn``.
 
@@ -177,7 +186,8 @@ class Refusal(IntEnum):
 class Range(Ask[RangeReply], wire_name="orchestrator.store.protocol.Range"):
     """Reads keys with ``prefix`` after ``after``, at most ``limit`` (0: all), at ``revision`` (0: current).
 
-    Linearizable at revision 0. Raises ``Refused`` with code "compacted" or "future".
+    Linearizable at revision 0. Raises ``Refused`` with code "compacted" or "future". While the store builds the index
+    of a derived field, the reply has ``more`` and no values: repeat the request.
     """
 
     prefix: str

@@ -134,7 +134,7 @@ def filter_event(selection: RequestSelectors, event: Event) -> Event | None:
         matched = before if event.previous is not None else _matches_selection(selection, event.value)
         return event if matched else None
     if after:
-        return Event(False, not before, event.value)
+        return Event(False, event.created or not before, event.value)
     if not before:
         return None
     assert event.previous is not None

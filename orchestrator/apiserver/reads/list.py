@@ -12,10 +12,11 @@ from orchestrator.apiserver.reads.paging import PagePosition, decode_continue_to
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
 from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, StoreClient, to_encoded_object
 from orchestrator.client.protocol import Response
+from orchestrator.store.mvcc.fields import fields_match
 from orchestrator.store.protocol import Value, fingerprint_values
 
 PAGE_OF_SELECTED = 1000
-"""The number of keys per store read while a list with a limit searches for objects that match its selectors."""
+"""The most keys per store read while a list with a limit searches for objects that match its selectors."""
 
 
 async def list_objects(storage: StoreClient, call: Call) -> Response:
@@ -128,9 +129,10 @@ async def _list_filtered_page(
     matched_values: list[Value] = []
     items: list[EncodedObject] = []
     revision, after = page.revision, page.after
+    read_limit = min(limit + 1, PAGE_OF_SELECTED) if limit > 0 else PAGE_OF_SELECTED
     while True:
         reply = await storage.range(
-            call.prefix, after=after, limit=PAGE_OF_SELECTED, revision=revision, fields=selectors.indexed
+            call.prefix, after=after, limit=read_limit, revision=revision, fields=selectors.indexed
         )
         _require_not_older(call, reply.revision)
         revision = reply.revision
@@ -142,22 +144,18 @@ async def _list_filtered_page(
             matched_values.append(value)
         if not reply.more:
             return Response(200, revision, items=items)
-        after = reply.values[-1].key
+        after, read_limit = reply.values[-1].key, min(2 * read_limit, PAGE_OF_SELECTED)
 
 
 async def list_by_name(storage: StoreClient, call: Call, selectors: RequestSelectors, revision: int = 0) -> Response:
     """Serve a list that selects one name. It reads a single key, unless it covers all namespaces."""
     if call.resource.namespaced and not call.namespace:
-        reply = await storage.range(call.prefix, revision=revision, fields=selectors.indexed)
-        suffix = f"/{selectors.name}"
-        items = [to_encoded_object(value) for value in reply.values if value.key.endswith(suffix)]
-        return Response(200, reply.revision, items=[item for item in items if selectors.matches(item)])
+        reply = await storage.range(call.prefix, revision=revision, fields=selectors.indexed_with_name)
+        return Response(200, reply.revision, items=await selectors.select_objects(reply.values))
     key = object_key(call.resource.group, call.resource.plural, call.namespace, selectors.name)
     get_reply = await storage.get([key], revision)
     value = get_reply.values[0]
-    items = [] if value is None else [to_encoded_object(value)]
-    if value is not None and any(value.fields.get(name) != expected for name, expected in selectors.indexed.items()):
-        items = []
+    items = [to_encoded_object(value)] if value is not None and fields_match(selectors.indexed, value) else []
     return Response(200, get_reply.revision, items=[item for item in items if selectors.matches(item)])
 
 

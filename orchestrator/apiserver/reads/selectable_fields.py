@@ -40,3 +40,12 @@ FIELD_LABELS: dict[tuple[str, str], FieldLabels] = {
     | {"reportingController": "reportingComponent"},
     ("resource.k8s.io", "ResourceSlice"): _map_labels("spec.nodeName", "spec.driver", "spec.pool.name"),
 }
+VERBATIM_FIELDS = frozenset(
+    (
+        *(NAMESPACE, "reason", "type", "status.phase", "status.nominatedNodeName"),
+        *(f"involvedObject.{key}" for key in ("kind", "name", "uid")),
+        *(f"spec.{key}" for key in ("nodeName", "schedulerName", "serviceAccountName", "clusterIP", "type")),
+        *(f"spec.{key}" for key in ("signerName", "podName", "driver", "pool.name")),
+    )
+)
+"""The fields of built-in kinds whose value, unless it is empty, is the string at that path of the stored object."""

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
+from itertools import islice
 
 import msgspec
 
@@ -22,14 +24,25 @@ from orchestrator.apimachinery.selectors import (
 )
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.offloading import iter_slices
-from orchestrator.apiserver.reads.selectable_fields import DEFAULT_LABELS, FIELD_LABELS, NAME, NAMESPACE
-from orchestrator.apiserver.storage import to_encoded_object
+from orchestrator.apiserver.reads.selectable_fields import (
+    DEFAULT_LABELS,
+    FIELD_LABELS,
+    NAME,
+    NAMESPACE,
+    VERBATIM_FIELDS,
+)
+from orchestrator.apiserver.storage import name_label_field, name_object_field, to_encoded_object
 from orchestrator.client.protocol import Options
 from orchestrator.store.protocol import Value
 
 CONVERTED_VALUES = 16_384
 """The number of stored values that become objects in one turn of the event loop."""
 PHASE = "status.phase"
+MAX_INDEXED_LABELS = 8
+"""The most labels of one selector that the store checks, because no other task runs meanwhile."""
+
+_match_plain_path = re.compile(r"\w+(\.\w+)+").fullmatch
+_match_non_string = re.compile(r"true|false|[-+.e0-9]+", re.IGNORECASE).fullmatch
 
 
 class SelectorMetadata(msgspec.Struct):
@@ -54,8 +67,8 @@ _decode_status_phase = msgspec.msgpack.Decoder(StatusPhase).decode
 class RequestSelectors:
     """The parsed selectors of a request.
 
-    ``name`` selects a single object, ``indexed`` has the terms for the store's index, and ``matches`` checks all other
-    terms.
+    ``name`` selects a single object, ``indexed`` has the terms for the store's indexes, and ``matches`` checks all
+    terms except the name and the stored fields.
     """
 
     resource: Resource
@@ -63,6 +76,11 @@ class RequestSelectors:
     fields: FieldSelector | None = None
     name: str = ""
     indexed: dict[str, str] = field(default_factory=dict)
+
+    @property
+    def indexed_with_name(self) -> dict[str, str]:
+        """The terms for the store's indexes if the name cannot be looked up as a key."""
+        return self.indexed | {name_object_field(NAME): self.name} if self.name else self.indexed
 
     @cached_property
     def matches_everything(self) -> bool:
@@ -134,7 +152,7 @@ def parse_selectors(resource: Resource, options: Options) -> RequestSelectors:
         stored = load_schema().resource("", "v1", "events")
         assert stored is not None
         resource = stored
-    return _split_field_terms(resource, labels, terms) if terms else RequestSelectors(resource, labels)
+    return _split_terms(resource, labels, terms) if terms or labels else RequestSelectors(resource)
 
 
 def _convert_field_term(resource: Resource, term: FieldTerm) -> FieldTerm:
@@ -152,7 +170,7 @@ def _convert_field_term(resource: Resource, term: FieldTerm) -> FieldTerm:
     raise errors.bad_request(f"field label not supported: {term.field}")
 
 
-def _split_field_terms(resource: Resource, labels: Selector | None, terms: list[FieldTerm]) -> RequestSelectors:
+def _split_terms(resource: Resource, labels: Selector | None, terms: list[FieldTerm]) -> RequestSelectors:
     index = rules_of(resource).indexed_fields
     name, rest = "", []
     indexed: dict[str, str] = {}
@@ -163,4 +181,18 @@ def _split_field_terms(resource: Resource, labels: Selector | None, terms: list[
             indexed[term.field] = term.value
         else:
             rest.append(term)
+            if term.equal and term.value and _is_stored_verbatim(resource, term):
+                indexed[name_object_field(term.field)] = term.value
+    # A conversion webhook may change labels.
+    if labels is not None and not (isinstance(resource, CustomResource) and resource.webhook is not None):
+        for label, value in islice(labels.exact_matches().items(), MAX_INDEXED_LABELS):
+            indexed[name_label_field(label)] = value
     return RequestSelectors(resource, labels, FieldSelector(rest) if rest else None, name, indexed)
+
+
+def _is_stored_verbatim(resource: Resource, term: FieldTerm) -> bool:
+    """Whether every object that matches the term is stored with the term's value as a string at the term's path."""
+    if not isinstance(resource, CustomResource) or term.field == NAMESPACE:
+        return term.field in VERBATIM_FIELDS
+    is_converted = resource.needs_conversion or resource.webhook is not None
+    return not is_converted and bool(_match_plain_path(term.field)) and not _match_non_string(term.value)

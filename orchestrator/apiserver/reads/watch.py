@@ -115,7 +115,7 @@ def _build_watch_request(
         prefix,
         key,
         revision,
-        selectors.indexed,
+        selectors.indexed if key else selectors.indexed_with_name,
         previous=previous,
         progress=call.options.allow_bookmarks,
         credit=0 if call.identity.remote and not _starts_with_current_state(call) else DEFAULT_WATCH_CREDIT,

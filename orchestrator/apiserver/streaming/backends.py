@@ -14,11 +14,12 @@ from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.admission.webhooks.endpoints import read_endpoint_slices
 from orchestrator.apiserver.authorization.authorizer import Authorizer
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.frontend_messages import Backend, FindBackend
-from orchestrator.apiserver.keys import list_prefix, object_key
+from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
 from orchestrator.apiserver.streaming.addresses import (
     NOT_ALLOWED,
@@ -94,10 +95,8 @@ class ProxyBackendResolver:
             if service is None:
                 raise errors.not_found("", "services", target.name)
             port = find_service_port_name(service, target)
-        reply = await self._storage.range(list_prefix("discovery.k8s.io", "endpointslices", namespace))
-        endpoints = list(
-            iter_endpoint_candidates([to_encoded_object(value).decode() for value in reply.values], target.name, port)
-        )
+        slices = await read_endpoint_slices(self._storage, namespace, target.name)
+        endpoints = list(iter_endpoint_candidates(slices, target.name, port))
         self._random.shuffle(endpoints)
         for endpoint in endpoints:
             pod = await self._get_object("pods", namespace, endpoint.pod)

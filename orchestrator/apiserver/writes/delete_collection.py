@@ -26,9 +26,8 @@ async def delete_collection(storage: StoreClient, submit: SubmitAll, call: Call)
     selector = parse_selectors(call.resource, call.options)
     options = parse_delete_options(call)
     warn_of_orphans(call, options)
-    reply = await storage.range(call.prefix, limit=call.options.limit, fields=selector.indexed)
-    values = [value for value in reply.values if not selector.name or selector.name == split_key(value.key)[3]]
-    values = list(await selector.select_values(values))
+    reply = await storage.range(call.prefix, limit=call.options.limit, fields=selector.indexed_with_name)
+    values = await selector.select_values(reply.values)
     failure: Response | None = None
     async for batch in iter_slices(values, lambda value: sum(map(len, value.parts))):
         responses = await submit([_build_delete_call(call, value.key, options) for value in batch])

@@ -286,7 +286,7 @@ def _iter_range_values(segment: ArchiveSegment, query: Range) -> Iterator[Value]
     keys = segment.iter_keys(query.prefix, query.after, query.before)
     while page := list(islice(keys, LOOKUP_BATCH_KEYS)):
         values = segment.values_at(page, query.revision)
-        yield from (values[key] for key in page if key in values and fields_match(query.fields, values[key].fields))
+        yield from (values[key] for key in page if key in values and fields_match(query.fields, values[key]))
 
 
 def _change_without_cause(value: Value) -> CommittedChange:

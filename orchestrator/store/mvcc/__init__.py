@@ -3,7 +3,7 @@
 The modules in reading order:
 
 - ``machine``, ``compare``, ``leases``: the state machine, which applies the committed commands
-- ``directory``, ``fields``, ``interned``: the ordered keys, the index of fields, and the sharing of equal parts
+- ``directory``, ``fields``, ``interned``: the ordered keys, the indexes of fields, and the sharing of equal parts
 - ``history``, ``packed``, ``retention``: the committed changes, their compression and their removal
 - ``reading``, ``recent_changes``, ``changes_since``, ``causes``: reads of keys, of changes, and of the causes of a
   change

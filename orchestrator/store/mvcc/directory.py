@@ -27,6 +27,13 @@ def directory_of(key: str) -> str:
     return key[: key.rfind("/") + 1]
 
 
+def find_key_positions(keys: list[str], prefix: str, after: str = "", before: str = "") -> range:
+    """The positions of a range in a sorted list of keys. Arguments as in ``KeyTree.iter_range``."""
+    low = bisect_right(keys, after) if after >= prefix else bisect_left(keys, prefix)
+    last = prefix + _MAX_CHARACTER
+    return range(low, bisect_left(keys, min(before, last) if before else last))
+
+
 class SortedKeys:
     """A set of keys that is sorted on demand."""
 
@@ -94,17 +101,19 @@ class KeyTree:
 
     def __init__(self) -> None:
         self._directories: dict[str, SortedKeys] = {}
-        self._names = SortedKeys()
-        # The directories that contain another one, in order. None: not computed since the directories changed.
-        self._parent_directories: list[str] | None = None
+        self._names: list[str] = []
+        """The names of all directories, in order."""
+        self._parent_directories: list[str] = []
+        """The directories that contain another directory, in order."""
 
     def add(self, key: str) -> None:
         name = directory_of(key)
         directory = self._directories.get(name)
         if directory is None:
             directory = self._directories[name] = SortedKeys()
-            self._names.add(name)
-            self._parent_directories = None
+            position = bisect_left(self._names, name)
+            self._names.insert(position, name)
+            self._update_parent_directories(name, position)
         directory.add(key)
 
     def drop(self, key: str) -> None:
@@ -113,8 +122,17 @@ class KeyTree:
         directory.drop(key)
         if not len(directory):
             del self._directories[name]
-            self._names.drop(name)
-            self._parent_directories = None
+            position = bisect_left(self._names, name)
+            del self._names[position]
+            self._update_parent_directories(name, position)
+
+    def _update_parent_directories(self, name: str, position: int) -> None:
+        """A parent directly precedes its first child, so a change affects only ``name`` and its predecessor."""
+        neighbours, parents = self._names[max(position - 1, 0) : position + 2], self._parent_directories
+        first = neighbours[0] if position else name
+        parents[bisect_left(parents, first) : bisect_right(parents, name)] = [
+            outer for outer, inner in pairwise(neighbours) if outer <= name and inner.startswith(outer)
+        ]
 
     def keys(self, prefix: str, after: str = "", before: str = "", limit: int = 0) -> list[str]:
         """The first ``limit`` (0: all) keys that ``iter_range`` yields for these arguments, as a new list."""
@@ -141,11 +159,8 @@ class KeyTree:
         parent = directory_of(prefix)
         if parent != prefix and parent in self._directories:
             keys = self._directories[parent].sorted_keys()
-            low = bisect_right(keys, after) if after >= prefix else bisect_left(keys, prefix)
-            last = prefix + _MAX_CHARACTER
-            high = bisect_left(keys, min(before, last) if before else last)
-            if low < high:
-                yield _KeySlice(self._directories[parent], low, high)
+            if positions := find_key_positions(keys, prefix, after, before):
+                yield _KeySlice(self._directories[parent], positions.start, positions.stop)
         for name in self._iter_directories(prefix, after):
             last = name + _MAX_CHARACTER
             if after > last:
@@ -163,7 +178,7 @@ class KeyTree:
 
     def _iter_directories(self, prefix: str, after: str) -> Iterator[str]:
         """The directories whose keys all have the prefix, without those whose keys all sort before ``after``."""
-        names = self._names.sorted_keys()
+        names = self._names
         low, high = bisect_left(names, prefix), bisect_left(names, prefix + _MAX_CHARACTER)
         if after > prefix and not self._has_nested_directories(prefix):
             # Of the directories that sort up to ``after``, only the last can contain the key ``after``.
@@ -172,9 +187,7 @@ class KeyTree:
 
     def _has_nested_directories(self, prefix: str) -> bool:
         """Whether a directory is inside another one, so that the order of directories is not the order of keys."""
-        names = self._names.sorted_keys()
-        if self._parent_directories is None:
-            self._parent_directories = [outer for outer, inner in pairwise(names) if inner.startswith(outer)]
+        names = self._names
         end = prefix + _MAX_CHARACTER
         parent = directory_of(prefix)
         if parent != prefix and parent in self._directories:

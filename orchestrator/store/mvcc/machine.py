@@ -73,7 +73,7 @@ class StateMachine:
         self.live: dict[str, Value] = {}
         self.history = History(self.live)
         self.tree = KeyTree()
-        self.fields = FieldIndex()
+        self.fields = FieldIndex(self.live, self.tree)
 
     def apply(self, command: Command) -> ApplyResult:
         match command:
@@ -258,11 +258,7 @@ class StateMachine:
         new_lease = value.lease if value is not None else 0
         if old_lease != new_lease:
             self.leases.move_key(key, old_lease, new_lease)
-        self.fields.update_key(
-            key,
-            previous.fields if previous is not None else NO_FIELDS,
-            value.fields if value is not None else NO_FIELDS,
-        )
+        self.fields.update_key(key, previous, value)
         if value is None:
             del self.live[key]
         else:

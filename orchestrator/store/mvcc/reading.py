@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Iterator
+from functools import partial
 from heapq import merge
 
-from orchestrator.store.mvcc.fields import fields_match
+from orchestrator.store.mvcc.directory import find_key_positions
+from orchestrator.store.mvcc.fields import fields_match, get_collection
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Get, GetReply, Range, RangeReply, Refusal, Value, fingerprint_values, take_page
 
@@ -59,7 +61,7 @@ def _read_page(machine: StateMachine, query: Range) -> RangeReply:
     revision = query.revision or machine.revision
     check_revision(machine, revision)
     if query.fields:
-        return _build_page(query, revision, _filter_by_fields(machine, query, revision))
+        return _read_filtered_page(machine, query, revision)
     if query.count_only:
         return RangeReply(revision, [], count=_count_keys_at(machine, query, revision))
     values, more = take_page(_iter_values_at(machine, query, revision), query)
@@ -87,16 +89,43 @@ def _count_keys_at(machine: StateMachine, query: Range, revision: int) -> int:
     return current_count - machine.history.count_growth_since(revision, query.prefix, query.after, query.before)
 
 
-def _filter_by_fields(machine: StateMachine, query: Range, revision: int) -> Iterator[Value]:
-    """The values in the range at ``revision`` that have the fields. Only the current revision has an index for that."""
+def _read_filtered_page(machine: StateMachine, query: Range, revision: int) -> RangeReply:
+    collection = get_collection(query.prefix)
+    if not collection:
+        values = _iter_values_at(machine, query, revision)
+        return _build_page(query, revision, (value for value in values if fields_match(query.fields, value)))
+    key_lists = []
+    for name, text in query.fields.items():
+        if (keys := machine.fields.find_keys(collection, name, text)) is None:
+            return RangeReply(revision, [], more=True)
+        key_lists.append(keys)
+    return _build_page(query, revision, _filter_by_fields(machine, query, revision, key_lists))
+
+
+def _filter_by_fields(
+    machine: StateMachine, query: Range, revision: int, key_lists: list[list[str]]
+) -> Iterator[Value]:
+    """The values in the range at ``revision`` that have the fields. ``key_lists``: the current keys of each field."""
+    live = machine.live
     if revision != machine.revision:
         return (
-            value for value in _iter_values_at(machine, query, revision) if fields_match(query.fields, value.fields)
+            value
+            for value in _iter_values_at(machine, query, revision)
+            if (_is_in_all(value.key, key_lists) if value is live.get(value.key) else fields_match(query.fields, value))
         )
-    keys = machine.fields.find_keys(query.fields, query.prefix, query.after)
-    if query.before:
-        keys = keys[: bisect_left(keys, query.before)]
-    return (machine.live[key] for key in keys)
+    find_positions = partial(find_key_positions, prefix=query.prefix, after=query.after, before=query.before)
+    fewest, *others = sorted(key_lists, key=lambda keys: len(find_positions(keys)))
+    return (
+        live[key] for key in map(fewest.__getitem__, find_positions(fewest)) if not others or _is_in_all(key, others)
+    )
+
+
+def _is_in_all(key: str, key_lists: list[list[str]]) -> bool:
+    for keys in key_lists:
+        position = bisect_left(keys, key)
+        if position == len(keys) or keys[position] != key:
+            return False
+    return True
 
 
 def _build_page(query: Range, revision: int, values: Iterator[Value]) -> RangeReply:

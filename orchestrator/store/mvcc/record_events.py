@@ -21,10 +21,10 @@ class RecordEvents:
         record = self.record
         if not required_fields:
             return self._get_cached_event("deleted" if record.deleted else "plain", with_previous)
-        matched_before = record.previous is not None and fields_match(required_fields, record.previous.fields)
+        matched_before = record.previous is not None and fields_match(required_fields, record.previous)
         if record.deleted:
             return self._get_cached_event("deleted", with_previous) if matched_before else None
-        if fields_match(required_fields, record.value.fields):
+        if fields_match(required_fields, record.value):
             return self._get_cached_event("plain" if matched_before else "entered", with_previous)
         return self._get_cached_event("left", with_previous) if matched_before else None
 

@@ -94,6 +94,7 @@ class WatchRegistry:
         self._stalled: dict[int, Watcher] = {}
         self._groups: WatcherGroupIndex[Watcher] = WatcherGroupIndex()
         self._watchers: dict[int, Watcher] = {}
+        self._numbers_by_subscriber: dict[Ref[WatchFrame], set[int]] = {}
         # For each watch with ``first_of``, by number: the prefixes that are still empty.
         self._empty_prefixes: dict[int, tuple[str, ...]] = {}
         self._last_number = 0
@@ -108,6 +109,7 @@ class WatchRegistry:
         self._last_number += 1
         number = self._last_number
         watcher = self._watchers[number] = Watcher(number, watch, revision)
+        self._numbers_by_subscriber.setdefault(watch.subscriber, set()).add(number)
         if watch.first_of:
             self._empty_prefixes[number] = empty_prefixes
             return number
@@ -128,14 +130,20 @@ class WatchRegistry:
         self._stalled.pop(number, None)
         self._empty_prefixes.pop(number, None)
         watcher = self._watchers.pop(number, None)
-        if watcher is not None and watcher.group is not None:
+        if watcher is None:
+            return
+        numbers = self._numbers_by_subscriber[watcher.subscriber]
+        numbers.remove(number)
+        if not numbers:
+            del self._numbers_by_subscriber[watcher.subscriber]
+        if watcher.group is not None:
             self._groups.leave(watcher.group, number)
 
     def close_subscriber(self, subscriber: Ref[WatchFrame]) -> None:
         """Removes the watches of a subscriber that has died."""
-        known = (*self._watchers.values(), *self._stalled.values())
-        for watcher in [watcher for watcher in known if watcher.subscriber == subscriber]:
-            self.close(watcher.number)
+        stalled = [number for number, watcher in self._stalled.items() if watcher.subscriber == subscriber]
+        for number in (*self._numbers_by_subscriber.get(subscriber, ()), *stalled):
+            self.close(number)
 
     def end_all(self, reason: Refusal, message: str) -> None:
         for watcher in list(self._watchers.values()):

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Generic, NamedTuple, TypeVar
 
 from orchestrator.store.mvcc.directory import directory_of
+from orchestrator.store.mvcc.fields import get_field_source, read_fields
 from orchestrator.store.mvcc.history import ChangeRecord
 
 MAX_ROUTES = 4096
@@ -39,45 +40,48 @@ class WatcherGroup(Generic[W]):
 
 
 class _PrefixBucket(Generic[W]):
-    """The watcher groups of one key prefix: those without a field filter, and the others indexed by its first field."""
+    """The watcher groups of one key prefix. A group with fields is indexed by the field that fewest groups use."""
 
-    __slots__ = ("by_field", "unfiltered")
+    __slots__ = ("_by_source", "_indexed_fields", "_unfiltered")
 
     def __init__(self) -> None:
-        self.unfiltered: list[WatcherGroup[W]] = []
-        self.by_field: dict[str, dict[str, list[WatcherGroup[W]]]] = {}
+        self._unfiltered: list[WatcherGroup[W]] = []
+        self._by_source: dict[str, dict[tuple[str, str], list[WatcherGroup[W]]]] = {}
+        self._indexed_fields: dict[WatcherGroup[W], tuple[str, str]] = {}
 
     def add(self, group: WatcherGroup[W]) -> None:
-        self._get_group_list(group).append(group)
+        if not group.filter.fields:
+            self._unfiltered.append(group)
+            return
+        field = self._indexed_fields[group] = min(group.filter.fields, key=self._count_groups)
+        self._by_source.setdefault(get_field_source(field[0]), {}).setdefault(field, []).append(group)
 
     def remove(self, group: WatcherGroup[W]) -> None:
-        groups = self._get_group_list(group)
-        groups.remove(group)
-        if not groups and group.filter.fields:
-            name, value = group.filter.fields[0]
-            del self.by_field[name][value]
-            if not self.by_field[name]:
-                del self.by_field[name]
+        if not group.filter.fields:
+            self._unfiltered.remove(group)
+            return
+        field = self._indexed_fields.pop(group)
+        by_field = self._by_source[source := get_field_source(field[0])]
+        by_field[field].remove(group)
+        if not by_field[field]:
+            del by_field[field]
+        if not by_field:
+            del self._by_source[source]
 
     def is_empty(self) -> bool:
-        return not self.unfiltered and not self.by_field
+        return not self._unfiltered and not self._by_source
 
     def find(self, record: ChangeRecord) -> Iterator[WatcherGroup[W]]:
         """The watcher groups whose filter may match the new or the previous value of ``record``."""
-        yield from self.unfiltered
-        for name, by_value in self.by_field.items():
-            new_value = record.value.fields.get(name)
-            old_value = record.previous.fields.get(name) if record.previous is not None else None
-            if new_value is not None:
-                yield from by_value.get(new_value, ())
-            if old_value is not None and old_value != new_value:
-                yield from by_value.get(old_value, ())
+        yield from self._unfiltered
+        for source, by_field in self._by_source.items():
+            new_fields = read_fields(record.value, source).items()
+            old_fields = () if record.previous is None else read_fields(record.previous, source).items()
+            for field in dict.fromkeys((*new_fields, *old_fields)):
+                yield from by_field.get(field, ())
 
-    def _get_group_list(self, group: WatcherGroup[W]) -> list[WatcherGroup[W]]:
-        if not group.filter.fields:
-            return self.unfiltered
-        name, value = group.filter.fields[0]
-        return self.by_field.setdefault(name, {}).setdefault(value, [])
+    def _count_groups(self, field: tuple[str, str]) -> int:
+        return len(self._by_source.get(get_field_source(field[0]), {}).get(field, ()))
 
 
 class WatcherGroupIndex(Generic[W]):

@@ -14,7 +14,7 @@ from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.apiserver.mirror import ObjectMirror
-from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.apiserver.storage import StoreClient, name_label_field, to_encoded_object
 
 CACHE_SECONDS = 1.0
 """How long the endpoints of a Service are used before they are read again."""
@@ -66,8 +66,7 @@ class EndpointResolver:
         ports = [service_port for service_port in spec.get("ports") or () if service_port.get("port") == port]
         if not ports:
             raise CallFailed(f"no service port {port} found for service {quote(name)}")
-        reply = await self._storage.range(list_prefix("discovery.k8s.io", "endpointslices", namespace))
-        slices = [to_encoded_object(value).decode() for value in reply.values]
+        slices = await read_endpoint_slices(self._storage, namespace, name)
         own_labels = {SERVICE_NAME: name, MANAGED_BY: SLICE_CONTROLLER}.items()
         for endpoint_slice in slices:
             if own_labels <= (endpoint_slice["metadata"].get("labels") or {}).items():
@@ -90,6 +89,12 @@ class EndpointResolver:
             ):
                 addresses = [entry["ip"] for entry in status.get("podIPs") or () if (":" in entry["ip"]) == is_ipv6]
                 endpoint.update(addresses=addresses, conditions={"ready": True})
+
+
+async def read_endpoint_slices(storage: StoreClient, namespace: str, service: str) -> list[Object]:
+    prefix = list_prefix("discovery.k8s.io", "endpointslices", namespace)
+    reply = await storage.range(prefix, fields={name_label_field(SERVICE_NAME): service})
+    return [to_encoded_object(value).decode() for value in reply.values]
 
 
 def list_ready_endpoints(slices: Sequence[Object], service: str, port_name: str) -> Iterator[Endpoint]:
