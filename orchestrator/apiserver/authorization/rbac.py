@@ -6,9 +6,11 @@ object's name are cached until a role or binding changes.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
+from itertools import count, product
+from operator import attrgetter
 
 import msgspec
 
@@ -17,9 +19,14 @@ from orchestrator.client.protocol import Identity
 
 MAX_DECISIONS = 4096
 """Maximum number of cached decisions, including those about deleted namespaces; a full cache is cleared."""
+FEW_BINDINGS = 4
+"""Up to this many bindings of a subject in one namespace are searched one by one, so that other roles stay unparsed."""
 
 SUPERUSERS = "system:masters"
 RBAC_GROUP = "rbac.authorization.k8s.io"
+
+Key = tuple[str, str]
+"""The namespace and the name of a role or binding."""
 
 
 class RequestAttributes(msgspec.Struct, frozen=True, gc=False):
@@ -95,6 +102,12 @@ class Binding:
     role_kind: str
     role: str
     subjects: tuple[str, ...]
+    position: int
+    """Of a subject's bindings that allow a request, the binding with the lowest position is named as the reason."""
+
+    @property
+    def role_key(self) -> Key:
+        return self.namespace if self.role_kind == "Role" else "", self.role
 
     def format_allow_reason(self, subject: str) -> str:
         title = f"{self.namespace}/{self.name}" if self.namespace else self.name
@@ -123,15 +136,62 @@ class _Role:
 
 
 _MISSING_ROLE = _Role({})
+_get_position = attrgetter("position")
+
+
+class _RoleIndex:
+    """Finds roles by the verbs, groups, resources and names in their rules. New roles are indexed by the next query."""
+
+    def __init__(self) -> None:
+        self.unindexed: dict[Key, _Role] = {}
+        self._keys_by_term: dict[tuple[str, str], set[Key]] = {}
+
+    def remove(self, key: Key, role: _Role) -> None:
+        if self.unindexed.pop(key, None) is None:
+            for term in _collect_terms(role):
+                self._keys_by_term[term].remove(key)
+                if not self._keys_by_term[term]:
+                    del self._keys_by_term[term]
+
+    def find_candidates(self, attributes: RequestAttributes, *, by_name: bool) -> list[set[Key]]:
+        """Every role that allows the request, by a rule with or without names, is in one of the returned sets."""
+        while self.unindexed:
+            key, role = self.unindexed.popitem()
+            for term in _collect_terms(role):
+                self._keys_by_term.setdefault(term, set()).add(key)
+        clauses = {"verb": [attributes.verb, "*"]}
+        if attributes.path:
+            clauses["has"] = ["paths"]
+        else:
+            clauses["group"] = [attributes.group, "*"]
+            clauses["resource"] = [attributes.full_resource, "*", f"*/{attributes.subresource}"]
+            clauses |= {"name": [attributes.name]} if by_name else {"has": ["no names"]}
+        choices = [[self._keys_by_term.get((field, text), set()) for text in clauses[field]] for field in clauses]
+        return min(choices, key=lambda key_sets: sum(map(len, key_sets)))
+
+
+def _collect_terms(role: _Role) -> set[tuple[str, str]]:
+    terms: set[tuple[str, str]] = set()
+    for rule in role.rules:
+        fields = {"verb": rule.verbs, "group": rule.groups, "resource": rule.resources, "name": rule.names}
+        terms.update((field, text) for field, texts in fields.items() for text in texts)
+        if rule.paths:
+            terms.add(("has", "paths"))
+        if not rule.names:
+            terms.add(("has", "no names"))
+    return terms
 
 
 class RbacAuthorizer:
     """The index of roles and bindings, and the authorizer on top of it."""
 
     def __init__(self) -> None:
-        self._roles: dict[tuple[str, str], _Role] = {}
-        self._bindings: dict[tuple[str, str], Binding] = {}
-        self._by_subject: dict[str, dict[tuple[str, str], Binding]] = {}
+        self._roles: dict[Key, _Role] = {}
+        self._role_index = _RoleIndex()
+        self._bindings: dict[Key, Binding] = {}
+        self._positions = count()
+        self._by_subject: dict[tuple[str, str, Key | None], dict[Key, Binding]] = {}
+        """The bindings of a subject in a namespace to one role, or to any role (None), in the order of positions."""
         self._decisions: dict[tuple[str, tuple[str, ...], str, str, str, str, str, str], str | None] = {}
 
     # Updating the index
@@ -141,28 +201,33 @@ class RbacAuthorizer:
         metadata = obj["metadata"]
         key = (metadata.get("namespace") or "", metadata["name"])
         if kind in ("Role", "ClusterRole"):
-            self._roles[key] = _Role(obj)
+            if key in self._roles:
+                self._role_index.remove(key, self._roles[key])
+            self._roles[key] = self._role_index.unindexed[key] = _Role(obj)
         else:
             self._unindex_binding(key)
-            self._index_binding(key, build_binding(kind, key, obj))
+            self._index_binding(key, build_binding(kind, key, obj, next(self._positions)))
         self._decisions.clear()
 
     def drop(self, kind: str, namespace: str, name: str) -> None:
         if kind in ("Role", "ClusterRole"):
-            self._roles.pop((namespace, name), None)
+            if (role := self._roles.pop((namespace, name), None)) is not None:
+                self._role_index.remove((namespace, name), role)
         else:
             self._unindex_binding((namespace, name))
         self._decisions.clear()
 
-    def _index_binding(self, key: tuple[str, str], binding: Binding) -> None:
+    def _index_binding(self, key: Key, binding: Binding) -> None:
         self._bindings[key] = binding
-        for subject in binding.subjects:
-            self._by_subject.setdefault(subject, {})[key] = binding
+        for index_key in product(binding.subjects, [binding.namespace], [binding.role_key, None]):
+            self._by_subject.setdefault(index_key, {})[key] = binding
 
-    def _unindex_binding(self, key: tuple[str, str]) -> None:
-        binding = self._bindings.pop(key, None)
-        for subject in binding.subjects if binding else ():
-            self._by_subject[subject].pop(key, None)
+    def _unindex_binding(self, key: Key) -> None:
+        if (binding := self._bindings.pop(key, None)) is not None:
+            for index_key in product(set(binding.subjects), [binding.namespace], [binding.role_key, None]):
+                del self._by_subject[index_key][key]
+                if not self._by_subject[index_key]:
+                    del self._by_subject[index_key]
 
     # Authorization
 
@@ -199,28 +264,46 @@ class RbacAuthorizer:
 
     def _find_allow_reason(self, identity: Identity, attributes: RequestAttributes, *, by_name: bool) -> str | None:
         """Search either the rules with ``resourceNames`` or the other rules."""
-        for binding, subject, rule in self._iter_grants(identity, attributes.namespace):
-            if bool(rule.names) is by_name and rule.allows(attributes):
-                return binding.format_allow_reason(subject)
+        for subject in subjects_of(identity):
+            allowing = [
+                binding
+                for namespace in {"", attributes.namespace}
+                if (subject, namespace, None) in self._by_subject
+                and (binding := self._find_allowing_binding(subject, namespace, attributes, by_name=by_name))
+            ]
+            if allowing:
+                return min(allowing, key=_get_position).format_allow_reason(subject)
+        return None
+
+    def _find_allowing_binding(
+        self, subject: str, namespace: str, attributes: RequestAttributes, *, by_name: bool
+    ) -> Binding | None:
+        """Search the subject's bindings, or the roles that may allow the request if those are fewer."""
+        bindings: Collection[Binding] = self._by_subject[subject, namespace, None].values()
+        if len(bindings) > FEW_BINDINGS:
+            key_sets = self._role_index.find_candidates(attributes, by_name=by_name)
+            if sum(map(len, key_sets)) < len(bindings):
+                groups = (self._by_subject.get((subject, namespace, key)) for keys in key_sets for key in keys)
+                bindings = sorted((next(iter(group.values())) for group in groups if group), key=_get_position)
+        for binding in bindings:
+            for rule in self._roles.get(binding.role_key, _MISSING_ROLE).rules:
+                if bool(rule.names) is by_name and rule.allows(attributes):
+                    return binding
         return None
 
     def rules_of(self, identity: Identity, namespace: str) -> list[PolicyRule]:
         """All rules that apply to ``identity`` in ``namespace`` ("": cluster-wide)."""
-        return [rule for _, _, rule in self._iter_grants(identity, namespace)]
+        rules: list[PolicyRule] = []
+        for subject in subjects_of(identity):
+            groups = (self._by_subject.get((subject, scope, None), {}) for scope in {"", namespace})
+            for binding in sorted((binding for group in groups for binding in group.values()), key=_get_position):
+                rules += self._roles.get(binding.role_key, _MISSING_ROLE).rules
+        return rules
 
     def get_role_rules(self, namespace: str, name: str) -> tuple[PolicyRule, ...] | None:
         """The rules of a Role or, with ``namespace`` "", a ClusterRole; None if it does not exist."""
         role = self._roles.get((namespace, name))
         return None if role is None else role.rules
-
-    def _iter_grants(self, identity: Identity, namespace: str) -> Iterator[tuple[Binding, str, PolicyRule]]:
-        for subject in subjects_of(identity):
-            for binding in self._by_subject.get(subject, {}).values():
-                if binding.namespace and binding.namespace != namespace:
-                    continue
-                role_namespace = binding.namespace if binding.role_kind == "Role" else ""
-                for rule in self._roles.get((role_namespace, binding.role), _MISSING_ROLE).rules:
-                    yield binding, subject, rule
 
 
 def subjects_of(identity: Identity) -> Iterable[str]:
@@ -229,10 +312,10 @@ def subjects_of(identity: Identity) -> Iterable[str]:
         yield f"Group:{group}"
 
 
-def build_binding(kind: str, key: tuple[str, str], obj: Object) -> Binding:
+def build_binding(kind: str, key: Key, obj: Object, position: int) -> Binding:
     role = obj.get("roleRef") or {}
     subjects = tuple(subject_key(subject, key[0]) for subject in obj.get("subjects") or ())
-    return Binding(kind, key[0], key[1], role.get("kind", ""), role.get("name", ""), subjects)
+    return Binding(kind, key[0], key[1], role.get("kind", ""), role.get("name", ""), subjects, position)
 
 
 # Privilege escalation check

@@ -1,12 +1,17 @@
 from __future__ import annotations
 
+import random
 from typing import Any
+
+import pytest
 
 from orchestrator.apiserver.authorization.rbac import (
     PolicyRule,
     RbacAuthorizer,
     RequestAttributes,
+    build_binding,
     find_uncovered_permissions,
+    subjects_of,
 )
 from orchestrator.client.protocol import Identity
 from tests.apiserver.authorization.rules import rule
@@ -71,3 +76,44 @@ def test_what_is_granted_must_be_held() -> None:
     assert find_uncovered_permissions(owned, [PolicyRule.from_object(rule("get", "", "pods"))]) == []
     missing = find_uncovered_permissions(owned, [PolicyRule.from_object(rule("get delete", "", "pods"))])
     assert [sorted(permission.verbs) for permission in missing] == [["delete"]]
+
+
+def draw_rule(source):
+    choices = {"verbs": ["get", "list"], "apiGroups": ["", "apps"], "resources": ["pods", "jobs", "*/log", "pods/log"]}
+    drawn = {field: [source.choice([*texts, *texts, "*"])] for field, texts in choices.items()}
+    return drawn | source.choice([{}, {"resourceNames": [source.choice(["", "web"])]}, {"nonResourceURLs": ["/a*"]}])
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_reasons_and_rules_equal_those_of_a_scan_of_all_bindings(seed) -> None:
+    source, rbac, roles, bindings = random.Random(seed), RbacAuthorizer(), {}, {}
+    subjects = [{"kind": "User", "name": "jane"}, {"kind": "Group", "name": "dev"}]
+    for _ in range(300):
+        key = namespace, name = source.choice(["", "a"]), str(source.randrange(12))
+        kind = ("" if namespace else "Cluster") + source.choice(["Role", "RoleBinding"])
+        obj = {
+            "metadata": {"namespace": namespace, "name": name},
+            "rules": [draw_rule(source)],
+            "roleRef": {"kind": source.choice(["Role", "ClusterRole"]), "name": str(source.randrange(12))},
+            "subjects": source.choices(subjects, k=2),
+        }
+        model = roles if kind.endswith("Role") else bindings
+        model.pop(key, None)
+        if source.random() < 0.15:
+            rbac.drop(kind, *key)
+        else:
+            rbac.put(kind, obj)
+            model[key] = PolicyRule.from_object(obj["rules"][0]) if model is roles else build_binding(kind, key, obj, 0)
+        choices = ("get list", " apps", "v1", "pods jobs", " log", " a b", " web", "   /api")
+        request = RequestAttributes(*(source.choice(texts.split(" ")) for texts in choices))
+        grants = [
+            (roles[binding.role_key], binding.format_allow_reason(subject))
+            for subject in subjects_of(JANE)
+            for binding in bindings.values()
+            if subject in binding.subjects
+            and binding.namespace in ("", request.namespace)
+            and binding.role_key in roles
+        ]
+        assert rbac.rules_of(JANE, request.namespace) == [granted for granted, _ in grants]
+        grants.sort(key=lambda grant: bool(grant[0].names))
+        assert rbac.allows(JANE, request) == next((text for granted, text in grants if granted.allows(request)), None)
