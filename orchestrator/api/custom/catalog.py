@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import Any
 
 import msgspec
@@ -58,11 +59,19 @@ class ResourceCatalog:
         self._oldest_generation = generation
         """The earliest generation since which ``_changes`` has recorded every change."""
         self._changes: dict[str, int] = {}
-        """The generation of the last change of each definition, removed ones included."""
+        """The generation of the last change of each definition, removed ones included, oldest first."""
         self._definitions: dict[str, tuple[Object, list[CustomResource]]] = {}
+        self._by_group: dict[str, dict[str, tuple[Object, list[CustomResource]]]] = {}
+        """The entries of ``_definitions`` by their group."""
+        self._names: dict[tuple[str, str], list[str]] = {}
+        """The names of definitions by group and accepted plural, which a status can set to any text."""
         self._by_plural: dict[Key, CustomResource] = {}
         self._by_kind: dict[Key, CustomResource] = {}
         self._custom: tuple[CustomResource, ...] | None = ()
+
+    @property
+    def built_in(self) -> Sequence[Resource]:
+        return self._schema.resources
 
     @property
     def custom(self) -> tuple[CustomResource, ...]:
@@ -91,11 +100,27 @@ class ResourceCatalog:
         """A hash of the schema of each custom kind."""
         return {key: resource.compiled.fingerprint for key, resource in self._by_kind.items()}
 
+    def select_group(self, group: str) -> ResourceCatalog:
+        """A copy without the custom kinds of other groups."""
+        catalog = ResourceCatalog(self._schema, self.generation)
+        for name, entry in self._by_group.get(group, {}).copy().items():  # A worker thread may call this method.
+            catalog._index_definition(name, *entry)
+        return catalog
+
+    def list_custom_versions(self, group: str, plural: str) -> list[CustomResource]:
+        """The served versions of a custom resource."""
+        return [
+            resource for name in self._names.get((group, plural), ()) for resource in self.get_defined_resources(name)
+        ]
+
+    def get_defined_resources(self, definition: str) -> list[CustomResource]:
+        return self._definitions.get(definition, ({}, []))[1]
+
     def changes_since(self, generation: int) -> DefinitionChanges:
         """The definitions that changed after ``generation``; all definitions if that generation is unknown."""
         if not self._oldest_generation <= generation <= self.generation:
             return DefinitionChanges(self.generation, [definition for definition, _ in self._definitions.values()])
-        names = [name for name, changed in self._changes.items() if changed > generation]
+        names = list(takewhile(lambda name: self._changes[name] > generation, reversed(self._changes)))[::-1]
         present = [self._definitions[name][0] for name in names if name in self._definitions]
         return DefinitionChanges(
             self.generation, present, [name for name in names if name not in self._definitions], False
@@ -136,6 +161,7 @@ class ResourceCatalog:
 
     def _record_change(self, name: str) -> None:
         self.generation += 1
+        self._changes.pop(name, None)
         self._changes[name] = self.generation
         if len(self._changes) > len(self._definitions) + MAX_REMOVED:
             self._changes, self._oldest_generation = {}, self.generation
@@ -148,14 +174,31 @@ class ResourceCatalog:
             for resource in build_served_resources(definition, self._schema.minor)
             if resource.plural not in built_in
         ]
+        self._index_definition(name, definition, resources)
+
+    def _index_definition(self, name: str, definition: Object, resources: list[CustomResource]) -> None:
         self._definitions[name] = (definition, resources)
+        self._by_group.setdefault(definition["spec"]["group"], {})[name] = self._definitions[name]
+        if resources:
+            self._names.setdefault((resources[0].group, resources[0].plural), []).append(name)
         for resource in resources:
             self._by_plural[resource.group, resource.version, resource.plural] = resource
             self._by_kind[resource.group, resource.version, resource.kind] = resource
         self._custom = None
 
     def _remove_definition(self, definition: str) -> None:
-        for resource in self._definitions.pop(definition, ({}, []))[1]:
+        if definition not in self._definitions:
+            return
+        removed, resources = self._definitions.pop(definition)
+        group = removed["spec"]["group"]
+        del self._by_group[group][definition]
+        if not self._by_group[group]:
+            del self._by_group[group]
+        if resources:
+            self._names[group, resources[0].plural].remove(definition)
+            if not self._names[group, resources[0].plural]:
+                del self._names[group, resources[0].plural]
+        for resource in resources:
             for index, name in ((self._by_plural, resource.plural), (self._by_kind, resource.kind)):
                 if index.get((resource.group, resource.version, name)) is resource:
                     del index[resource.group, resource.version, name]

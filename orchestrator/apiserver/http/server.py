@@ -322,7 +322,8 @@ class HttpServer(Actor):
 
     async def _refuse_unknown_resource(self, exchange: Exchange, path: ResourcePath) -> web.Response:
         await authorize_request(exchange, path)
-        if any(served.group == path.target.group for served in self._definitions.catalog.served):
+        group = path.target.group
+        if any(served.group == group for served in self._definitions.catalog.select_group(group).served):
             raise errors.no_such_route()
         return make_not_found_response(exchange)
 

@@ -109,8 +109,12 @@ def _build_aggregated_discovery(catalog: ResourceCatalog, *, core: bool) -> Docu
     )
 
 
+def _select_group_of_path(catalog: ResourceCatalog, parts: list[str]) -> ResourceCatalog:
+    return catalog.select_group(parts[1] if parts[0] == "apis" and len(parts) > 1 else "")
+
+
 def group_document(parts: list[str], catalog: ResourceCatalog) -> Document | None:
-    resources = catalog.served
+    resources = _select_group_of_path(catalog, parts).served
     content: Object | None = None
     match parts:
         case ["api", version]:
@@ -172,6 +176,7 @@ def _build_openapi_v3(catalog: ResourceCatalog, name: str) -> Document | None:
     from orchestrator.api.openapi import documents
     from orchestrator.apiserver.http.documents.field_descriptions import describe_built_in_types
 
+    catalog = _select_group_of_path(catalog, name.split("/"))
     content = documents.build_openapi_v3(name, catalog.resources, catalog.schemas)
     if content is None:
         return None
