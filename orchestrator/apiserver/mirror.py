@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Sequence
 
 from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apiserver.keys import resource_prefix
+from orchestrator.store.mvcc.directory import directory_of
 from orchestrator.store.protocol import Event, Parts
 
 MIRRORED: tuple[tuple[str, str], ...] = (
@@ -53,6 +54,8 @@ class ObjectMirror:
         self._kinds: dict[str, dict[str, tuple[int, Object]]] = {
             resource_prefix(group, plural): {} for group, plural in MIRRORED
         }
+        self._directories: dict[str, dict[str, Object]] = {}
+        """The namespaced objects by the key prefix of their resource and namespace."""
         self._complete: set[str] = set()
         self._synced_revisions: dict[str, int] = {}
         """For each prefix, the revision up to which a list or the watch has delivered every change."""
@@ -93,9 +96,10 @@ class ObjectMirror:
     def items(self, group: str, plural: str, namespace: str = "") -> Iterator[Object]:
         """The objects of a resource in one namespace or in all, in the order in which they were added."""
         prefix = resource_prefix(group, plural)
-        key_prefix = f"{prefix}{namespace}/" if namespace else prefix
-        entries = self._kinds[prefix].copy()  # A worker thread may iterate while the loop changes the mirror.
-        return (obj for key, (_, obj) in entries.items() if key.startswith(key_prefix))
+        # The objects are copied, because a worker thread may iterate while the loop changes the mirror.
+        if namespace:
+            return iter(self._directories.get(f"{prefix}{namespace}/", {}).copy().values())
+        return (obj for _, obj in self._kinds[prefix].copy().values())
 
     def has_objects(self, group: str, plural: str) -> bool:
         return bool(self._kinds[resource_prefix(group, plural)])
@@ -108,11 +112,14 @@ class ObjectMirror:
         metadata, status, rest = parts
         before = kind.get(key)
         obj = decode_parts(metadata, status, rest, revision)
-        if key.count("/") > 2 and "namespace" not in obj["metadata"]:
+        is_namespaced = key.count("/") > 2
+        if is_namespaced and "namespace" not in obj["metadata"]:
             return  # A member that is not upgraded yet has written one of the ``bootstrap.misplaced_objects``.
         if self._transforms and (transform := self._transforms.get(prefix)) is not None:
             obj = transform(obj)
         kind[key] = (revision, obj)
+        if is_namespaced:
+            self._directories.setdefault(directory_of(key), {})[key] = obj
         self._deleted.pop(key, None)
         self._notify_listeners(key, before[1] if before else None, obj)
 
@@ -124,6 +131,10 @@ class ObjectMirror:
         before = kind.pop(key, None)
         self._deleted[key] = revision
         if before:
+            if neighbours := self._directories.get(directory := directory_of(key)):
+                del neighbours[key]
+                if not neighbours:
+                    del self._directories[directory]
             self._notify_listeners(key, before[1], None)
 
     def apply_watch_events(self, revision: int, events: Sequence[Event]) -> None:

@@ -53,9 +53,8 @@ class QuotaAdmission:
 
     async def charge_and_commit(self, writes: Sequence[Write]) -> list[Write]:
         """Commit the writes that fit the quotas, and refuse the others. Returns the writes that have to start again."""
-        quotas: dict[str, list[Object]] = defaultdict(list)
-        for quota in self._mirror.items("", "resourcequotas"):
-            quotas[quota["metadata"]["namespace"]].append(quota)
+        namespaces = {write.call.namespace for write in writes} - {""}
+        quotas = {namespace: list(self._mirror.items("", "resourcequotas", namespace)) for namespace in namespaces}
         unlimited: list[Write] = []
         limited: dict[str, deque[Write]] = defaultdict(deque)
         retries: list[Write] = []

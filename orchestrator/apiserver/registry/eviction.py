@@ -141,7 +141,9 @@ async def _find_disruption_budget(storage: StoreClient, call: Call, pod: Object)
 
 def _budget_selects(value: Value, labels: dict[str, str]) -> bool:
     selector = to_encoded_object(value).decode_rest()["spec"].get("selector")
-    return selector is not None and from_label_selector(selector).matches(labels)
+    if selector is None or not (selector.get("matchLabels") or {}).items() <= labels.items():
+        return False  # Parsing the selector would take several times as long.
+    return from_label_selector(selector).matches(labels)
 
 
 def _build_budget_call(kinds: ResourceCatalog, call: Call, budget: Value, options: Options) -> Call:

@@ -3,7 +3,7 @@
 | module | contents |
 |---|---|
 | ``rules`` | rules by operation and resource |
-| ``index`` | the webhooks or policies that cover each kind of request |
+| ``index`` | the webhooks or policies that cover each kind of request, indexed by their selectors |
 | ``constraints`` | the ``MatchResources`` of policies and their bindings |
 | ``selectors`` | selectors of namespaces and of objects |
 | ``conditions`` | match conditions |

@@ -86,7 +86,7 @@ def list_equivalent_resources(kinds: ResourceCatalog, resource: Resource) -> tup
     prefix = resource_prefix(resource.group, resource.plural)
     return tuple(
         candidate
-        for candidate in kinds.resources
+        for candidate in (*kinds.built_in, *kinds.list_custom_versions(resource.group, resource.plural))
         if resource_prefix(candidate.group, candidate.plural) == prefix
         and (candidate.group, candidate.version) != (resource.group, resource.version)
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Mapping
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import EVERYTHING, Selector, SelectorError, from_label_selector
@@ -24,24 +24,26 @@ def parse_selector_or_everything(selector: Object | None) -> Selector:
 
 
 def matches_selectors(mirror: ObjectMirror, write: Write, namespaces: Selector, objects: Selector) -> bool:
-    return (namespaces.empty or _matches_namespace_selector(mirror, write, namespaces)) and (
-        objects.empty or any(_matches_object_labels(objects, obj) for obj in (write.new, old_object_of(write)))
+    labels = None if namespaces.empty else get_namespace_labels(mirror, write)
+    return (labels is None or namespaces.matches(labels)) and (
+        objects.empty or any(map(objects.matches, list_object_labels(write)))
     )
 
 
-def _matches_namespace_selector(mirror: ObjectMirror, write: Write, selector: Selector) -> bool:
-    """Whether the namespace selector matches. It matches all cluster-scoped objects except Namespaces, whose own labels
-    are tested."""
+def get_namespace_labels(mirror: ObjectMirror, write: Write) -> Mapping[str, str] | None:
+    """The labels that namespace selectors test. A Namespace has its own labels. Other cluster-scoped objects have None,
+    which every selector matches."""
     name = namespace_of(write)
     if is_namespace(write.resource):
         if write.new is not None and not write.call.subresource:
-            return selector.matches(write.new["metadata"].get("labels"))
+            return write.new["metadata"].get("labels") or {}
     elif not name:
-        return True
+        return None
     namespace = mirror.get(object_key("", "namespaces", "", name))
-    metadata = {"labels": {NAMESPACE_NAME: name}} if namespace is None else namespace["metadata"]
-    return selector.matches(metadata.get("labels"))
+    return {NAMESPACE_NAME: name} if namespace is None else namespace["metadata"].get("labels") or {}
 
 
-def _matches_object_labels(selector: Selector, obj: Any) -> bool:
-    return obj is not None and "metadata" in obj and selector.matches(obj["metadata"].get("labels"))
+def list_object_labels(write: Write) -> list[Mapping[str, str]]:
+    """The labels of the new and the old object. An object selector has to match either."""
+    objects = (write.new, old_object_of(write))
+    return [obj["metadata"].get("labels") or {} for obj in objects if obj is not None and "metadata" in obj]

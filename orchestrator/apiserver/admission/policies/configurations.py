@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import msgspec
@@ -11,8 +11,10 @@ from orchestrator.api.admission.expressions import PolicyScope
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.selectors import Selector
 from orchestrator.apiserver.admission.matching.constraints import Coverage, MatchConstraints
-from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
+from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex, EntryKey, MatchSelectors
+from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import ObjectMirror
 
 EXEMPT = {
@@ -55,7 +57,6 @@ class AdmissionPolicy(msgspec.Struct, frozen=True, eq=False):
     name: str
     spec: Object
     constraints: MatchConstraints
-    bindings: tuple[PolicyBinding, ...]
     conditions: tuple[str, ...]
     """CEL expressions, all of which have to hold."""
     scope: PolicyScope
@@ -63,11 +64,9 @@ class AdmissionPolicy(msgspec.Struct, frozen=True, eq=False):
     parameter: tuple[str, str, str] | None
     """Group, version and kind of the parameters."""
     ignores_failure: bool
-    is_static: bool
-    """Whether the policy is from a file."""
 
     @classmethod
-    def from_object(cls, obj: Object, bindings: Sequence[PolicyBinding], *, is_static: bool) -> AdmissionPolicy:
+    def from_object(cls, obj: Object) -> AdmissionPolicy:
         spec = obj["spec"]
         kind = spec.get("paramKind")
         parameter = None
@@ -79,97 +78,119 @@ class AdmissionPolicy(msgspec.Struct, frozen=True, eq=False):
             obj["metadata"]["name"],
             spec,
             MatchConstraints.from_object(spec.get("matchConstraints")),
-            tuple(bindings),
             tuple(entry["expression"].strip() for entry in spec.get("matchConditions") or ()),
             PolicyScope(bool(kind), variables),
             parameter,
             spec.get("failurePolicy") == "Ignore",
-            is_static,
         )
 
 
 class PolicyCandidate(msgspec.Struct, frozen=True, eq=False):
-    """A policy that covers a kind of request, with those of its bindings that cover it too."""
+    """A policy that covers a kind of request, with a binding that covers it too."""
 
     policy: AdmissionPolicy
     coverage: Coverage
-    bindings: tuple[tuple[PolicyBinding, Coverage], ...]
+    binding: PolicyBinding
+    binding_coverage: Coverage
 
 
-class PolicyRegistry(CoverageIndex[PolicyPhase, AdmissionPolicy, PolicyCandidate]):
+BoundPolicy = tuple[AdmissionPolicy, PolicyBinding]
+
+
+class _PolicyKey(NamedTuple):
+    """Objects from files and from the API never refer to each other."""
+
+    phase: PolicyPhase
+    is_from_api: bool
+    name: str
+
+
+class PolicyRegistry(CoverageIndex[PolicyPhase, BoundPolicy, PolicyCandidate]):
     """The policies of one server. ``changed`` is called when the set of covered requests may have changed."""
 
     def __init__(self, mirror: ObjectMirror, kinds: ResourceCatalog, changed: Callable[[], None]) -> None:
         super().__init__(mirror, kinds, changed)
-        for phase in (MUTATING, VALIDATING):
-            for plural in phase:
-                mirror.add_listener(GROUP, plural, self._make_listener(phase))
-        mirror.add_listener(
-            "apiextensions.k8s.io", "customresourcedefinitions", lambda *change: self._mirror_parameters()
-        )
+        self._policies: dict[_PolicyKey, AdmissionPolicy] = {}
+        self._bindings: dict[_PolicyKey, dict[str, PolicyBinding]] = {}
+        self._parameter_kinds: set[tuple[str, str, str]] = set()
+        """The ``paramKind`` of each policy that has been bound. The mirror never stops following a resource."""
+        for plural in (*MUTATING, *VALIDATING):
+            mirror.add_listener(GROUP, plural, self._on_object_changed)
+        mirror.add_listener("apiextensions.k8s.io", "customresourcedefinitions", self._on_definition_changed)
 
-    def _make_listener(self, phase: PolicyPhase) -> Callable[[str, Object | None, Object | None], None]:
-        def listen(key: str, before: Object | None, after: Object | None) -> None:
-            if before is not None and after is not None and before.get("spec") == after.get("spec"):
-                return  # only metadata or the status changed
-            self._rebuild_phase(phase)
-            self._mirror_parameters()
+    def _replace_object(self, plural: str, before: Object | None, after: Object | None, *, is_from_api: bool) -> None:
+        if before is not None and after is not None and before.get("spec") == after.get("spec"):
+            return  # only metadata or the status changed
+        phase = MUTATING if plural in MUTATING else VALIDATING
+        for obj, current in ((before, None), (after, after)):
+            if obj is not None and plural == phase.policies:
+                self._set_policy(_PolicyKey(phase, is_from_api, obj["metadata"]["name"]), current)
+            elif obj is not None:
+                key = _PolicyKey(phase, is_from_api, obj["spec"].get("policyName") or "")
+                self._set_binding(key, obj["metadata"]["name"], current)
 
-        return listen
+    def _set_policy(self, key: _PolicyKey, obj: Object | None) -> None:
+        if obj is None:
+            del self._policies[key]
+        else:
+            self._policies[key] = AdmissionPolicy.from_object(obj)
+        for name in self._bindings.get(key, ()):
+            self._update_entry(key, name)
 
-    def _rebuild_entries(self) -> None:
-        for phase in (MUTATING, VALIDATING):
-            self._rebuild_phase(phase)
+    def _set_binding(self, key: _PolicyKey, name: str, obj: Object | None) -> None:
+        if obj is None:
+            del self._bindings[key][name]
+        else:
+            self._bindings.setdefault(key, {})[name] = PolicyBinding.from_object(obj)
+        self._update_entry(key, name)
+        if not self._bindings[key]:
+            del self._bindings[key]
 
-    def _rebuild_phase(self, phase: PolicyPhase) -> None:
-        static_policies = self._iter_bound_policies(phase, is_static=True)
-        self._replace_entries(phase, (*static_policies, *self._iter_bound_policies(phase, is_static=False)))
+    def _update_entry(self, key: _PolicyKey, binding_name: str) -> None:
+        entry_key = EntryKey(key.is_from_api, key.name, binding_name)
+        self._discard_entry(key.phase, entry_key)
+        policy, binding = self._policies.get(key), self._bindings[key].get(binding_name)
+        if policy is None or binding is None:
+            return
+        self._add_entry(key.phase, entry_key, (policy, binding), policy.constraints.rules)
+        if policy.parameter is not None:
+            self._parameter_kinds.add(policy.parameter)
+            self._mirror_parameters(self._kinds.kind(*policy.parameter))
 
-    def _is_static(self, entry: AdmissionPolicy) -> bool:
-        return entry.is_static
+    def _on_definition_changed(self, key: str, before: Object | None, after: Object | None) -> None:
+        for resource in self._kinds.get_defined_resources(split_key(key)[3]):
+            if (resource.group, resource.version, resource.kind) in self._parameter_kinds:
+                self._mirror_parameters(resource)
 
-    def _iter_bound_policies(self, phase: PolicyPhase, *, is_static: bool) -> Iterator[AdmissionPolicy]:
-        """The policies that have bindings, by name. Objects from files and from the API never refer to each other."""
-        bindings: dict[str, list[PolicyBinding]] = {}
-        for obj in self._list_objects_by_name(phase.bindings, is_static=is_static):
-            bindings.setdefault(obj["spec"].get("policyName") or "", []).append(PolicyBinding.from_object(obj))
-        for obj in self._list_objects_by_name(phase.policies, is_static=is_static):
-            policy_bindings = bindings.get(obj["metadata"]["name"])
-            if policy_bindings:
-                yield AdmissionPolicy.from_object(obj, policy_bindings, is_static=is_static)
-
-    def _mirror_parameters(self) -> None:
-        """Mirror each policy's ``paramKind``, because policies are evaluated without reading the store."""
-        for policies in self._entries.values():
-            for policy in policies:
-                resource = self._kinds.kind(*policy.parameter) if policy.parameter else None
-                if resource is not None and not self._mirror.is_mirrored(resource.group, resource.plural):
-                    self._mirror.add_resource(resource.group, resource.plural)
-                    self._on_change()
+    def _mirror_parameters(self, resource: Resource | None) -> None:
+        """Mirror a ``paramKind``, because policies are evaluated without reading the store."""
+        if resource is not None and not self._mirror.is_mirrored(resource.group, resource.plural):
+            self._mirror.add_resource(resource.group, resource.plural)
+            self._on_change()
 
     def _is_exempt(self, resource: Resource) -> bool:
         return (resource.group, resource.plural) in EXEMPT
 
     def _match_entry(
         self,
-        entry: AdmissionPolicy,
+        entry: BoundPolicy,
         operation: str,
         resource: Resource,
         equivalents: Sequence[Resource],
         subresource: str,
     ) -> PolicyCandidate | None:
-        coverage = entry.constraints.compute_coverage(operation, resource, equivalents, subresource)
+        policy, binding = entry
+        coverage = policy.constraints.compute_coverage(operation, resource, equivalents, subresource)
         if coverage is None:
             return None
-        bindings = tuple(
-            (binding, covered)
-            for binding in entry.bindings
-            if (covered := binding.constraints.compute_coverage(operation, resource, equivalents, subresource))
-            is not None
-        )
-        return PolicyCandidate(entry, coverage, bindings) if bindings else None
+        binding_coverage = binding.constraints.compute_coverage(operation, resource, equivalents, subresource)
+        return None if binding_coverage is None else PolicyCandidate(policy, coverage, binding, binding_coverage)
 
-    def _selects_by_labels_only(self, match: PolicyCandidate) -> bool:
-        """Selectors read only labels, but rules may depend on the object's name."""
-        coverages = (match.coverage, *(coverage for _, coverage in match.bindings))
-        return not any(coverage.excluded or any(names for names, _ in coverage.resources) for coverage in coverages)
+    def _build_selectors(self, match: PolicyCandidate) -> MatchSelectors:
+        """The object selectors cannot be joined: one may match only the old object, and the other the new object."""
+        coverages = of_policy, of_binding = match.coverage, match.binding_coverage
+        return MatchSelectors(
+            Selector((*of_policy.namespaces.requirements, *of_binding.namespaces.requirements)),
+            of_policy.objects if of_binding.objects.empty else of_binding.objects,
+            not any(coverage.excluded or any(names for names, _ in coverage.resources) for coverage in coverages),
+        )

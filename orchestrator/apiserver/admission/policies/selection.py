@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import groupby
 
 import msgspec
 
@@ -10,10 +11,8 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.admission.matching.constraints import Coverage
 from orchestrator.apiserver.admission.matching.request import (
-    is_delete_without_admission,
     is_namespace,
     name_of,
-    operation_of,
 )
 from orchestrator.apiserver.admission.matching.selectors import matches_selectors
 from orchestrator.apiserver.admission.policies.configurations import (
@@ -57,15 +56,11 @@ class PolicySelector:
             yield invocation
 
     def _select_invocations(self, phase: PolicyPhase, write: Write) -> Iterator[PolicyInvocation]:
-        if is_delete_without_admission(write):
-            return
-        call = write.call
-        for candidate in self._configurations.find_matches(
-            phase, operation_of(write), write.resource, call.subresource
-        ):
-            matched = self._match_coverage(write, candidate.coverage)
+        for _, group in groupby(self._configurations.find_candidates(phase, write), lambda match: match.policy):
+            candidates = list(group)
+            matched = self._match_coverage(write, candidates[0].coverage)
             if matched is not None:
-                yield from self._iter_binding_invocations(write, candidate, matched)
+                yield from self._iter_binding_invocations(write, candidates, matched)
 
     def _match_coverage(self, write: Write, coverage: Coverage) -> Resource | None:
         if not matches_selectors(self._mirror, write, coverage.namespaces, coverage.objects):
@@ -73,11 +68,13 @@ class PolicySelector:
         return coverage.match_resource(name_of(write))
 
     def _iter_binding_invocations(
-        self, write: Write, candidate: PolicyCandidate, matched: Resource
+        self, write: Write, candidates: Sequence[PolicyCandidate], matched: Resource
     ) -> Iterator[PolicyInvocation]:
-        policy = candidate.policy
+        policy = candidates[0].policy
         bindings = [
-            binding for binding, coverage in candidate.bindings if self._match_coverage(write, coverage) is not None
+            candidate.binding
+            for candidate in candidates
+            if self._match_coverage(write, candidate.binding_coverage) is not None
         ]
         if not bindings:
             return

@@ -1,14 +1,11 @@
-"""The webhooks of all configurations, and which of them cover a kind of request.
-
-That is worked out once per kind of request, and again after a configuration or a CustomResourceDefinition changed.
-"""
+"""The webhooks of all configurations, and which of them cover a kind of request."""
 
 from __future__ import annotations
 
 import base64
 import binascii
-import itertools
 import posixpath
+from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator, Sequence
 from urllib.parse import urlsplit, urlunsplit
 
@@ -18,10 +15,9 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector
-from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex
+from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex, EntryKey, MatchSelectors
 from orchestrator.apiserver.admission.matching.rules import AdmissionRule, find_matched_resource
 from orchestrator.apiserver.admission.matching.selectors import parse_selector_or_everything
-from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import ObjectMirror
 
 MUTATING, VALIDATING = "mutatingwebhookconfigurations", "validatingwebhookconfigurations"
@@ -69,8 +65,7 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
 
     configuration: str
     name: str
-    index: int
-    """Its position among all webhooks of its kind, which audit annotations name."""
+    key: EntryKey
     address: WebhookAddress
     rules: tuple[AdmissionRule, ...]
     exact: bool
@@ -86,8 +81,6 @@ class Webhook(msgspec.Struct, frozen=True, eq=False):
     reinvoked: bool
     version: str
     """The ``AdmissionReview`` version to send; "" if the webhook and this server have no version in common."""
-    is_static: bool = False
-    """Whether the webhook is from a file."""
 
 
 class WebhookInvocation(msgspec.Struct, frozen=True, eq=False):
@@ -102,26 +95,23 @@ class WebhookRegistry(CoverageIndex[str, Webhook, WebhookInvocation]):
 
     def __init__(self, mirror: ObjectMirror, kinds: ResourceCatalog, changed: Callable[[], None]) -> None:
         super().__init__(mirror, kinds, changed)
+        self._sorted_keys: dict[str, list[EntryKey]] = {MUTATING: [], VALIDATING: []}
         for plural in (MUTATING, VALIDATING):
-            mirror.add_listener(GROUP, plural, self._on_configuration_changed)
+            mirror.add_listener(GROUP, plural, self._on_object_changed)
 
-    def _on_configuration_changed(self, key: str, before: Object | None, after: Object | None) -> None:
-        plural = split_key(key)[1]
-        self._replace_entries(plural, self._iter_webhooks(plural))
+    def find_position(self, plural: str, webhook: Webhook) -> int:
+        """The position of a webhook among all webhooks of its kind, which audit annotations name."""
+        return bisect_left(self._sorted_keys[plural], webhook.key)
 
-    def _rebuild_entries(self) -> None:
-        for plural in (MUTATING, VALIDATING):
-            self._replace_entries(plural, self._iter_webhooks(plural))
-
-    def _iter_webhooks(self, plural: str) -> Iterator[Webhook]:
-        indexes = itertools.count()
-        for is_static in (True, False):
-            for configuration in self._list_objects_by_name(plural, is_static=is_static):
-                for webhook in configuration.get("webhooks") or ():
-                    yield _parse_webhook(configuration["metadata"]["name"], webhook, next(indexes), is_static=is_static)
-
-    def _is_static(self, entry: Webhook) -> bool:
-        return entry.is_static
+    def _replace_object(self, plural: str, before: Object | None, after: Object | None, *, is_from_api: bool) -> None:
+        keys = self._sorted_keys[plural]
+        for key, _ in _iter_webhooks(before, is_from_api=is_from_api):
+            del keys[bisect_left(keys, key)]
+            self._discard_entry(plural, key)
+        for key, fields in _iter_webhooks(after, is_from_api=is_from_api):
+            insort(keys, key)
+            webhook = _parse_webhook(key, fields)
+            self._add_entry(plural, key, webhook, webhook.rules)
 
     def _is_exempt(self, resource: Resource) -> bool:
         # A webhook that could refuse changes of configurations could lock everybody out.
@@ -135,17 +125,23 @@ class WebhookRegistry(CoverageIndex[str, Webhook, WebhookInvocation]):
         )
         return None if matched_resource is None else WebhookInvocation(entry, matched_resource)
 
-    def _selects_by_labels_only(self, match: WebhookInvocation) -> bool:
+    def _build_selectors(self, match: WebhookInvocation) -> MatchSelectors:
         """Selectors read only labels, but match conditions may depend on the caller or on the object's name."""
-        return not match.webhook.conditions
+        return MatchSelectors(match.webhook.namespaces, match.webhook.objects, not match.webhook.conditions)
 
 
-def _parse_webhook(configuration: str, webhook: Object, index: int, *, is_static: bool) -> Webhook:
+def _iter_webhooks(configuration: Object | None, *, is_from_api: bool) -> Iterator[tuple[EntryKey, Object]]:
+    if configuration is not None:
+        for position, webhook in enumerate(configuration.get("webhooks") or ()):
+            yield EntryKey(is_from_api, configuration["metadata"]["name"], position), webhook
+
+
+def _parse_webhook(key: EntryKey, webhook: Object) -> Webhook:
     accepted = webhook.get("admissionReviewVersions") or ()
     return Webhook(
-        configuration=configuration,
+        configuration=key.owner,
         name=webhook["name"],
-        index=index,
+        key=key,
         address=WebhookAddress.from_client_config(webhook.get("clientConfig") or {}),
         rules=tuple(map(AdmissionRule.from_object, webhook.get("rules") or ())),
         exact=webhook.get("matchPolicy") == "Exact",
@@ -157,5 +153,4 @@ def _parse_webhook(configuration: str, webhook: Object, index: int, *, is_static
         dry_run=webhook.get("sideEffects") in ("None", "NoneOnDryRun"),
         reinvoked=webhook.get("reinvocationPolicy") == "IfNeeded",
         version=next((version for version in accepted if version in REVIEW_VERSIONS), ""),
-        is_static=is_static,
     )

@@ -52,7 +52,7 @@ class MutatingWebhookPlugin:
         """Call the mutating webhooks for a write. A second run calls only the webhooks that are due."""
         first = write.invoked_webhooks is None
         invoked = write.invoked_webhooks = write.invoked_webhooks or ReinvocationState()
-        for invocation in self._selection.find_covering_webhooks(MUTATING, write):
+        for invocation in self._selection.registry.iter_candidates(MUTATING, write):
             key = invocation.webhook.configuration, invocation.webhook.name
             await self._selection.prepare_conversions(write, [invocation])
             if (first or key in invoked.to_reinvoke) and await self._selection.is_selected(write, invocation):
@@ -66,7 +66,7 @@ class MutatingWebhookPlugin:
         """Call one webhook and apply its patch. Returns whether the object changed."""
         webhook, view = invocation.webhook, self._selection.view_for_webhook
         new, old = view(write, write.new, invocation), view(write, old_object_of(write), invocation)
-        place = f"round_{round_number}_index_{webhook.index}"
+        place = f"round_{round_number}_index_{self._selection.registry.find_position(MUTATING, webhook)}"
         open_key = f"failed-open.{MUTATION}/{place}"
         response = await self._caller.call_webhook(write, invocation, new, old, mutating=True, failed_open=open_key)
         patch = None if response is None else response.patch

@@ -12,9 +12,7 @@ from orchestrator.apiserver.admission.matching.access import make_access_checker
 from orchestrator.apiserver.admission.matching.conditions import evaluate_match_conditions
 from orchestrator.apiserver.admission.matching.request import (
     build_admission_request,
-    is_delete_without_admission,
     old_object_of,
-    operation_of,
 )
 from orchestrator.apiserver.admission.matching.selectors import matches_selectors
 from orchestrator.apiserver.admission.matching.views import convert_to_version, view_as_resource
@@ -41,7 +39,7 @@ class WebhookSelector:
         offloader: Offloader,
     ) -> None:
         self._offloader = offloader
-        self._configurations = configurations
+        self.registry = configurations
         self._mirror = mirror
         self._kinds = kinds
         self._authorizer = authorizer
@@ -57,16 +55,10 @@ class WebhookSelector:
             return any(
                 self._matches_label_selectors(write, invocation)
                 and (write.is_heavy or self._meets_conditions(write, invocation))
-                for invocation in self.find_covering_webhooks(plural, write)
+                for invocation in self.registry.find_candidates(plural, write)
             )
         except (errors.StatusError, DecisionPending):
             return True
-
-    def find_covering_webhooks(self, plural: str, write: Write) -> tuple[WebhookInvocation, ...]:
-        """The webhooks whose rules cover the write."""
-        if is_delete_without_admission(write):
-            return ()
-        return self._configurations.find_matches(plural, operation_of(write), write.resource, write.call.subresource)
 
     async def is_selected(self, write: Write, invocation: WebhookInvocation) -> bool:
         """Whether the webhook's selectors and match conditions select the write.

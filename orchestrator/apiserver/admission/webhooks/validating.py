@@ -32,10 +32,10 @@ class ValidatingWebhookPlugin:
     async def run(self, write: Write) -> None:
         """Call the validating webhooks for a write. When all have responded, raise the first denial."""
         selection = self._selection
-        await selection.prepare_conversions(write, selection.find_covering_webhooks(VALIDATING, write))
+        await selection.prepare_conversions(write, selection.registry.find_candidates(VALIDATING, write))
         selected = [
             invocation
-            for invocation in selection.find_covering_webhooks(VALIDATING, write)
+            for invocation in selection.registry.find_candidates(VALIDATING, write)
             if await selection.is_selected(write, invocation)
         ]
         if len(selected) == 1:

@@ -534,3 +534,13 @@ async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it
         if admission_request["object"]
     ]
     assert seen == [("v1", "Pod"), ("v1", "Pod"), ("v1", "Binding"), ("policy/v1", "Eviction")]
+
+
+async def test_a_label_that_a_webhook_adds_selects_only_later_webhooks(api, served) -> None:
+    served.answers["b"] = lambda review: patch_response({"op": "add", "path": "/metadata/labels", "value": {"x": "1"}})
+    for name in "cba":
+        selector = {} if name == "b" else {"matchLabels": {"x": "1"}}
+        hook = webhook(name, served.config(name), objectSelector=selector)
+        await create_webhook_configuration(api, "Mutating", name, hook)
+    assert (await api.create("configmaps", config_map("a"))).code == 201
+    assert list(served.asked) == ["b", "c"]
