@@ -16,7 +16,7 @@ In reading order:
 - other kinds: ``node``, ``service``, ``policy``, ``references``, ``other`` (also the answer for an unknown cause)
 - ``owners`` (advice that fits a pod's workload), ``surprises`` and ``facts`` (objects that work)
 - ``warning_events`` (causes that show in no status), ``traffic/`` (a connection to a pod, and the address for the user)
-- ``survey/`` (the diagnoses of all objects as one list)
+- ``survey/`` (the diagnoses of all objects as one list), ``indexes`` (what these diagnoses share)
 - ``deletions/`` (objects that are being deleted or are gone)
 - ``chain`` and ``fields`` find the writes that led to the state, and ``report`` formats them
 """

@@ -8,6 +8,7 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.kinds import NETWORKPOLICIES, NODES, PODS
+from orchestrator.diagnostics.indexes import find_selecting
 from orchestrator.diagnostics.node import NETWORK_REMEDY, is_simulated
 from orchestrator.diagnostics.search import RootCause, Search, list_objects
 from orchestrator.diagnostics.text import (
@@ -21,8 +22,8 @@ from orchestrator.diagnostics.text import (
 
 def explain_network_policy(policy: Object) -> Search[RootCause | None]:
     name, selector = object_title(NETWORKPOLICIES, policy), policy["spec"].get("podSelector") or {}
-    pods = yield from list_objects(PODS, policy["metadata"]["namespace"])
-    if selector and not any(_policy_selects_pod(policy, pod) for pod in pods):
+    pods = yield from list_objects(PODS, policy["metadata"]["namespace"], labels=str(from_label_selector(selector)))
+    if selector and not pods:
         return RootCause(
             f"{name} applies to no pod: none has the labels of spec.podSelector "
             f"{format_labels(selector.get('matchLabels') or {})}".rstrip(),
@@ -39,8 +40,8 @@ def explain_network_policy(policy: Object) -> Search[RootCause | None]:
 def explain_isolated_service(name: str, service: Object, pods: Sequence[Object]) -> Search[RootCause | None]:
     """Explains a Service whose pods are all selected by NetworkPolicies that allow no ingress."""
     policies = yield from list_objects(NETWORKPOLICIES, service["metadata"]["namespace"])
-    incoming = [policy for policy in policies if "Ingress" in (policy["spec"].get("policyTypes") or ())]
-    applying = [policy for policy in incoming if any(_policy_selects_pod(policy, pod) for pod in pods)]
+    selecting = find_selecting(policies, "podSelector", map(get_labels, pods))
+    applying = [policy for policy in selecting if "Ingress" in (policy["spec"].get("policyTypes") or ())]
     if any(policy["spec"].get("ingress") for policy in applying):
         return None
     if not all(any(_policy_selects_pod(policy, pod) for policy in applying) for pod in pods):

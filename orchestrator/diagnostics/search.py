@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Generator
+from collections.abc import Awaitable, Callable, Generator, Sequence
 from enum import StrEnum
 from typing import Any, TypeVar
 
@@ -11,6 +11,7 @@ import msgspec
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.client.kinds import Kind
 from orchestrator.client.view import PartDecoder, View
+from orchestrator.diagnostics.indexes import SharedList, compute_once
 
 Result = TypeVar("Result")
 MAX_EVALUATED = 10_000
@@ -190,8 +191,12 @@ def list_objects(
 def list_views(kind: Kind, namespace: str = "", *, labels: str = "") -> Search[list[View] | None]:
     """All matching objects in the form that plans take; None if they cannot all be read."""
     items: list[EncodedObject] | None = yield ReadAll(kind, namespace, labels)
+    return None if items is None else compute_once(_build_views, items)
+
+
+def _build_views(items: Sequence[EncodedObject]) -> list[View]:
     parts = PartDecoder()
-    return None if items is None else [View(item, parts) for item in items]
+    return SharedList(View(item, parts) for item in items)
 
 
 def to_view(obj: Object) -> View:

@@ -27,6 +27,8 @@ from orchestrator.client.kinds import (
     SERVICES,
     STATEFULSETS,
 )
+from orchestrator.client.view import View
+from orchestrator.diagnostics.indexes import compute_once
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.policy import explain_isolated_service
 from orchestrator.diagnostics.search import RootCause, Search, State, get_object, is_missing, list_objects, list_views
@@ -281,19 +283,30 @@ def explain_ignored_annotations(ingress: Object) -> Search[RootCause | None]:
 def explain_shadowed_route(ingress: Object) -> Search[RootCause | None]:
     if not (yield from _is_built_in(get_class_name(ingress))):
         return None
-    others = [view.object for view in (yield from list_views(INGRESSES)) or ()]
+    others = (yield from list_views(INGRESSES)) or []
     classes = set()
-    for class_name in dict.fromkeys(map(get_class_name, others)):
+    for class_name in compute_once(_list_class_names, others):
         if (yield from _is_built_in(class_name)):
             classes.add(class_name)
-    for route, loser, winner in list_shadowed_routes(other for other in others if get_class_name(other) in classes):
-        if loser["metadata"]["uid"] == ingress["metadata"]["uid"]:
-            return RootCause(
-                f"{object_title(INGRESSES, ingress)} gets no requests for {route}, because "
-                f"{object_title(INGRESSES, winner)} in {winner['metadata']['namespace']} has the same host and path",
-                "Change the host or the path of one of them.",
-            )
-    return None
+    shadowed = compute_once(_index_shadowed_routes, others, frozenset(classes)).get(ingress["metadata"]["uid"])
+    if shadowed is None:
+        return None
+    route, winner = shadowed
+    return RootCause(
+        f"{object_title(INGRESSES, ingress)} gets no requests for {route}, because "
+        f"{object_title(INGRESSES, winner)} in {winner['metadata']['namespace']} has the same host and path",
+        "Change the host or the path of one of them.",
+    )
+
+
+def _list_class_names(ingresses: Sequence[View]) -> list[str]:
+    return list(dict.fromkeys(get_class_name(ingress.object) for ingress in ingresses))
+
+
+def _index_shadowed_routes(ingresses: Sequence[View], classes: frozenset[str]) -> dict[str, tuple[str, Object]]:
+    """The first shadowed route of each Ingress with the Ingress that wins, by the loser's UID."""
+    routes = list(list_shadowed_routes(view.object for view in ingresses if get_class_name(view.object) in classes))
+    return {loser["metadata"]["uid"]: (route, winner) for route, loser, winner in reversed(routes)}
 
 
 def _is_built_in(class_name: str) -> Search[bool]:

@@ -7,6 +7,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
 from orchestrator.controllers.volumes.matching import explain_unusable_volume, get_storage_class_name
+from orchestrator.diagnostics.indexes import compute_once, group_by_keys
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
     RootCause,
@@ -44,11 +45,11 @@ def list_claim_users(claim: Object) -> Search[list[Object]]:
     """The pods that have the claim among their volumes."""
     meta = claim["metadata"]
     pods = yield from list_objects(PODS, meta["namespace"])
-    return [
-        pod
-        for pod in pods
-        if any(volume_claim_name(pod, volume) == meta["name"] for volume in pod["spec"].get("volumes") or ())
-    ]
+    return compute_once(group_by_keys, pods, _list_claim_names).get(meta["name"], [])
+
+
+def _list_claim_names(pod: Object) -> list[str]:
+    return [volume_claim_name(pod, volume) for volume in pod["spec"].get("volumes") or ()]
 
 
 def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | None]:

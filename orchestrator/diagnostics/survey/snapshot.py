@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterable
+from functools import cached_property
 from typing import Any
 
 from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.label_indexes import LabelIndex
 from orchestrator.apimachinery.selectors import parse_label_selector
 from orchestrator.client.kinds import EVENTS, PODS, Kind
 from orchestrator.client.view import PartDecoder, View
+from orchestrator.diagnostics.indexes import SharedList
 from orchestrator.diagnostics.search import (
     FORBIDDEN,
     MAX_EVALUATED,
@@ -34,19 +36,17 @@ class KindIndex:
         parts = PartDecoder()
         self.views = [View(item, parts) for item in items]
         self.by_name = {(view.namespace, view.name): view for view in self.views}
-        self._by_label: dict[tuple[str, str], list[View]] = defaultdict(list)
-        """By namespace and ``name=value``. The label "" has all objects of the namespace."""
-        for view in self.views:
-            for label in ("", *(f"{name}={value}" for name, value in view.labels.items())):
-                self._by_label[view.namespace, label].append(view)
+
+    @cached_property
+    def _label_index(self) -> LabelIndex[int]:
+        index: LabelIndex[int] = LabelIndex()
+        for position, view in enumerate(self.views):
+            index.put(position, view.labels, view.namespace)
+        return index
 
     def select(self, namespace: str, labels: str) -> list[View]:
-        candidates = self.views
-        if namespace:
-            groups = (self._by_label.get((namespace, label)) for label in labels.split(","))
-            candidates = min(filter(None, groups), key=len, default=self._by_label.get((namespace, ""), []))
-        selector = parse_label_selector(labels)
-        return [view for view in candidates if selector.matches(view.labels)] if labels else candidates
+        positions = self._label_index.select(parse_label_selector(labels), namespace or None)
+        return [self.views[position] for position in positions]
 
 
 class Snapshot:
@@ -62,7 +62,6 @@ class Snapshot:
         """The Warning Events by the UID of their object; None if they could not be read."""
         self._responses: dict[ReadQuery, Any] = {}
         self._evaluated_pods = 0
-        self._last_read: tuple[ReadQuery | None, Any] = None, None
 
     def load(self, kinds: Iterable[Kind]) -> Search[None]:
         for kind in kinds:
@@ -109,9 +108,9 @@ class Snapshot:
         if isinstance(query, ReadObjects | ReadAll | CheckMissing) and self._covers(query.kind, query.namespace):
             fields, index = getattr(query, "fields", ""), self.indexes.get(query.kind)
             if index is not None and not fields:
-                if query != self._last_read[0]:
-                    self._last_read = query, _read_index(index, query)
-                return self._last_read[1]
+                if query not in self._responses:
+                    self._responses[query] = _read_index(index, query)
+                return self._responses[query]
             if fields.startswith(WARNINGS_ONLY) and self.warnings is not None:
                 return self.warnings.get(fields.partition("involvedObject.uid=")[2], [])
         if query not in self._responses:
@@ -131,5 +130,5 @@ def _read_index(index: KindIndex, query: ReadObjects | ReadAll | CheckMissing) -
         return None if view is None else view.object
     views = index.select(namespace, query.labels)
     if isinstance(query, ReadObjects):
-        return [view.object for view in views]
-    return [view.encoded for view in views] if len(views) <= query.limit else None
+        return SharedList(view.object for view in views)
+    return SharedList(view.encoded for view in views) if len(views) <= query.limit else None

@@ -7,6 +7,7 @@ from orchestrator.client.kinds import (
     HORIZONTALPODAUTOSCALERS,
 )
 from orchestrator.controllers.workloads.autoscaler_behavior import explain_limit
+from orchestrator.diagnostics.indexes import compute_once, group_by_keys
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
     RootCause,
@@ -41,8 +42,9 @@ SAMPLING_SECONDS = 90.0
 
 def explain_autoscaler(scaler: Object) -> Search[RootCause | None]:
     name, target = object_title(HORIZONTALPODAUTOSCALERS, scaler), _scale_target_title(scaler)
-    for other in (yield from list_objects(HORIZONTALPODAUTOSCALERS, scaler["metadata"]["namespace"])):
-        if other["metadata"]["name"] != scaler["metadata"]["name"] and _scale_target_title(other) == target:
+    scalers = yield from list_objects(HORIZONTALPODAUTOSCALERS, scaler["metadata"]["namespace"])
+    for other in compute_once(group_by_keys, scalers, _list_scale_targets).get(target, ()):
+        if other["metadata"]["name"] != scaler["metadata"]["name"]:
             return RootCause(
                 f"{name} and {object_title(HORIZONTALPODAUTOSCALERS, other)} both have {target} as spec.scaleTargetRef",
                 "Delete one of them, and give the other all metrics.",
@@ -115,6 +117,10 @@ def describe_deciding_metric(scaler: Object) -> str:
 def _format_metric_suffix(scaler: Object) -> str:
     description = describe_deciding_metric(scaler)
     return f"; {description}" if description else ""
+
+
+def _list_scale_targets(scaler: Object) -> list[str]:
+    return [_scale_target_title(scaler)]
 
 
 def _scale_target_title(scaler: Object) -> str:

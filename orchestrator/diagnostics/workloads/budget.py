@@ -14,6 +14,7 @@ from orchestrator.client.kinds import (
 )
 from orchestrator.client.view import View
 from orchestrator.controllers.workloads.disruption import explain_no_disruption
+from orchestrator.diagnostics.indexes import find_selecting
 from orchestrator.diagnostics.node import explain_node
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
@@ -48,7 +49,7 @@ def explain_drain(node: Object) -> Search[RootCause | None]:
     if node_reason is None or not node["spec"].get("unschedulable") or not is_condition_true(node, "Ready"):
         return node_reason
     pods = yield from list_objects(PODS, fields=f"spec.nodeName={node['metadata']['name']}")
-    for budget in (yield from list_objects(PODDISRUPTIONBUDGETS)):
+    for budget in find_selecting((yield from list_objects(PODDISRUPTIONBUDGETS)), "selector", map(get_labels, pods)):
         protected_pod = next((pod for pod in pods if _protects_from_drain(budget, pod)), None)
         blocked = None if protected_pod is None else (yield from explain_budget(budget))
         if protected_pod is not None and blocked is not None:
@@ -98,7 +99,8 @@ def explain_budget(obj: Object) -> Search[RootCause | None]:
 
 
 def _explain_overlap(budget: Object, pods: Sequence[View]) -> Search[RootCause | None]:
-    for other in (yield from list_objects(PODDISRUPTIONBUDGETS, budget["metadata"]["namespace"])):
+    budgets = yield from list_objects(PODDISRUPTIONBUDGETS, budget["metadata"]["namespace"])
+    for other in find_selecting(budgets, "selector", (pod.labels for pod in pods)):
         shared = next((pod for pod in pods if budget_covers_pod(other, pod.object)), None)
         if shared is not None and other["metadata"]["name"] != budget["metadata"]["name"]:
             return RootCause(

@@ -23,6 +23,7 @@ from orchestrator.controllers.jobs.cronjob_plan import (
 )
 from orchestrator.controllers.jobs.schedule import CronSchedule
 from orchestrator.diagnostics.admission import explain_refusal
+from orchestrator.diagnostics.indexes import compute_once
 from orchestrator.diagnostics.other import explain_unknown
 from orchestrator.diagnostics.search import (
     RootCause,
@@ -37,7 +38,6 @@ from orchestrator.diagnostics.text import (
 )
 from orchestrator.diagnostics.workloads.job import explain_job
 from orchestrator.diagnostics.workloads.pods import (
-    filter_owned,
     prepend_path,
     report_reason,
 )
@@ -51,13 +51,22 @@ def explain_cronjob(obj: Object) -> Search[RootCause | None]:
     schedule = parse_schedule_or_error(cron)
     if isinstance(schedule, str):
         return RootCause(f"{name} starts no Jobs: {to_clause(schedule)} (spec.schedule)", "Correct the schedule.")
-    listed = [to_view(job) for job in (yield from list_objects(JOBS, cron.namespace))]
-    jobs, taken_names = filter_owned(listed, cron), {job.name for job in listed}
+    jobs_by_owner, taken_names = compute_once(_index_jobs, (yield from list_objects(JOBS, cron.namespace)))
+    jobs = jobs_by_owner.get(cron.uid, [])
     snapshot = CronJobSnapshot(cron, jobs, taken_names.__contains__, _read_schedule_change_time(obj), now)
     cause = yield from _explain_plan(cron, plan_cronjob(snapshot, schedule), schedule, jobs, now)
     if cause is not None:
         return cause
     return prepend_path(name, (yield from _explain_last_jobs(cron, jobs)))
+
+
+def _index_jobs(jobs: Sequence[Object]) -> tuple[dict[str, list[View]], set[str]]:
+    """The Jobs by the UID of their controller, and the names of all Jobs."""
+    by_owner: dict[str, list[View]] = {}
+    for job in map(to_view, jobs):
+        if job.owner is not None:
+            by_owner.setdefault(job.owner.uid, []).append(job)
+    return by_owner, {job["metadata"]["name"] for job in jobs}
 
 
 def _read_schedule_change_time(cron: Object) -> float:
