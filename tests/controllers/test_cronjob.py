@@ -11,7 +11,7 @@ from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.kinds import CRONJOBS, EVENTS, JOBS
 from orchestrator.controllers.jobs.cronjob import CronJobController
-from orchestrator.controllers.jobs.cronjob_plan import CronJobSnapshot, plan_cronjob
+from orchestrator.controllers.jobs.cronjob_plan import CronJobMembers, CronJobSnapshot, plan_cronjob
 from orchestrator.controllers.jobs.schedule import CronSchedule, ScheduleError
 from orchestrator.store.protocol import Batch, Change
 from tests.controllers.harness import ControllerHarness, finished_job_status, template
@@ -364,5 +364,6 @@ def test_a_job_that_never_started_is_the_last_to_leave_the_history() -> None:
         view({"metadata": {"name": name, "uid": name}, "status": failed | status})
         for name, status in (("never", {}), ("started", {"startTime": "2026-01-01T00:00:00Z"}))
     ]
-    planned = plan_cronjob(CronJobSnapshot(view(cronjob()), jobs, lambda name: False, 0.0, 0.0), None)
+    members = CronJobMembers().load(jobs, 0.0)
+    planned = plan_cronjob(CronJobSnapshot(view(cronjob()), members, lambda name: False, 0.0, 0.0), None)
     assert [job.name for job in planned.expired] == ["started"]

@@ -8,15 +8,17 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.selectors import Selector
 from orchestrator.client.kinds import JOBS, PODS
 from orchestrator.client.requests import create
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
+from orchestrator.controllers.jobs.members import JobMembers
 from orchestrator.controllers.jobs.pod import TRACKING_FINALIZER, read_job_info
 from orchestrator.controllers.jobs.schedule import parse_schedule
-from orchestrator.controllers.workloads.victims import choose_pods_to_delete, sort_by_progress
+from orchestrator.controllers.workloads.victims import VictimQueue, sort_by_progress
 from tests.controllers.manifests import LABELS, build_job, build_object, build_pod, build_workload
 from tests.controllers.views import view
 
@@ -28,12 +30,13 @@ async def list_events(cluster: Cluster, reason: str) -> list:
 
 def build_restarted_pod(name: str, restart_policy: str | None, restarts: int):
     pod = build_pod(name, initContainers=[{"name": "init", "restartPolicy": restart_policy}])
+    pod["metadata"]["ownerReferences"] = [{"uid": "owner", "controller": True}]
     return view({**pod, "status": {"initContainerStatuses": [{"name": "init", "restartCount": restarts}]}})
 
 
 def test_restarts_of_sidecars_rank_victims_but_those_of_init_containers_do_not() -> None:
     pods = [build_restarted_pod("a", None, 9), build_restarted_pod("b", "Always", 1)]
-    assert choose_pods_to_delete(pods, [], 1, 0.0)[0].name == "b"
+    assert VictimQueue("owner", Selector(), False).load(pods, 0.0).choose_pods(1)[0].name == "b"
     assert sort_by_progress(pods)[0].name == "b"
 
 
@@ -55,6 +58,11 @@ async def test_the_start_time_of_a_running_job_is_immutable(cluster: Cluster) ->
         await cluster.client.patch(JOBS, "web", "default", change, subresource="status")
 
 
+def tally_pods(job, pods):
+    members = JobMembers(Selector(), indexed=False, only_failed=False, restarts_in_place=False).load(pods, 0.0)
+    return tally_ended_pods(job, read_job_info(job), members)
+
+
 def test_an_ignored_failure_lengthens_the_backoff_once_while_its_finalizer_remains() -> None:
     rule = {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
     job = view(build_job(podFailurePolicy={"rules": [rule]}))
@@ -63,7 +71,7 @@ def test_an_ignored_failure_lengthens_the_backoff_once_while_its_finalizer_remai
     for names in ("a", "a", "ab", "b", ""):
         metadata = [{"name": name, "uid": name, "finalizers": [TRACKING_FINALIZER]} for name in names]
         pods = [view({**build_pod(), "metadata": entry, "status": status}) for entry in metadata]
-        backoff = update_backoff(backoff, tally_ended_pods(job, read_job_info(job), pods), 0.0)
+        backoff = update_backoff(backoff, tally_pods(job, pods), 0.0)
         counts.append(backoff.count)
     assert counts == [1, 1, 2, 2, 2]
 
@@ -78,8 +86,8 @@ def test_a_deleted_pod_fails_its_index_unless_the_job_has_failed(has_job_failed:
         "finalizers": [TRACKING_FINALIZER],
         "deletionTimestamp": "2026-01-01T00:00:00Z",
     }
-    tally = tally_ended_pods(job, read_job_info(job), [view(pod)])
-    assert (tally.failed, tally.failed_indexes) == (1, failed_indexes)
+    tally = tally_pods(job, [view(pod)])
+    assert (tally.failed, set(tally.failed_indexes)) == (1, failed_indexes)
 
 
 async def test_a_statefulset_releases_a_pod_with_a_foreign_name(cluster: Cluster) -> None:

@@ -13,6 +13,8 @@
 | ``freshness`` | delays a key until the caches contain its own writes |
 | ``keys`` | which keys a change triggers |
 | ``ownership`` | owner references, adoption and release |
+| ``dependents`` | keeps a summary of each workload's pods or Jobs up to date |
+| ``sorted_sets`` | the collections of which such summaries consist |
 | ``adoption`` | writes the adoptions and releases of a workload |
 | ``slow_start`` | creates pods in growing batches |
 | ``pods`` | information about pods |

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Mapping
 
 import msgspec
 
-from orchestrator.client.cache import Cache, Index, Selector
+from orchestrator.client.cache import Cache, Index, SelectorReader
 from orchestrator.client.kinds import Kind
 from orchestrator.client.subscription import Keys, OwnerKeys
 from orchestrator.client.view import View
@@ -26,7 +26,7 @@ def own_keys(old: View | None, new: View | None) -> Iterable[str]:
     return (view.key,) if view is not None else ()
 
 
-def owner_keys(kind: Kind, reads: Callable[[View], object] | None = None) -> Keys:
+def owner_keys(kind: Kind, reads: Callable[[View], object] | None = None) -> OwnerKeys:
     """Maps a change to the keys of the object's controllers of ``kind``, before and after the change.
 
     ``reads`` is passed on to ``OwnerKeys``.
@@ -39,15 +39,13 @@ def owner_keys(kind: Kind, reads: Callable[[View], object] | None = None) -> Key
     return OwnerKeys(kind.kind, lambda view: owner_key(view, kind), keys_for_change, reads)
 
 
-def workload_keys(kind: Kind, workloads: Callable[[], Cache], selector: Callable[[View], Selector]) -> Keys:
+def workload_keys(kind: Kind, workloads: Callable[[], Cache], selector: SelectorReader) -> OwnerKeys:
     """Like ``owner_keys``; for an orphan also the keys of all workloads of ``kind`` whose selector matches it."""
 
     def keys_for_change(old: View | None, new: View | None) -> Iterable[str]:
         matched = dict.fromkeys(owner_key(view, kind) for view in (new, old) if view is not None)
-        if new is not None and new.owner is None and not new.deleting:
-            for candidate in workloads().list(new.namespace):
-                if candidate.memoize(selector).matches(new.labels):
-                    matched[candidate.key] = None
+        if new is not None and new.owner is None and not new.deleting and (candidates := workloads()):
+            matched |= dict.fromkeys(candidates.find_selecting_keys(selector, new))
         matched.pop("", None)
         return matched
 

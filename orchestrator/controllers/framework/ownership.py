@@ -8,40 +8,61 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.cache import Selector
+from orchestrator.apimachinery.selectors import Selector
+from orchestrator.client.cache import Cache, mark_metadata_index
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.view import View
 
+ORPHANS = "orphans"
+
 
 class OwnershipClaim(msgspec.Struct, frozen=True):
-    owned: list[View]
     adopt: list[View]
     """Orphans that match the selector; they are owned once their reference is written."""
     release: list[View]
 
 
-def claim_objects(owner: View, selector: Selector, owned: Iterable[View], orphaned: Iterable[View]) -> OwnershipClaim:
-    """Decide which objects an owner keeps, adopts and releases. Pure.
+@mark_metadata_index
+def index_orphans(view: View) -> Iterable[str]:
+    """Index: the objects that can be adopted, by their namespace, and by their namespace with each of their labels."""
+    if view.owner is not None or view.deleting:
+        return ()
+    namespace, labels = view.meta.namespace, view.meta.labels or {}
+    return [namespace, *[f"{namespace}/{key}={labels[key]}" for key in labels]]
 
-    An owner that is being deleted adopts nothing; objects being deleted are neither adopted nor released.
-    """
-    matching, release, adopt = [], [], []
-    last_labels: dict[str, str] | None = None
-    matches = False
-    for view in owned:
-        if view.meta.labels is not last_labels or last_labels is None:  # objects from one template share their labels
-            last_labels = view.meta.labels
-            matches = selector.matches(view.labels)
-        if matches:
+
+def _list_matching_orphans(cache: Cache, namespace: str, selector: Selector) -> list[View]:
+    """Check the orphans that meet the rarest requirement. ``Cache.select`` would visit the owned objects too."""
+    choices = [
+        [f"{namespace}/{requirement.key}={value}" for value in dict.fromkeys(requirement.values)]
+        for requirement in selector.requirements
+        if requirement.operator in ("=", "==", "in")
+    ]
+    rarest = min([[namespace], *choices], key=lambda values: sum(cache.count(ORPHANS, value) for value in values))
+    return [view for value in rarest for view in cache.by_index(ORPHANS, value) if selector.matches(view.labels)]
+
+
+def plan_ownership(cache: Cache, owner: View, selector: Selector, mismatched: Iterable[View]) -> OwnershipClaim:
+    """Adopt the matching orphans and release ``mismatched``, unless the owner is being deleted."""
+    if owner.deleting:
+        return OwnershipClaim([], [])
+    namespace = owner.meta.namespace
+    orphans = _list_matching_orphans(cache, namespace, selector) if namespace in cache.index(ORPHANS) else []
+    return OwnershipClaim(orphans, list(mismatched))
+
+
+def claim_objects(cache: Cache, owner: View, selector: Selector) -> tuple[list[View], OwnershipClaim]:
+    """Return the objects that an owner of few objects keeps, and those that it adopts and releases."""
+    matching, mismatched = [], []
+    for view in cache.by_owner(owner.uid):
+        if selector.matches(view.labels):
             matching.append(view)
-        elif not view.deleting and not owner.deleting:
-            release.append(view)
-    if not owner.deleting:
-        adopt = [view for view in orphaned if not view.deleting and selector.matches(view.labels)]
-    return OwnershipClaim(matching, adopt, release)
+        elif not view.deleting:
+            mismatched.append(view)
+    return matching, plan_ownership(cache, owner, selector, mismatched)
 
 
 async def owner_still_exists(client: Client, kind: Kind, owner: View) -> bool:

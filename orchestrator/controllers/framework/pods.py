@@ -8,7 +8,7 @@ from sys import intern
 import msgspec
 
 from orchestrator.apimachinery.timestamps import parse_time, predates_clock_change
-from orchestrator.client.cache import mark_metadata_index, mark_spec_index
+from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.view import View
 
 PENDING, RUNNING, SUCCEEDED, FAILED, UNKNOWN = "Pending", "Running", "Succeeded", "Failed", "Unknown"
@@ -150,12 +150,3 @@ def index_by_node(view: View) -> tuple[str, ...]:
 
 
 BY_NODE = "spec.nodeName"
-
-
-@mark_metadata_index
-def index_orphans(view: View) -> tuple[str, ...]:
-    """Index: the pods of a namespace that no controller owns."""
-    return (view.namespace,) if view.owner is None else ()
-
-
-ORPHANS = "orphans"

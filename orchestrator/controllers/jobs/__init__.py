@@ -2,7 +2,7 @@
 
 | controller | modules |
 |---|---|
-| Job | ``job``; ``plan``, ``accounting``, ``backoff``, ``policy``, ``result``, ``pod``, ``indexes`` (pure) |
+| Job | ``job``; ``{members,plan,accounting,backoff,policy,result,pod,indexes}`` (pure) |
 | CronJob | ``cronjob``; ``cronjob_plan``, ``schedule`` (pure) |
 | TTL after finished | ``ttl_after_finished`` |
 """

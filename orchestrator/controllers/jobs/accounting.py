@@ -7,21 +7,20 @@ removed; once the pod has none, its uid moves from the list to the counter. A su
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-
 import msgspec
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.sorted_sets import RangeSet
 from orchestrator.controllers.jobs import indexes as job_indexes
+from orchestrator.controllers.jobs.members import JobMembers
 from orchestrator.controllers.jobs.pod import (
     INDEX_FAILURES_ANNOTATION,
     JobInfo,
     counts_as_failed,
     get_completion_index,
     has_pod_succeeded,
-    has_tracking_finalizer,
     read_count_annotation,
 )
 from orchestrator.controllers.jobs.policy import FAIL_INDEX, FAIL_JOB, IGNORE, FailureVerdict, match_failure_policy
@@ -40,8 +39,8 @@ class PodTally(msgspec.Struct, frozen=True):
     counted_failed: int
     uncounted_succeeded: list[str]
     uncounted_failed: list[str]
-    completed: frozenset[int]
-    failed_indexes: frozenset[int]
+    completed: RangeSet
+    failed_indexes: RangeSet
     release: list[View]
     """Ended pods whose finalizer may be removed once this status is written."""
     newly_ended: list[tuple[View, FailureVerdict | None]]
@@ -57,16 +56,14 @@ class PodTally(msgspec.Struct, frozen=True):
         return bool(self.uncounted_succeeded or self.uncounted_failed or self.release or self.is_partial)
 
 
-def tally_ended_pods(job: View, job_info: JobInfo, pods: Sequence[View]) -> PodTally:
+def tally_ended_pods(job: View, job_info: JobInfo, pods: JobMembers) -> PodTally:
     status = job.status
     if conditions.is_true(status.get("conditions") or (), "FailureTarget"):  # Its deleted pods are never replaced.
         job_info = msgspec.structs.replace(job_info, only_failed=False)
     uncounted = status.get("uncountedTerminatedPods") or {}
-    tracked_uids = {view.uid for view in pods if has_tracking_finalizer(view)}
-    builder = _TallyBuilder(status, uncounted, tracked_uids, job_info)
-    for view in pods:
-        if has_tracking_finalizer(view):
-            builder.add_pod(view)
+    builder = _TallyBuilder(status, uncounted, pods.tracked_uids, job_info)
+    for view in pods.countable.values():
+        builder.add_pod(view)
     return builder.build()
 
 
@@ -79,10 +76,9 @@ class _TallyBuilder:
         newly_counted = {name: len(listed.get(name) or ()) - len(self.uncounted[name]) for name in _OUTCOMES}
         self.counted = {name: (status.get(name) or 0) + newly_counted[name] for name in _OUTCOMES}
         self.uncounted_uids = {uid for uids in self.uncounted.values() for uid in uids}
-        self.completed = job_indexes.parse_indexes(status.get("completedIndexes"))
-        self.failed_indexes = job_indexes.parse_indexes(status.get("failedIndexes"))
-        for indexes in (self.completed, self.failed_indexes):  # An Indexed Job may have been scaled down.
-            indexes -= {index for index in indexes if not self._is_in_range(index)}
+        completions = job_info.completions or 0  # An Indexed Job may have been scaled down.
+        self.completed = job_indexes.parse_indexes(status.get("completedIndexes"), completions)
+        self.failed_indexes = job_indexes.parse_indexes(status.get("failedIndexes"), completions)
         self.release: list[View] = []
         self.newly_ended: list[tuple[View, FailureVerdict | None]] = []
         self.fatal = ""
@@ -157,8 +153,8 @@ class _TallyBuilder:
             self.counted["failed"],
             self.uncounted["succeeded"],
             self.uncounted["failed"],
-            frozenset(self.completed),
-            frozenset(self.failed_indexes),
+            self.completed,
+            self.failed_indexes,
             self.release,
             self.newly_ended,
             self.fatal,

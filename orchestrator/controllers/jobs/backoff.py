@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 import msgspec
 
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs.accounting import PodTally
+from orchestrator.controllers.jobs.members import JobMembers
 from orchestrator.controllers.jobs.pod import (
     INDEX_FAILURES_ANNOTATION,
     INDEX_IGNORED_ANNOTATION,
     JobInfo,
     counts_as_failed,
-    get_completion_index,
     get_end_time,
     has_pod_succeeded,
     read_count_annotation,
@@ -67,17 +65,15 @@ class IndexFailures(msgspec.Struct, frozen=True):
         return get_end_time(self.last, now) + compute_backoff(self.counted + self.ignored)
 
 
-def collect_index_failures(job_info: JobInfo, pods: Iterable[View]) -> dict[int, IndexFailures]:
-    """The failures of each index. Every pod has the counts of its predecessors in annotations."""
-    failures: dict[int, IndexFailures] = {}
-    for view in pods:
-        index = get_completion_index(view)
-        if index is None or not counts_as_failed(view, job_info):
+def find_index_failures(job_info: JobInfo, pods: JobMembers, index: int) -> IndexFailures | None:
+    """The failures of an index. Every pod has the counts of its predecessors in annotations."""
+    failures: IndexFailures | None = None
+    for view in pods.by_index.get(index, {}).values():
+        if not counts_as_failed(view, job_info):
             continue
         ignored = bool(job_info.failure_rules) and match_failure_policy(job_info.failure_rules, view).action == IGNORE
         counted = read_count_annotation(view, INDEX_FAILURES_ANNOTATION) + (not ignored)
         ignored_count = read_count_annotation(view, INDEX_IGNORED_ANNOTATION) + ignored
-        previous = failures.get(index)
-        if previous is None or (counted + ignored_count) > previous.counted + previous.ignored:
-            failures[index] = IndexFailures(counted, ignored_count, view)
+        if failures is None or (counted + ignored_count) > failures.counted + failures.ignored:
+            failures = IndexFailures(counted, ignored_count, view)
     return failures

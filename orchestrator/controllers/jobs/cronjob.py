@@ -17,12 +17,14 @@ from orchestrator.client.protocol import Request
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import get_committed_revision
 from orchestrator.controllers.jobs.cronjob_plan import (
     DELTA_SECONDS,
+    CronJobMembers,
     CronJobPlan,
     CronJobSnapshot,
     PlannedEvent,
@@ -55,10 +57,10 @@ class _CronJobState(msgspec.Struct):
     reported: frozenset[PlannedEvent] = frozenset()
     revision: int = 0
     """The CronJob's revision after the last reconcile; 0 if that reconcile left work to do."""
-    jobs: dict[str, tuple[object, ...]] = {}
-    """The Jobs after the last reconcile, by uid. While neither they nor the CronJob change, there is nothing to do
-    until ``due``."""
+    expected_jobs: dict[str, tuple[object, ...] | None] = {}
+    """The same dict as ``CronJobMembers.expected``, in which a reconcile records its own writes."""
     due: float = math.inf
+    """While neither the CronJob nor its Jobs change, there is nothing to do until this time."""
 
 
 class CronJobController(Controller, kind=CRONJOBS):
@@ -68,26 +70,29 @@ class CronJobController(Controller, kind=CRONJOBS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        self._members: DependentsTracker[CronJobMembers] = DependentsTracker(JOBS, self.caches)
         self._states: dict[str, _CronJobState] = {}
         """What the controller remembers of each CronJob, by key."""
 
     def watches(self) -> list[WatchedKind]:
-        return [WatchedKind(CRONJOBS, own_keys), WatchedKind(JOBS, owner_keys(CRONJOBS, fingerprint_job))]
+        keys = TrackingKeys(owner_keys(CRONJOBS, fingerprint_job), self._members)
+        return [WatchedKind(CRONJOBS, own_keys), WatchedKind(JOBS, keys)]
 
     async def reconcile(self, key: str) -> Outcome:
         cron = self.cache(CRONJOBS).get_key(key)
         if cron is None:
             self._states.pop(key, None)
+            self._members.forget(key)
             return DONE
         now, jobs = self.now(), self.cache(JOBS)
-        state, owned = self._get_or_create_state(key, cron), jobs.by_owner(cron.uid)
-        fingerprints = {job.uid: job.memoize(fingerprint_job) for job in owned}
-        if cron.revision == state.revision and state.planned_at <= now < state.due and fingerprints == state.jobs:
+        state = self._get_or_create_state(key, cron)
+        owned = self._members.refresh(key, (cron.uid,), now, CronJobMembers)
+        if not owned.consume_changes() and cron.revision == state.revision and state.planned_at <= now < state.due:
             # The cache shows what the last reconcile wrote, or the timer fired early by the wall clock.
             return DONE if state.due == math.inf else requeue_after(max(state.due - now, DELTA_SECONDS))
         timing = read_timing(cron)
         schedule_changed_at = now if timing != state.timing else 0.0
-        state.revision, state.jobs, state.planned_at, state.timing = 0, fingerprints, now, timing
+        state.revision, state.expected_jobs, state.planned_at, state.timing = 0, owned.expected, now, timing
         if not is_from_wrong_clock(read_last_time(cron, now), now):
             state.clock_corrected_at = None
         elif state.clock_corrected_at is None or is_from_wrong_clock(state.clock_corrected_at, now):
@@ -143,7 +148,7 @@ class CronJobController(Controller, kind=CRONJOBS):
         for position, job in enumerate(jobs):
             reason, message = failures.get(position, ("", ""))
             if reason in ("", "NotFound"):
-                self._states[key].jobs.pop(job.uid, None)
+                self._states[key].expected_jobs[job.uid] = None
             if not reason:
                 self.event(CRONJOBS, cron, "SuccessfulDelete", f"Deleted job {job.name}")
             elif reason != "NotFound":
@@ -161,7 +166,7 @@ class CronJobController(Controller, kind=CRONJOBS):
             self.event(CRONJOBS, cron, "SuccessfulCreate", f"Created job {job['metadata']['name']}")
             reference = _build_job_reference(response.object.decode())
             planned.active.append(reference)
-            self._states[key].jobs[reference["uid"]] = NEW_JOB_FINGERPRINT
+            self._states[key].expected_jobs[reference["uid"]] = NEW_JOB_FINGERPRINT
             planned.started = planned.start
             return ""
         _, reason, message = list_failed_writes([response])[0]

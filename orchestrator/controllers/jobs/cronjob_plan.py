@@ -5,7 +5,7 @@ Only the latest scheduled time that has passed is considered: its Job is started
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from datetime import UTC, datetime
 from email.utils import format_datetime
 
@@ -16,6 +16,8 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import is_clock_unset, parse_time, rfc3339
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.dependents import Dependents
+from orchestrator.controllers.framework.sorted_sets import SortedGroups
 from orchestrator.controllers.jobs.schedule import MAX_MISSED_COUNT, CronSchedule
 
 SCHEDULED_TIME_ANNOTATION = "batch.kubernetes.io/cronjob-scheduled-timestamp"
@@ -23,6 +25,7 @@ DELTA_SECONDS = 0.1
 """Delay after a scheduled time, so that it has certainly passed when the CronJob is reconciled."""
 MAX_STEP_BACK_SECONDS = 3 * 3600.0
 """As in Vixie cron, a clock that is set back by less repeats no Job, and a larger step counts as a correction."""
+COMPLETE, FAILED = "Complete", "Failed"
 
 
 class PlannedEvent(msgspec.Struct, frozen=True):
@@ -34,11 +37,57 @@ class PlannedEvent(msgspec.Struct, frozen=True):
     scheduled_time: float = 0.0
 
 
+class CronJobMembers(Dependents):
+    """The Jobs of a CronJob, with the finished Jobs in the order in which they leave the history."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.by_uid: dict[str, View] = {}
+        self.running: dict[str, View] = {}
+        """The Jobs that have not finished and are not being deleted, by key."""
+        self.history: SortedGroups[tuple[bool, str, str]] = SortedGroups()
+        """The finished Jobs by their final condition. Each entry ends with the Job's key."""
+        self.completion_times: SortedGroups[tuple[str]] = SortedGroups()
+        self.expected: dict[str, tuple[object, ...] | None] = {}
+        """By uid: the fingerprints that the last plan saw or caused, for the Jobs that have changed since."""
+        self._is_new = True
+
+    def consume_changes(self) -> bool:
+        """Whether any Job has changed unexpectedly since the last call."""
+        has_changed = self._is_new or any(
+            fingerprint != (self.by_uid[uid].memoize(fingerprint_job) if uid in self.by_uid else None)
+            for uid, fingerprint in self.expected.items()
+        )
+        self._is_new, self.expected = False, {}
+        return has_changed
+
+    def _index_object(self, key: str, old: View | None, new: View | None) -> None:
+        if old is not None:
+            del self.by_uid[old.uid]
+            self.expected.setdefault(old.uid, old.memoize(fingerprint_job))
+            self.history.discard(key)
+            self.completion_times.discard(key)
+        if new is None:
+            self.running.pop(key, None)
+            return
+        self.by_uid[new.uid] = new
+        self.expected.setdefault(new.uid, None)
+        final_condition, status = get_finished_condition(new), new.status
+        if final_condition or new.deleting:
+            self.running.pop(key, None)
+        else:
+            self.running[key] = new
+        if final_condition and not new.deleting:
+            self.history.put(key, ("startTime" not in status, status.get("startTime", ""), key), (final_condition,))
+        if final_condition == COMPLETE:
+            self.completion_times.put(key, (status.get("completionTime") or "",), (COMPLETE,))
+
+
 class CronJobSnapshot(msgspec.Struct, frozen=True):
     """What a plan is made from."""
 
     cron: View
-    jobs: Sequence[View]
+    jobs: CronJobMembers
     """The Jobs that the CronJob owns."""
     is_name_taken: Callable[[str], bool]
     """Whether any Job has this name."""
@@ -77,11 +126,7 @@ def get_finished_condition(job: View) -> str:
     """Return the type of the Job's final condition: ``Complete``, ``Failed``, or "" if the Job has not finished."""
     job_conditions = job.status.get("conditions") or ()
     return next(
-        (
-            condition_type
-            for condition_type in ("Complete", "Failed")
-            if conditions.is_true(job_conditions, condition_type)
-        ),
+        (condition_type for condition_type in (COMPLETE, FAILED) if conditions.is_true(job_conditions, condition_type)),
         "",
     )
 
@@ -122,16 +167,19 @@ def plan_cronjob(snapshot: CronJobSnapshot, schedule: CronSchedule | None) -> Cr
 def _update_active_jobs(snapshot: CronJobSnapshot, planned: CronJobPlan) -> None:
     """Update the list of active Jobs."""
     cron, jobs = snapshot.cron, snapshot.jobs
-    by_uid = {job.uid: job for job in jobs}
+    expired = set(planned.expired)
+    listed: set[View | None] = set()
     for reference in cron.status.get("active") or ():
-        job = by_uid.pop(reference.get("uid", ""), None)
+        found = jobs.by_uid.get(reference.get("uid", ""))
+        job = None if found in listed else found
+        listed.add(found)
         if job is None and cron.deleting and snapshot.is_name_taken(reference.get("name", "")):
             planned.active.append(reference)  # The Job was orphaned, so it is not missing.
         elif job is None:
             planned.change_events.append(
                 PlannedEvent("MissingJob", f"Active job went missing: {reference.get('name')}")
             )
-        elif job in planned.expired:
+        elif job in expired:
             continue
         elif final_condition := get_finished_condition(job):
             planned.change_events.append(
@@ -139,18 +187,16 @@ def _update_active_jobs(snapshot: CronJobSnapshot, planned: CronJobPlan) -> None
             )
         else:
             planned.active.append(reference)
-    for job in by_uid.values():
-        if get_finished_condition(job) or job.deleting:
+    for job in jobs.running.values():
+        if job in listed:
             continue
         if SCHEDULED_TIME_ANNOTATION in job.annotations:
             planned.active.append(build_job_reference(job))
         else:
             text = f"Saw a job that the controller did not create or forgot: {job.name}"
             planned.state_events.append(PlannedEvent("UnexpectedJob", text, warning=True))
-    completion_times = (
-        job.status.get("completionTime") or "" for job in jobs if get_finished_condition(job) == "Complete"
-    )
-    planned.last_success = max((planned.last_success, *completion_times))
+    if completion_times := jobs.completion_times[COMPLETE]:
+        planned.last_success = max(planned.last_success, completion_times[-1][0])
 
 
 def build_job_reference(job: View) -> Object:
@@ -164,15 +210,14 @@ def build_job_reference(job: View) -> Object:
     }
 
 
-def _trim_history(cron: View, jobs: Sequence[View], planned: CronJobPlan) -> None:
+def _trim_history(cron: View, jobs: CronJobMembers, planned: CronJobPlan) -> None:
     limits = {
-        "Complete": cron.spec.get("successfulJobsHistoryLimit", 3),
-        "Failed": cron.spec.get("failedJobsHistoryLimit", 1),
+        COMPLETE: cron.spec.get("successfulJobsHistoryLimit", 3),
+        FAILED: cron.spec.get("failedJobsHistoryLimit", 1),
     }
     for condition_type, limit in limits.items():
-        finished_jobs = [job for job in jobs if get_finished_condition(job) == condition_type and not job.deleting]
-        finished_jobs.sort(key=lambda job: ("startTime" not in job.status, job.status.get("startTime", ""), job.name))
-        planned.expired += finished_jobs[: max(0, len(finished_jobs) - limit)]
+        history = jobs.history[condition_type]
+        planned.expired += [jobs.members[entry[-1]] for entry in history[: max(0, len(history) - limit)]]
 
 
 def _compute_earliest_time(snapshot: CronJobSnapshot) -> float:
@@ -223,7 +268,7 @@ def _is_within_deadline(
 def _plan_job_start(snapshot: CronJobSnapshot, due: float, planned: CronJobPlan) -> None:
     cron, jobs = snapshot.cron, snapshot.jobs
     policy, name = cron.spec.get("concurrencyPolicy", "Allow"), format_job_name(cron, due)
-    if any(job.name == name for job in jobs):
+    if f"{cron.namespace}/{name}" in jobs.members:
         planned.started = due
     elif snapshot.is_name_taken(name):
         text = f"cannot start job/{name}, because a Job that it does not own has that name"
@@ -234,8 +279,7 @@ def _plan_job_start(snapshot: CronJobSnapshot, due: float, planned: CronJobPlan)
         planned.reason = _explain_active_job(cron, planned)
     else:
         if policy == "Replace":
-            active = {reference["uid"] for reference in planned.active}
-            planned.replace = [job for job in jobs if job.uid in active]
+            planned.replace = [jobs.by_uid[reference["uid"]] for reference in planned.active]
             planned.active = []
         planned.start = due
 

@@ -2,33 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from orchestrator.controllers.framework.sorted_sets import RangeSet
 
 
-def parse_indexes(text: str | None) -> set[int]:
-    indexes: set[int] = set()
-    for segment in (text or "").split(","):
+def parse_indexes(text: str | None, limit: int | None = None) -> RangeSet:
+    """Parse the indexes, and omit those from ``limit`` on."""
+    runs = []
+    for segment in text.split(",") if text else ():
         first, _, last = segment.partition("-")
         if first:
-            indexes.update(range(int(first), int(last or first) + 1))
-    return indexes
+            stop = int(last or first) + 1
+            runs.append(range(int(first), stop if limit is None else min(stop, limit)))
+    return RangeSet(runs)
 
 
-def format_indexes(indexes: Iterable[int]) -> str:
+def format_indexes(indexes: RangeSet) -> str:
     """Format indexes as text. Three or more consecutive indexes become a range."""
-    segments: list[str] = []
-    run: list[int] = []
-    for index in sorted(indexes):
-        if run and index != run[-1] + 1:
-            segments.append(_format_run(run))
-            run = []
-        run.append(index)
-    if run:
-        segments.append(_format_run(run))
-    return ",".join(segments)
+    return ",".join(map(_format_run, indexes.iter_ranges()))
 
 
-def _format_run(run: list[int]) -> str:
+def _format_run(run: range) -> str:
     if len(run) < 3:
         return ",".join(map(str, run))
     return f"{run[0]}-{run[-1]}"

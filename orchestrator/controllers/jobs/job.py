@@ -21,19 +21,22 @@ from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
+    ORPHANS,
     OwnershipClaim,
     build_controller_reference,
-    claim_objects,
+    index_orphans,
     owner_still_exists,
+    plan_ownership,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, index_orphans
 from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff, update_backoff
-from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job, take_snapshot
+from orchestrator.controllers.jobs.members import JobMembers
+from orchestrator.controllers.jobs.plan import JobPlan, JobSnapshot, compute_job_status, plan_job
 from orchestrator.controllers.jobs.pod import (
     TRACKING_FINALIZER,
     JobInfo,
@@ -53,11 +56,13 @@ MAX_POD_EVENTS = 25
 
 @mark_metadata_index
 def index_tracked_pods(view: View) -> Iterable[str]:
-    """Index: pods with the Job finalizer, by the key of their Job."""
+    """Index: pods with the Job finalizer, by the key of their Job and by that key with the Job's uid."""
     if not has_tracking_finalizer(view):
         return ()
-    key = ORPHANS_KEY if view.owner is None else owner_key(view, JOBS)
-    return (key,) if key else ()
+    if view.owner is None:
+        return (ORPHANS_KEY,)
+    key = owner_key(view, JOBS)
+    return (key, f"{key}/{view.owner.uid}") if key else ()
 
 
 class JobController(Controller, kind=JOBS):
@@ -67,11 +72,12 @@ class JobController(Controller, kind=JOBS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        self._members: DependentsTracker[JobMembers] = DependentsTracker(PODS, self.caches)
         self._backoffs: dict[str, JobBackoff] = {}
         """The failures of each Job, by key; finished Jobs are removed."""
 
     def watches(self) -> list[WatchedKind]:
-        keys = workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector)
+        keys = TrackingKeys(workload_keys(JOBS, lambda: self.cache(JOBS), get_job_selector), self._members)
         return [
             WatchedKind(JOBS, own_keys),
             WatchedKind(PODS, keys, {ORPHANS: index_orphans, BY_TRACKING_JOB: index_tracked_pods}),
@@ -80,21 +86,25 @@ class JobController(Controller, kind=JOBS):
 
     async def reconcile(self, key: str) -> Outcome:
         job = self.cache(JOBS).get_key(key)
-        tracked_pods = self.cache(PODS).by_index(BY_TRACKING_JOB, key)
         if job is not None and job.memoize(read_job_info).managed_elsewhere:
-            return await self._remove_finalizers(key, _list_foreign_pods(job, tracked_pods))
+            return await self._remove_finalizers(key, self._list_foreign_pods(job))
         if job is None or is_job_finished(job):
             self._backoffs.pop(key, None)
-            return await self._remove_finalizers(key, tracked_pods)
+            self._members.forget(key)
+            return await self._remove_finalizers(key, self.cache(PODS).by_index(BY_TRACKING_JOB, key))
         job_info = job.memoize(read_job_info)
-        await self._remove_finalizers(key, _list_foreign_pods(job, tracked_pods))
-        claimed = await self._claim_pods(key, job)
+        if foreign_pods := self._list_foreign_pods(job):
+            await self._remove_finalizers(key, foreign_pods)
+        now = self.now()
+        pods = self._members.refresh(key, (job.uid,), now, JobMembers, *job_info.member_settings)
+        claimed = plan_ownership(self.cache(PODS), job, job_info.selector, pods.mismatched.values())
+        if claimed.adopt or claimed.release:
+            await self._change_owners(key, job, claimed)
         if claimed.adopt:
             return DONE  # continue when the cache shows the adopted pods with their owner
-        now = self.now()
-        pod_tally = tally_ended_pods(job, job_info, claimed.owned)
+        pod_tally = tally_ended_pods(job, job_info, pods)
         backoff = update_backoff(self._backoffs.get(key, JobBackoff()), pod_tally, now)
-        snapshot = take_snapshot(job, self._correct_deadline(job, job_info), claimed.owned, pod_tally, now)
+        snapshot = JobSnapshot(job, self._correct_deadline(job, job_info), pods, pod_tally, now)
         planned = plan_job(snapshot, backoff)
         failure = await self._create_and_delete_pods(key, job, snapshot, planned)
         status_error = await self._write_status(key, job, snapshot, planned, plan_failed=bool(failure))
@@ -120,17 +130,20 @@ class JobController(Controller, kind=JOBS):
 
     # -- ownership -------------------------------------------------------------------------------------------------
 
-    async def _claim_pods(self, key: str, job: View) -> OwnershipClaim:
-        pods = self.cache(PODS)
-        job_info = job.memoize(read_job_info)
-        claimed = claim_objects(job, job_info.selector, pods.by_owner(job.uid), pods.by_index(ORPHANS, job.namespace))
+    def _list_foreign_pods(self, job: View) -> list[View]:
+        """The pods with the finalizer that belong to an earlier Job of the same name."""
+        pods, uid = self.cache(PODS), job.uid
+        if pods.count(BY_TRACKING_JOB, job.key) == pods.count(BY_TRACKING_JOB, f"{job.key}/{uid}"):
+            return []
+        return [view for view in pods.by_index(BY_TRACKING_JOB, job.key) if view.owner is None or view.owner.uid != uid]
+
+    async def _change_owners(self, key: str, job: View, claimed: OwnershipClaim) -> None:
         writes: list[Request] = []
         if claimed.adopt and await owner_still_exists(self.client, JOBS, job):
             writes += [_build_adopt_patch(view, build_controller_reference(job)) for view in claimed.adopt]
         writes += [_build_release_patch(view, job.uid) for view in claimed.release]
         if writes:
             await self.write(key, PODS, writes)
-        return claimed
 
     async def _remove_finalizers(self, key: str, views: Iterable[View]) -> Outcome:
         """Remove the Job finalizer from pods."""
@@ -209,11 +222,6 @@ class JobController(Controller, kind=JOBS):
             self.event(JOBS, job, "Completed", "Job completed")
         else:
             self.event(JOBS, job, result.reason, result.message, warning=True)
-
-
-def _list_foreign_pods(job: View, pods: Iterable[View]) -> list[View]:
-    """The pods that belong to an earlier Job of the same name."""
-    return [view for view in pods if view.owner is None or view.owner.uid != job.uid]
 
 
 def _keys_if_tracked_orphan(old: View | None, new: View | None) -> Iterable[str]:

@@ -12,11 +12,12 @@ from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import predates_clock_change, rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import get_pod_info
+from orchestrator.controllers.framework.sorted_sets import RangeSet
 from orchestrator.controllers.jobs import indexes as job_indexes
 from orchestrator.controllers.jobs.accounting import PodTally
-from orchestrator.controllers.jobs.backoff import JobBackoff, collect_index_failures
-from orchestrator.controllers.jobs.pod import JobInfo, get_completion_index, has_pod_ended, has_tracking_finalizer
+from orchestrator.controllers.jobs.backoff import JobBackoff, find_index_failures
+from orchestrator.controllers.jobs.members import JobMembers
+from orchestrator.controllers.jobs.pod import JobInfo, get_completion_index, has_tracking_finalizer
 from orchestrator.controllers.jobs.result import (
     COMPLETE,
     JobResult,
@@ -60,35 +61,27 @@ class JobPlan(msgspec.Struct):
 class JobSnapshot(msgspec.Struct, frozen=True):
     job: View
     job_info: JobInfo
-    pods: list[View]
-    live: list[View]
-    terminating: list[View]
+    pods: JobMembers
     tally: PodTally
     now: float
 
 
-def take_snapshot(job: View, job_info: JobInfo, pods: list[View], pod_tally: PodTally, now: float) -> JobSnapshot:
-    open_pods = [view for view in pods if not has_pod_ended(view)]
-    live = [view for view in open_pods if not view.deleting]
-    return JobSnapshot(job, job_info, pods, live, [view for view in open_pods if view.deleting], pod_tally, now)
-
-
 def plan_job(snapshot: JobSnapshot, failures: JobBackoff) -> JobPlan:
     planned = JobPlan([], [], [], [])
-    planned.result = decide_job_result(snapshot.job, snapshot.job_info, snapshot.tally, snapshot.live, snapshot.now)
+    planned.result = decide_job_result(snapshot.job, snapshot.job_info, snapshot.tally, snapshot.pods, snapshot.now)
     if snapshot.job.deleting:
-        planned.release = [view for view in snapshot.pods if has_tracking_finalizer(view)]
+        planned.release = [view for view in snapshot.pods.members.values() if has_tracking_finalizer(view)]
         return planned
     if planned.result is not None:
         if planned.result.type == COMPLETE:
-            planned.discard = snapshot.live
+            planned.discard = list(snapshot.pods.live.values())
         else:
-            planned.delete = snapshot.live
+            planned.delete = list(snapshot.pods.live.values())
             planned.reason = explain_failure(planned.result, snapshot.job.spec)
-        waits_for = snapshot.live or snapshot.terminating or snapshot.tally.has_uncounted_pods
+        waits_for = snapshot.pods.live or snapshot.pods.terminating or snapshot.tally.has_uncounted_pods
         planned.can_finish = not waits_for
     elif snapshot.job_info.suspended:
-        planned.discard = snapshot.live
+        planned.discard = list(snapshot.pods.live.values())
         planned.reason = Reason("is suspended", "spec.suspend", remedy="Set spec.suspend to false.")
     else:
         _plan_pod_changes(snapshot, failures, planned)
@@ -102,22 +95,22 @@ def plan_job(snapshot: JobSnapshot, failures: JobBackoff) -> JobPlan:
 def _plan_pod_changes(snapshot: JobSnapshot, failures: JobBackoff, planned: JobPlan) -> None:
     """Create or delete pods so that as many run as parallelism and the remaining completions allow."""
     job_info, pod_tally = snapshot.job_info, snapshot.tally
-    live = snapshot.live
     if job_info.indexed:
         planned.discard = _find_surplus_indexed_pods(snapshot)
-        dropped = {view.uid for view in planned.discard}
-        live = [view for view in live if view.uid not in dropped]
+    live_count = len(snapshot.pods.live) - len(planned.discard)
     if job_info.completions is None:
-        goal = len(live) if pod_tally.succeeded else job_info.parallelism
+        goal = live_count if pod_tally.succeeded else job_info.parallelism
     else:
         goal = min(job_info.parallelism, job_info.completions - pod_tally.succeeded - len(pod_tally.failed_indexes))
     goal = max(0, goal)
-    if len(live) > goal:
-        planned.discard += sort_by_progress(live)[: len(live) - goal]
+    if live_count > goal:
+        dropped = set(planned.discard)
+        live = [view for view in snapshot.pods.live.values() if view not in dropped]
+        planned.discard += sort_by_progress(live)[: live_count - goal]
         return
-    count = goal - len(live) - (len(snapshot.terminating) if job_info.only_failed else 0)
+    count = goal - live_count - (len(snapshot.pods.terminating) if job_info.only_failed else 0)
     if count <= 0:
-        planned.reason = _explain_no_creation(snapshot, is_short=len(live) < goal)
+        planned.reason = _explain_no_creation(snapshot, is_short=live_count < goal)
         return
     if job_info.index_limit is None and _is_backing_off(failures.retry_at, snapshot.now):
         planned.requeue_within(failures.retry_at - snapshot.now)
@@ -131,33 +124,30 @@ def _explain_no_creation(snapshot: JobSnapshot, *, is_short: bool) -> Reason | N
     if not snapshot.job_info.parallelism:
         text = "starts no pods because spec.parallelism is 0"
         return Reason(text, "spec.parallelism", remedy="Set spec.parallelism to 1 or more.")
-    if is_short and snapshot.terminating:
-        pod = f"pod/{snapshot.terminating[0].name}"
+    if is_short and snapshot.pods.terminating:
+        pod = f"pod/{next(iter(snapshot.pods.terminating.values())).name}"
         return Reason(f"replaces {pod} only when it has ended", "spec.podReplacementPolicy", awaited=pod)
     return None
 
 
 def _find_surplus_indexed_pods(snapshot: JobSnapshot) -> list[View]:
     """Surplus pods: their index has a pod with more progress, is completed or is out of range."""
-    seen: set[int | None] = set(snapshot.tally.completed) | {None}
-    surplus = []
-    for view in reversed(sort_by_progress(snapshot.live)):
-        index = get_completion_index(view)
-        if index in seen or (index or 0) >= (snapshot.job_info.completions or 0):
-            surplus.append(view)
-        seen.add(index)
-    return surplus
+    pods = snapshot.pods
+    unwanted = pods.held_indexes - (RangeSet([range(snapshot.job_info.completions or 0)]) - snapshot.tally.completed)
+    surplus = [view for index in (None, *unwanted) for view in pods.list_live_pods(index)]
+    for index in pods.shared_indexes:
+        if index not in unwanted:
+            surplus += sort_by_progress(pods.list_live_pods(index))[:-1]
+    return sort_by_progress(surplus)[::-1]
 
 
 def _find_missing_indexes(snapshot: JobSnapshot, count: int, planned: JobPlan) -> list[MissingPod]:
     """The lowest indexes without a pod. After a failure an index waits for its back-off."""
     job_info, pod_tally = snapshot.job_info, snapshot.tally
-    holders = [*snapshot.live, *snapshot.terminating] if job_info.only_failed else snapshot.live
-    taken = {get_completion_index(view) for view in holders} | pod_tally.completed | pod_tally.failed_indexes
-    index_failures = collect_index_failures(job_info, snapshot.pods) if job_info.index_limit is not None else {}
+    taken = pod_tally.completed | pod_tally.failed_indexes | snapshot.pods.held_indexes
     missing: list[MissingPod] = []
-    for index in islice((index for index in range(job_info.completions or 0) if index not in taken), count):
-        failures = index_failures.get(index)
+    for index in islice(taken.iter_missing(range(job_info.completions or 0)), count):
+        failures = None if job_info.index_limit is None else find_index_failures(job_info, snapshot.pods, index)
         if failures is None:
             missing.append(MissingPod(index))
         elif _is_backing_off(failures.compute_retry_time(snapshot.now), snapshot.now):
@@ -174,25 +164,25 @@ def _find_releasable_pods(snapshot: JobSnapshot, planned: JobPlan) -> list[View]
     """
     if snapshot.job_info.index_limit is None or planned.result is not None:
         return snapshot.tally.release
-    closed = (
-        snapshot.tally.completed
-        | snapshot.tally.failed_indexes
-        | {get_completion_index(view) for view in snapshot.live}
-    )
-    index_failures = collect_index_failures(snapshot.job_info, snapshot.pods)
-    retained_uids = {failures.last.uid for index, failures in index_failures.items() if index not in closed}
-    return [view for view in snapshot.tally.release if view.uid not in retained_uids]
+    return [view for view in snapshot.tally.release if not _awaits_replacement(snapshot, view)]
+
+
+def _awaits_replacement(snapshot: JobSnapshot, pod: View) -> bool:
+    index, pod_tally = get_completion_index(pod), snapshot.tally
+    if index is None or index in pod_tally.completed or index in pod_tally.failed_indexes:
+        return False
+    failures = find_index_failures(snapshot.job_info, snapshot.pods, index)
+    return failures is not None and failures.last is pod and not snapshot.pods.list_live_pods(index)
 
 
 def compute_job_status(snapshot: JobSnapshot, planned: JobPlan) -> Object:
     """The Job's status as it will be after the plan ``planned`` is executed."""
     pod_tally, old_status = snapshot.tally, snapshot.job.status
-    removed_uids = {view.uid for view in (*planned.delete, *planned.discard)}
-    staying = [view for view in snapshot.live if view.uid not in removed_uids]
-    active = len(staying) + len(planned.create)
+    pods, removed = snapshot.pods, [*planned.delete, *planned.discard]
+    active = len(pods.live) - len(removed) + len(planned.create)
     status: Object = {
-        "ready": sum(get_pod_info(view).ready for view in staying),
-        "terminating": len(snapshot.terminating) + len(removed_uids),
+        "ready": len(pods.ready) - sum(view.key in pods.ready for view in removed),
+        "terminating": len(pods.terminating) + len(removed),
         "uncountedTerminatedPods": _build_uncounted_field(pod_tally),
     }
     counts = {"active": active, "succeeded": pod_tally.counted_succeeded, "failed": pod_tally.counted_failed}

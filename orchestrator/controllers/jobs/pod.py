@@ -41,6 +41,11 @@ class JobInfo(msgspec.Struct, frozen=True, kw_only=True):
     restarts_in_place: bool
     managed_elsewhere: bool
 
+    @property
+    def member_settings(self) -> tuple[Selector, bool, bool, bool]:
+        """The arguments of ``JobMembers``."""
+        return self.selector, self.indexed, self.only_failed, self.restarts_in_place
+
 
 def read_job_info(view: View) -> JobInfo:
     spec = view.spec

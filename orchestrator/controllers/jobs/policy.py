@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.sorted_sets import RangeSet
 from orchestrator.controllers.jobs import indexes as job_indexes
 
 COUNT, IGNORE, FAIL_JOB, FAIL_INDEX = "Count", "Ignore", "FailJob", "FailIndex"
@@ -54,18 +53,12 @@ def _describe_exit_code_match(requirement: Object, view: View) -> str:
     return ""
 
 
-def match_success_policy(rules: list[Object], completed: Iterable[int]) -> str:
+def match_success_policy(rules: list[Object], completed: RangeSet) -> str:
     """The message for the first success policy rule that the succeeded indexes satisfy; "" if they satisfy none."""
-    succeeded_indexes = set(completed)
     for number, rule in enumerate(rules):
-        rule_indexes = rule.get("succeededIndexes")
-        counted = succeeded_indexes & job_indexes.parse_indexes(rule_indexes) if rule_indexes else succeeded_indexes
+        rule_indexes = job_indexes.parse_indexes(rule.get("succeededIndexes"))
+        count = len(completed & rule_indexes if rule_indexes else completed)
         required_count = rule.get("succeededCount")
-        enough = (
-            len(counted) >= required_count
-            if required_count is not None
-            else counted == job_indexes.parse_indexes(rule_indexes)
-        )
-        if counted and enough:
+        if count and (count == len(rule_indexes) if required_count is None else count >= required_count):
             return f"Matched rules at index {number}"
     return ""

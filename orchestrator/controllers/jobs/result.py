@@ -13,6 +13,7 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import View
 from orchestrator.controllers.jobs import policy as job_policy
 from orchestrator.controllers.jobs.accounting import PodTally
+from orchestrator.controllers.jobs.members import JobMembers
 from orchestrator.controllers.jobs.pod import JobInfo
 
 COMPLETE, FAILED = "Complete", "Failed"
@@ -56,14 +57,14 @@ def is_job_finished(job: View) -> bool:
 
 
 def decide_job_result(
-    job: View, job_info: JobInfo, pod_tally: PodTally, live: Sequence[View], now: float
+    job: View, job_info: JobInfo, pod_tally: PodTally, pods: JobMembers, now: float
 ) -> JobResult | None:
     """Decide the Job's result, or return None if it has none yet. A result that the status already announces is final;
     otherwise failure has precedence over success."""
     return (
         _read_announced_result(job.status.get("conditions") or ())
-        or _check_failure(job, job_info, pod_tally, live, now)
-        or _check_success(job_info, pod_tally, live)
+        or _check_failure(job, job_info, pod_tally, pods, now)
+        or _check_success(job_info, pod_tally, pods)
     )
 
 
@@ -75,12 +76,10 @@ def _read_announced_result(job_conditions: Sequence[Object]) -> JobResult | None
     return None
 
 
-def _check_failure(
-    job: View, job_info: JobInfo, pod_tally: PodTally, live: Sequence[View], now: float
-) -> JobResult | None:
+def _check_failure(job: View, job_info: JobInfo, pod_tally: PodTally, pods: JobMembers, now: float) -> JobResult | None:
     if pod_tally.fatal_reason:
         return JobResult(FAILED, "PodFailurePolicy", pod_tally.fatal_reason)
-    if pod_tally.failed > job_info.backoff_limit or _has_reached_restart_limit(job_info, live):
+    if pod_tally.failed > job_info.backoff_limit or _has_reached_restart_limit(job_info, pods):
         return JobResult(FAILED, "BackoffLimitExceeded", "Job has reached the specified backoff limit")
     remaining = seconds_until_deadline(job, job_info, now)
     if remaining is not None and remaining <= 0:
@@ -99,29 +98,23 @@ def _check_failed_indexes(job_info: JobInfo, pod_tally: PodTally) -> JobResult |
     return None
 
 
-def _check_success(job_info: JobInfo, pod_tally: PodTally, live: Sequence[View]) -> JobResult | None:
+def _check_success(job_info: JobInfo, pod_tally: PodTally, pods: JobMembers) -> JobResult | None:
     if job_info.indexed and job_info.success_rules:
         message = job_policy.match_success_policy(job_info.success_rules, pod_tally.completed)
         if message:
             return JobResult(COMPLETE, SUCCESS_POLICY_REASON, message)
     if job_info.completions is None:
-        enough = pod_tally.succeeded > 0 and not live
+        enough = pod_tally.succeeded > 0 and not pods.live
     else:
-        enough = pod_tally.succeeded >= job_info.completions and not live
+        enough = pod_tally.succeeded >= job_info.completions and not pods.live
     return JobResult(COMPLETE, "CompletionsReached", "Reached expected number of succeeded pods") if enough else None
 
 
-def _has_reached_restart_limit(job_info: JobInfo, live: Sequence[View]) -> bool:
+def _has_reached_restart_limit(job_info: JobInfo, pods: JobMembers) -> bool:
     """Whether containers that restart in place have reached the back-off limit."""
     if not job_info.restarts_in_place:
         return False
-    restarts = 0
-    for view in live:
-        status = view.status
-        if status.get("phase") in ("Running", "Pending"):
-            for name in ("initContainerStatuses", "containerStatuses"):
-                restarts += sum(container.get("restartCount", 0) for container in status.get(name) or ())
-    return restarts > 0 if job_info.backoff_limit == 0 else restarts >= job_info.backoff_limit
+    return pods.restarts > 0 if job_info.backoff_limit == 0 else pods.restarts >= job_info.backoff_limit
 
 
 def seconds_until_deadline(job: View, job_info: JobInfo, now: float) -> float | None:

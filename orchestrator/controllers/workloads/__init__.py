@@ -4,7 +4,7 @@
 |---|---|
 | Deployment | ``deployment``; ``deployment_{plan,revisions,status}``, ``rollout`` (pure) |
 | ReplicaSet, ReplicationController | ``replicaset``, ``replicationcontroller`` |
-| StatefulSet | ``statefulset``; ``statefulset_{plan,pod,status}`` (pure) |
+| StatefulSet | ``statefulset``; ``statefulset_{members,plan,pod,status}`` (pure) |
 | DaemonSet | ``daemonset``; ``daemonset_{plan,pod}`` (pure) |
 | HorizontalPodAutoscaler | ``autoscaler``; ``autoscaler_{metrics,sources,behavior,target}`` |
 | PodDisruptionBudget | ``disruption`` |

@@ -7,30 +7,37 @@ maxUnavailable, or creates new ones next to them within maxSurge. Failed pods ar
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
+from functools import partial
+from itertools import count
 from typing import Any, ClassVar
 
 import msgspec
 
+from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.selectors import SelectorError, from_label_selector
 from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
 from orchestrator.client.protocol import Response
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
+    ORPHANS,
     build_controller_reference,
-    claim_objects,
+    index_orphans,
+    plan_ownership,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, SUCCEEDED, get_pod_info, index_orphans
+from orchestrator.controllers.framework.pods import SUCCEEDED, get_pod_info
 from orchestrator.controllers.framework.slow_start import create_pods
-from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.daemonset_plan import (
     DaemonSetPlan,
+    DaemonSetSnapshot,
     compute_daemonset_status,
     plan_daemon_pods,
-    take_snapshot,
 )
 from orchestrator.controllers.workloads.daemonset_pod import (
     build_daemon_pod,
@@ -58,47 +65,74 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        self._snapshots: DependentsTracker[DaemonSetSnapshot] = DependentsTracker(PODS, self.caches)
+        self._node_positions: dict[str, int] = {}
+        """Numbers the nodes in the order in which they were first seen."""
+        self._next_positions = count()
         self._backoffs: dict[tuple[tuple[str, int], str], NodeBackoff] = {}
         """The back-off of each DaemonSet on each node, by the DaemonSet's uid and generation and the node's name."""
 
     workers: ClassVar[int] = 8
 
     def watches(self) -> list[WatchedKind]:
+        keys = workload_keys(DAEMONSETS, lambda: self.cache(DAEMONSETS), get_daemonset_selector)
         return [
             WatchedKind(DAEMONSETS, own_keys),
-            WatchedKind(
-                PODS,
-                workload_keys(DAEMONSETS, lambda: self.cache(DAEMONSETS), get_daemonset_selector),
-                {ORPHANS: index_orphans},
-            ),
+            WatchedKind(PODS, TrackingKeys(keys, self._snapshots), {ORPHANS: index_orphans}),
             WatchedKind(CONTROLLERREVISIONS, owner_keys(DAEMONSETS), {ORPHANS: index_orphans}),
             WatchedKind(NODES, self._keys_for_node),
         ]
 
     def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
-        """All DaemonSets, when a node is added or removed or its labels or spec change."""
+        """The affected DaemonSets, when a node is added or removed or its labels or spec change."""
         if old is not None and new is not None and old.encoded.rest == new.encoded.rest and old.labels == new.labels:
             return ()
-        return self.cache(DAEMONSETS).keys()
+        node = new or old
+        assert node is not None
+        if old is None:
+            self._node_positions[node.name] = next(self._next_positions)
+        elif new is None:
+            self._node_positions.pop(node.name, None)
+        return [key for key in self.cache(DAEMONSETS).keys() if self._record_node_change(key, node)]  # noqa: SIM118
+
+    def _record_node_change(self, key: str, node: View) -> bool:
+        """Mark the node for the DaemonSet's next reconcile. Returns False if the node cannot affect the DaemonSet."""
+        snapshot = self._snapshots.find_summary(key)
+        if snapshot is None:
+            return True
+        is_selected = (snapshot.daemon_info.spec.get("nodeSelector") or {}).items() <= node.labels.items()
+        if not (is_selected or node.key in snapshot.nodes or node.key in snapshot.pods):
+            return False
+        snapshot.changed_nodes.add(node.key)
+        return True
+
+    def _find_node(self, name: str) -> tuple[int, View] | None:
+        node = self.cache(NODES).get_key(name)
+        return None if node is None else (self._node_positions.get(name, 0), node)
+
+    def _list_selected_nodes(self, pod_spec: Object) -> Iterable[str]:
+        nodes = self.cache(NODES)
+        if labels := pod_spec.get("nodeSelector"):
+            with suppress(SelectorError):  # An earlier release may have stored invalid labels.
+                return [node.name for node in nodes.select(from_label_selector({"matchLabels": labels}))]
+        return nodes.keys()
 
     async def reconcile(self, key: str) -> Outcome:
         owner = self.cache(DAEMONSETS).get_key(key)
         if owner is None or owner.deleting:
+            self._snapshots.forget(key)
             return DONE
         daemon_info = owner.memoize(read_daemonset_info)
-        pods = self.cache(PODS)
-        claimed = claim_objects(
-            owner, daemon_info.selector, pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)
-        )
+        snapshot = self._snapshots.refresh(key, (owner.uid,), self.now(), DaemonSetSnapshot, daemon_info)
+        claimed = plan_ownership(self.cache(PODS), owner, daemon_info.selector, snapshot.mismatched.values())
         if claimed.adopt or claimed.release:
             return await change_owners(self, key, PODS, owner, claimed)
         synced = await sync_history(self, key, owner, daemon_info.selector)
-        owned_pods = claimed.owned
-        now = self.now()
-        snapshot = take_snapshot(daemon_info, self.cache(NODES).list(), owned_pods, synced.history.hash, now)
-        planned = plan_daemon_pods(snapshot, self._compute_backoff_remaining(owner))
+        list_nodes = partial(self._list_selected_nodes, daemon_info.spec)
+        snapshot.classify_nodes(synced.history.hash, list_nodes, self._find_node)
+        planned = plan_daemon_pods(snapshot, partial(self._compute_backoff_remaining, owner))
         failure = await self._perform_plan(key, owner, planned, snapshot.hash)
-        await truncate_history(self, key, owner, synced, [view.labels.get(HASH_LABEL, "") for view in owned_pods])
+        await truncate_history(self, key, owner, synced, snapshot.revisions)
         status = compute_daemonset_status(owner, snapshot, synced.collisions)
         if status != owner.status:
             failures = list_failed_writes(await self.write(key, DAEMONSETS, [update_status(DAEMONSETS, owner, status)]))
@@ -108,9 +142,9 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
             return retry(failure)
         return requeue_after(planned.requeue_seconds) if planned.requeue_seconds is not None else DONE
 
-    def _compute_backoff_remaining(self, owner: View) -> dict[str, float]:
-        now, current = self.context.clock.monotonic(), (owner.uid, owner.generation)
-        return {node: backoff.until - now for (version, node), backoff in self._backoffs.items() if version == current}
+    def _compute_backoff_remaining(self, owner: View, node: str) -> float:
+        backoff = self._backoffs.get(((owner.uid, owner.generation), node))
+        return 0.0 if backoff is None else backoff.until - self.context.clock.monotonic()
 
     async def _perform_plan(self, key: str, owner: View, planned: DaemonSetPlan, suffix: str) -> str:
         """Write the next batch of the plan. Returns the message of the first refused create or delete, or ""."""

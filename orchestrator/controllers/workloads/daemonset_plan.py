@@ -1,15 +1,20 @@
-"""Decides which pods of a DaemonSet to create and delete. Pure."""
+"""Decides which pods of a DaemonSet to create and delete. Pure.
+
+A node is examined only when the node or its pods have changed. The plan and the status read the resulting groups.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 import msgspec
 
 from orchestrator.api.reason import Reason, format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.dependents import Dependents
 from orchestrator.controllers.framework.pods import FAILED, get_creation_time, get_pod_info, is_pod_available
+from orchestrator.controllers.framework.sorted_sets import SortedGroups
 from orchestrator.controllers.nodes.fit import NodeFit, check_node_fit
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.daemonset_pod import (
@@ -18,6 +23,21 @@ from orchestrator.controllers.workloads.daemonset_pod import (
     get_target_node,
     resolve_int_or_percent,
 )
+
+# The groups of nodes for the status.
+DESIRED, CURRENT, MISPLACED = "desired", "current", "misplaced"
+READY, AVAILABLE, UPDATED = "ready", "available", "updated"
+UNSETTLED = "unsettled"
+"""The nodes that need a create or a delete even without a rolling update."""
+DISRUPTED, REPLACEABLE, BROKEN = "disrupted", "replaceable", "broken"
+"""For an update in place: nodes without an available pod, and nodes whose outdated pod is available or unavailable."""
+SURGING, SURGE_CANDIDATE, SURGE_NOW = "surging", "surge candidate", "surge now"
+"""For a surge: nodes with pods of both revisions, and nodes with only an outdated pod that is available or not."""
+SERVING, STRANDED_SERVING, STRANDED_BROKEN = "serving", "stranded and serving", "stranded and broken"
+"""Nodes with an available pod, and nodes that may not get a new pod and have an available or unavailable old pod."""
+
+NodeLookup = Callable[[str], tuple[int, View] | None]
+"""Returns a node with its position in the order of updates, or None if the node does not exist."""
 
 
 class DaemonSetPlan(msgspec.Struct):
@@ -29,22 +49,61 @@ class DaemonSetPlan(msgspec.Struct):
     failed: list[View] = []
     """The failed pods among ``delete``. They are replaced with back-off."""
     requeue_seconds: float | None = None
-    reason: Reason | None = None
-    """Why the plan does not proceed; None if nothing holds it back."""
 
 
-class DaemonSetSnapshot(msgspec.Struct, frozen=True):
-    """What a plan is made from: whether each node suits the DaemonSet, and the DaemonSet's pods by node."""
+class DaemonSetSnapshot(Dependents):
+    """What a plan is made from: the DaemonSet's pods by node, and the nodes in groups."""
 
-    daemon_info: DaemonSetInfo
-    nodes: dict[str, NodeFit]
-    pods: dict[str, list[View]]
-    hash: str
-    now: float
+    def __init__(self, daemon_info: DaemonSetInfo) -> None:
+        super().__init__(daemon_info.selector, daemon_info.min_ready_seconds)
+        self.daemon_info = daemon_info
+        self.hash = ""
+        self.nodes: dict[str, NodeFit] = {}
+        """The existing nodes that have a pod or may get a pod."""
+        self.pods: dict[str, list[View]] = {}
+        self.revisions: SortedGroups[tuple[str]] = SortedGroups()
+        """The keys of the pods by the hash of their revision."""
+        self.groups: SortedGroups[tuple[int, str]] = SortedGroups()
+        self.changed_nodes: set[str] = set()
+
+    def classify_nodes(self, revision_hash: str, list_names: Callable[[], Iterable[str]], find: NodeLookup) -> None:
+        """Group the changed nodes. For a new revision, also group all nodes that may fit, which ``list_names`` has."""
+        if revision_hash != self.hash:
+            self.changed_nodes.update(list_names(), self.pods)
+            self.hash = revision_hash
+        for name in self.changed_nodes:
+            position, node = find(name) or (-1, None)
+            fit = None if node is None else check_node_fit(self.daemon_info.spec, self.daemon_info.tolerations, node)
+            if fit is not None and (fit.may_start or name in self.pods):
+                self.nodes[name] = fit
+            else:
+                self.nodes.pop(name, None)
+            is_relevant = name in self.nodes or name in self.pods
+            self.groups.put(name, (position, name), _list_node_groups(self, name) if is_relevant else ())
+        self.changed_nodes.clear()
+
+    def _index_object(self, key: str, old: View | None, new: View | None) -> None:
+        self.revisions.put(key, (key,), () if new is None else (new.labels.get(HASH_LABEL, ""),))
+        if old is not None and old in self.pods.get(name := get_target_node(old), ()):
+            self.changed_nodes.add(name)
+            self.pods[name].remove(old)
+            if not self.pods[name]:
+                del self.pods[name]
+        if new is not None and not (new.deleting and get_pod_info(new).finished):  # Only a finalizer keeps such a pod.
+            self.changed_nodes.add(name := get_target_node(new))
+            node_pods = self.pods.setdefault(name, [])
+            node_pods.append(new)
+            node_pods.sort(key=lambda view: (not get_pod_info(view).node, get_creation_time(view), view.name))
 
     @property
     def desired(self) -> int:
-        return sum(node_fit.may_start for node_fit in self.nodes.values())
+        return len(self.groups[DESIRED])
+
+    def list_nodes(self, group: str, limit: int | None = None) -> list[str]:
+        return [name for _, name in self.groups[group][:limit]]
+
+    def list_outdated_pods(self, name: str) -> list[View]:
+        return [view for view in self.pods.get(name, ()) if not view.deleting and not self.is_updated(view)]
 
     def is_available(self, view: View) -> bool:
         return not view.deleting and is_pod_available(get_pod_info(view), self.daemon_info.min_ready_seconds, self.now)
@@ -58,43 +117,77 @@ class DaemonSetSnapshot(msgspec.Struct, frozen=True):
 def take_snapshot(
     daemon_info: DaemonSetInfo, nodes: Iterable[View], pods: Iterable[View], suffix: str, now: float
 ) -> DaemonSetSnapshot:
-    pods_by_node: dict[str, list[View]] = {}
-    for view in pods:
-        if not (view.deleting and get_pod_info(view).finished):  # Only a finalizer keeps such a pod.
-            pods_by_node.setdefault(get_target_node(view), []).append(view)
-    for views in pods_by_node.values():
-        views.sort(key=lambda view: (not get_pod_info(view).node, get_creation_time(view), view.name))
-    fits = {node.name: check_node_fit(daemon_info.spec, daemon_info.tolerations, node) for node in nodes}
-    return DaemonSetSnapshot(daemon_info, fits, pods_by_node, suffix, now)
+    snapshot = DaemonSetSnapshot(daemon_info).load(pods, now)
+    positioned_nodes = {node.name: (position, node) for position, node in enumerate(nodes)}
+    snapshot.classify_nodes(suffix, positioned_nodes.keys, positioned_nodes.get)
+    return snapshot
 
 
-def plan_daemon_pods(snapshot: DaemonSetSnapshot, backing_off: Mapping[str, float]) -> DaemonSetPlan:
-    """One pod for each suitable node. ``backing_off``: seconds that a node still has to wait after failures."""
-    planned = DaemonSetPlan([], [], [])
-    for name, node_pods in snapshot.pods.items():
-        if name and name not in snapshot.nodes:  # The pod garbage collector deletes the bound pods of a missing node.
-            planned.delete += [view for view in _exclude_deleting(node_pods) if not get_pod_info(view).node]
-    for name, node_fit in snapshot.nodes.items():
-        node_pods = snapshot.pods.get(name, [])
-        if node_fit.may_start and not node_pods:
-            planned.create.append(name)
-        elif node_pods and not node_fit.may_stay:
-            planned.delete += _exclude_deleting(node_pods)
-        elif node_pods:
-            _plan_node_cleanup(snapshot, name, node_pods, backing_off, planned)
+def _list_node_groups(snapshot: DaemonSetSnapshot, name: str) -> list[str]:
+    node_pods, planned = snapshot.pods.get(name, []), DaemonSetPlan()
+    _plan_node(snapshot, name, 0.0, planned)
+    groups = {UNSETTLED: bool(planned.create or planned.delete), SERVING: any(map(snapshot.is_available, node_pods))}
+    if (node_fit := snapshot.nodes.get(name)) is not None:
+        groups[DESIRED if node_fit.may_start else MISPLACED] = True
+        groups |= _classify_for_update(snapshot, name, node_fit)
+        if node_fit.may_start and node_pods:
+            oldest = get_pod_info(node_pods[0])
+            groups |= {CURRENT: True, READY: oldest.ready, UPDATED: snapshot.is_updated(node_pods[0])}
+            groups[AVAILABLE] = is_pod_available(oldest, snapshot.min_ready_seconds, snapshot.now)
+    return [group for group, is_member in groups.items() if is_member]
+
+
+def _classify_for_update(snapshot: DaemonSetSnapshot, name: str, node_fit: NodeFit) -> dict[str, bool]:
+    alive, old = _exclude_deleting(snapshot.pods.get(name, [])), snapshot.list_outdated_pods(name)
+    is_available = bool(alive) and snapshot.is_available(alive[0])
+    groups = {DISRUPTED: not is_available}
+    if not old:
+        return groups
+    groups[REPLACEABLE if is_available else BROKEN] = old[0] is alive[0]
+    if not node_fit.may_start:
+        groups |= {STRANDED_SERVING if snapshot.is_available(view) else STRANDED_BROKEN: True for view in old}
+    elif len(old) < len(alive):
+        groups[SURGING] = True
+    else:
+        groups[SURGE_CANDIDATE if is_available else SURGE_NOW] = True
+    return groups
+
+
+def plan_daemon_pods(snapshot: DaemonSetSnapshot, get_backoff: Callable[[str], float]) -> DaemonSetPlan:
+    """One pod for each suitable node. ``get_backoff``: seconds that a node still has to wait after failures."""
+    planned = DaemonSetPlan(requeue_seconds=snapshot.compute_availability_delay(lambda pod: not pod.deleting))
+    for name in snapshot.list_nodes(UNSETTLED):
+        _plan_node(snapshot, name, get_backoff(name), planned)
     if snapshot.daemon_info.rolling and not (planned.create or planned.delete):
         _plan_rolling_update(snapshot, planned)
-    _requeue_for_availability(snapshot, planned)
-    if not (planned.create or planned.delete):
-        planned.reason = _explain_outdated_pods(snapshot) if snapshot.desired else _explain_unfit_nodes(snapshot)
     return planned
 
 
-def _explain_unfit_nodes(snapshot: DaemonSetSnapshot) -> Reason:
+def _plan_node(snapshot: DaemonSetSnapshot, name: str, backoff_seconds: float, planned: DaemonSetPlan) -> None:
+    node_fit, node_pods = snapshot.nodes.get(name), snapshot.pods.get(name, [])
+    if node_fit is None:  # The pod garbage collector deletes the bound pods of a missing node.
+        planned.delete += [view for view in _exclude_deleting(node_pods) if name and not get_pod_info(view).node]
+    elif not node_pods:
+        planned.create.append(name)
+    elif not node_fit.may_stay:
+        planned.delete += _exclude_deleting(node_pods)
+    else:
+        _plan_node_cleanup(snapshot, name, node_pods, backoff_seconds, planned)
+
+
+def explain_waiting(snapshot: DaemonSetSnapshot, nodes: Iterable[View]) -> Reason | None:
+    """Why a plan without steps does not proceed; None if nothing holds the plan back."""
+    if snapshot.desired:
+        return _explain_outdated_pods(snapshot)
+    spec, tolerations = snapshot.daemon_info.spec, snapshot.daemon_info.tolerations
+    return _explain_unfit_nodes(spec, {node.name: check_node_fit(spec, tolerations, node) for node in nodes})
+
+
+def _explain_unfit_nodes(spec: Object, fits: Mapping[str, NodeFit]) -> Reason:
     """Why no node gets a pod. The nodes that pass the most checks decide."""
-    spec, fields = snapshot.daemon_info.spec, {node_fit.field for node_fit in snapshot.nodes.values()}
+    fields = {node_fit.field for node_fit in fits.values()}
     if "tolerations" in fields:
-        nodes = format_names(f"node/{name}" for name, fit in snapshot.nodes.items() if fit.field == "tolerations")
+        nodes = format_names(f"node/{name}" for name, fit in fits.items() if fit.field == "tolerations")
         text, remedy = "starts no pods: its tolerations do not cover the taints", "Add a toleration to the template."
         return Reason(text, "spec.taints", nodes, remedy)
     remedy = "Correct the template, or label a node: kubectl label node NAME KEY=VALUE"
@@ -102,7 +195,7 @@ def _explain_unfit_nodes(snapshot: DaemonSetSnapshot) -> Reason:
         return Reason("has no pods: no node matches its affinity", "affinity.nodeAffinity", remedy=remedy)
     if "nodeSelector" in fields:
         labels = ",".join(f"{key}={value}" for key, value in sorted(spec["nodeSelector"].items()))
-        remedy = remedy.replace("NAME KEY=VALUE", f"{min(snapshot.nodes)} {labels.replace(',', ' ')} --overwrite")
+        remedy = remedy.replace("NAME KEY=VALUE", f"{min(fits)} {labels.replace(',', ' ')} --overwrite")
         return Reason(f"has no pods: no node has the labels of nodeSelector {labels}", "nodeSelector", remedy=remedy)
     if fields:
         return Reason(f"has no pods: node/{spec['nodeName']} does not exist", "nodeName", remedy="Remove nodeName.")
@@ -132,7 +225,7 @@ def _plan_node_cleanup(
     snapshot: DaemonSetSnapshot,
     name: str,
     node_pods: list[View],
-    backing_off: Mapping[str, float],
+    backoff_seconds: float,
     planned: DaemonSetPlan,
 ) -> None:
     """Replace finished pods. Of several running ones keep the oldest, or during a surge the oldest of each revision."""
@@ -142,8 +235,8 @@ def _plan_node_cleanup(
             continue
         if not get_pod_info(view).finished:
             running.append(view)
-        elif get_pod_info(view).phase == FAILED and backing_off.get(name, 0.0) > 0:
-            planned.requeue_seconds = _pick_shorter_delay(planned.requeue_seconds, backing_off[name])
+        elif get_pod_info(view).phase == FAILED and backoff_seconds > 0:
+            planned.requeue_seconds = _pick_shorter_delay(planned.requeue_seconds, backoff_seconds)
         else:
             planned.delete.append(view)
             if get_pod_info(view).phase == FAILED:
@@ -175,52 +268,21 @@ def _plan_rolling_update(snapshot: DaemonSetSnapshot, planned: DaemonSetPlan) ->
 
 def _roll_in_place(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetPlan) -> None:
     """Delete outdated pods: unavailable ones at once, the others within ``budget``."""
-    candidates: list[View] = []
-    for name, node_fit in snapshot.nodes.items():
-        if not node_fit.may_start and name not in snapshot.pods:
-            continue
-        alive = _exclude_deleting(snapshot.pods.get(name, []))
-        if not alive:
-            budget -= 1
-        elif snapshot.is_updated(alive[0]):
-            budget -= not snapshot.is_available(alive[0])
-        elif snapshot.is_available(alive[0]):
-            candidates.append(alive[0])
-        else:
-            planned.delete.append(alive[0])
-            budget -= 1
-    planned.delete += candidates[: max(0, budget)]
+    remaining = max(0, budget - len(snapshot.groups[DISRUPTED]))
+    names = snapshot.list_nodes(BROKEN) + snapshot.list_nodes(REPLACEABLE, remaining)
+    planned.delete += [snapshot.list_outdated_pods(name)[0] for name in names]
 
 
 def _roll_with_surge(snapshot: DaemonSetSnapshot, budget: int, planned: DaemonSetPlan) -> None:
     """Create new pods next to outdated ones, within ``budget``; an old pod is deleted when the new one is available."""
-    candidates: list[str] = []
-    stranded: list[View] = []  # Outdated pods on nodes that may not get a new pod.
-    for name, node_fit in snapshot.nodes.items():
-        alive = _exclude_deleting(snapshot.pods.get(name, []))
-        new = [view for view in alive if snapshot.is_updated(view)]
-        old = [view for view in alive if not snapshot.is_updated(view)]
-        if not node_fit.may_start:
-            stranded += old
-        elif new and old:
-            budget -= 1
-        elif old and snapshot.is_available(old[0]):
-            candidates.append(name)
-        elif old:
-            planned.create.append(name)
-    planned.create += candidates[: max(0, budget)]
-    available_nodes = sum(any(map(snapshot.is_available, node_pods)) for node_pods in snapshot.pods.values())
-    planned.delete += [view for view in stranded if not snapshot.is_available(view)]
-    planned.delete += list(filter(snapshot.is_available, stranded))[: max(0, available_nodes - snapshot.desired)]
-
-
-def _requeue_for_availability(snapshot: DaemonSetSnapshot, planned: DaemonSetPlan) -> None:
-    for node_pods in snapshot.pods.values():
-        for view in node_pods:
-            pod_info = get_pod_info(view)
-            if pod_info.ready and pod_info.ready_since and not view.deleting and not snapshot.is_available(view):
-                remaining = pod_info.ready_since + snapshot.daemon_info.min_ready_seconds - snapshot.now
-                planned.requeue_seconds = _pick_shorter_delay(planned.requeue_seconds, remaining)
+    remaining = max(0, budget - len(snapshot.groups[SURGING]))
+    planned.create += snapshot.list_nodes(SURGE_NOW) + snapshot.list_nodes(SURGE_CANDIDATE, remaining)
+    for name in snapshot.list_nodes(STRANDED_BROKEN):
+        planned.delete += [view for view in snapshot.list_outdated_pods(name) if not snapshot.is_available(view)]
+    spare = max(0, len(snapshot.groups[SERVING]) - snapshot.desired)
+    names = snapshot.list_nodes(STRANDED_SERVING, spare)
+    stranded = [view for name in names for view in snapshot.list_outdated_pods(name) if snapshot.is_available(view)]
+    planned.delete += stranded[:spare]
 
 
 def _pick_shorter_delay(current: float | None, other: float) -> float:
@@ -228,19 +290,8 @@ def _pick_shorter_delay(current: float | None, other: float) -> float:
 
 
 def compute_daemonset_status(owner: View, snapshot: DaemonSetSnapshot, collisions: int) -> Object:
-    current = misplaced = ready = available_count = updated = 0
-    for name, node_fit in snapshot.nodes.items():
-        node_pods = snapshot.pods.get(name, [])
-        if not node_pods:
-            continue
-        if not node_fit.may_start:
-            misplaced += 1
-            continue
-        current += 1
-        oldest = node_pods[0]
-        ready += get_pod_info(oldest).ready
-        available_count += is_pod_available(get_pod_info(oldest), snapshot.daemon_info.min_ready_seconds, snapshot.now)
-        updated += snapshot.is_updated(oldest)
+    counted_groups = CURRENT, MISPLACED, READY, AVAILABLE, UPDATED
+    current, misplaced, ready, available_count, updated = (len(snapshot.groups[group]) for group in counted_groups)
     status: Object = {
         "currentNumberScheduled": current,
         "numberMisscheduled": misplaced,

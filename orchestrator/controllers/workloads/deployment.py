@@ -10,6 +10,7 @@ from typing import ClassVar
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
+from orchestrator.client.cache import OWNER
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.client.protocol import PatchType, Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
@@ -19,10 +20,12 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_key, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
+    ORPHANS,
     build_controller_reference,
     claim_objects,
+    index_orphans,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, get_pod_info, index_orphans
+from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.workloads import deployment_revisions as revisions
 from orchestrator.controllers.workloads import deployment_status as statuses
 from orchestrator.controllers.workloads.deployment_plan import DeploymentPlan, ReplicaSetChange, plan_step
@@ -69,28 +72,22 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
         if deployment is None:
             self.status_pacer.forget(key)
             return DONE
-        replica_set_cache = self.cache(REPLICASETS)
-        orphaned = replica_set_cache.by_index(ORPHANS, deployment.namespace)
-        claimed = claim_objects(
-            deployment,
-            deployment.memoize(get_deployment_selector),
-            replica_set_cache.by_owner(deployment.uid),
-            orphaned,
-        )
+        owned, claimed = claim_objects(self.cache(REPLICASETS), deployment, deployment.memoize(get_deployment_selector))
         if claimed.adopt or claimed.release:
             return await change_owners(self, key, REPLICASETS, deployment, claimed)
-        if rollback := revisions.plan_rollback(deployment, claimed.owned):
+        if rollback := revisions.plan_rollback(deployment, owned):
             return await self._roll_back(key, deployment, rollback)
         now = self.now()
-        old_pods_run = _is_recreated(deployment) and self._has_running_old_pods(deployment, claimed.owned)
-        planned = plan_step(deployment, claimed.owned, old_pods_run=old_pods_run, now=now)
+        old_pods_run = _is_recreated(deployment) and self._has_running_old_pods(deployment, owned)
+        planned = plan_step(deployment, owned, old_pods_run=old_pods_run, now=now)
         return await self._execute_plan(key, deployment, planned, now)
 
     def _has_running_old_pods(self, deployment: View, replicasets: list[View]) -> bool:
         new = revisions.find_new_replicaset(deployment, replicasets)
         pods = self.cache(PODS)
         old = [view for view in replicasets if view is not new]
-        return any(not get_pod_info(old_pod).finished for view in old for old_pod in pods.by_owner(view.uid))
+        old_pods = (pods.get_key(key) for view in old for key in pods.index(OWNER).get(view.uid, ()))
+        return any(pod is not None and not get_pod_info(pod).finished for pod in old_pods)
 
     async def _roll_back(self, key: str, deployment: View, rollback: revisions.Rollback) -> Outcome:
         operations: list[Object] = [

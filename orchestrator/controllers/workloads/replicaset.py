@@ -1,13 +1,13 @@
 """ReplicaSet: keeps ``spec.replicas`` active pods that match the selector.
 
-Missing pods are created in batches; surplus ones are deleted in the order of ``choose_pods_to_delete``. Matching
+Missing pods are created in batches; surplus ones are deleted in the order of ``VictimQueue``. Matching
 orphans are adopted, owned pods that no longer match are released.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
-from typing import ClassVar
+from collections.abc import Callable
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -19,28 +19,28 @@ from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.dependents import Dependents, DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
+    ORPHANS,
     OwnershipClaim,
     build_adopt_request,
     build_controller_reference,
     build_release_request,
-    claim_objects,
+    index_orphans,
     owner_still_exists,
+    plan_ownership,
 )
 from orchestrator.controllers.framework.pods import (
-    ORPHANS,
-    PodInfo,
     get_pod_info,
-    index_orphans,
     is_pod_active,
     is_pod_available,
 )
 from orchestrator.controllers.framework.slow_start import create_pods
 from orchestrator.controllers.workloads.rollout import has_lost_availability
 from orchestrator.controllers.workloads.template import encode_replica
-from orchestrator.controllers.workloads.victims import choose_pods_to_delete
+from orchestrator.controllers.workloads.victims import VictimQueue
 
 BURST_REPLICAS = 500
 """The most pods created or deleted in one batch; the next batch waits until the cache contains this one."""
@@ -49,15 +49,15 @@ PROBE_REPLICAS = 1
 NAMED_REPLICAS = 25
 """The most pods of one batch that get an Event each. The recorder would drop further Events about one object."""
 NAMESPACE_TERMINATING = "being terminated"
-
-
-RelatedPods = Callable[[], Iterable[View]]
+OPTIONAL_COUNTS = ("fullyLabeledReplicas", "readyReplicas", "availableReplicas")
+"""The fields of the status that are omitted when they are zero."""
 
 
 class ReplicaSetInfo(msgspec.Struct, frozen=True):
     selector: Selector
     replicas: int
     min_ready_seconds: int
+    template_labels: dict[str, str]
 
 
 class ReplicaSetPlan(msgspec.Struct, frozen=True):
@@ -77,81 +77,68 @@ def read_replicaset_info(view: View) -> ReplicaSetInfo:
     selector = spec.get("selector") or {}
     if not ("matchLabels" in selector or "matchExpressions" in selector):
         selector = {"matchLabels": selector}
-    return ReplicaSetInfo(from_label_selector(selector), spec.get("replicas", 1), spec.get("minReadySeconds", 0))
+    labels = ((spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
+    return ReplicaSetInfo(
+        from_label_selector(selector), spec.get("replicas", 1), spec.get("minReadySeconds", 0), labels
+    )
 
 
 def _read_selector(view: View) -> Selector:
     return view.memoize(read_replicaset_info).selector
 
 
-def plan_replicaset(
-    owner: View, owned: Iterable[View], orphaned: Iterable[View], related: RelatedPods, now: float
-) -> ReplicaSetPlan:
-    """Return the writes that a ReplicaSet needs, and its status. Pure.
+class ReplicaSetMembers(Dependents):
+    """Counts the pods of a ReplicaSet for each field of its status."""
 
-    ``owned`` are the owner's pods. ``related`` returns the pods of all ReplicaSets with the same controller.
-    """
-    wanted = owner.memoize(read_replicaset_info)
-    claimed = claim_objects(owner, wanted.selector, owned, orphaned)
-    alive: list[View] = []
-    pod_infos: list[PodInfo] = []
-    terminating: list[View] = []
-    for view in claimed.owned:
-        pod_info = get_pod_info(view)
-        if pod_info.finished:
-            continue
-        if view.deleting:
-            terminating.append(view)
-        else:
-            alive.append(view)
-            pod_infos.append(pod_info)
-    adopting = [view for view in claimed.adopt if not get_pod_info(view).finished]
-    difference = len(alive) + len(adopting) - wanted.replicas
+    def __init__(self, selector: Selector, min_ready_seconds: int, template_labels: dict[str, str]) -> None:
+        super().__init__(selector, min_ready_seconds)
+        self._template_labels = template_labels.items()
+        self._fields_by_pod: dict[str, tuple[str, ...]] = {}
+        self.counts = dict.fromkeys(("replicas", "terminatingReplicas", *OPTIONAL_COUNTS), 0)
+
+    def _index_object(self, key: str, old: View | None, new: View | None) -> None:
+        for field in self._fields_by_pod.pop(key, ()):
+            self.counts[field] -= 1
+        if new is None or (pod_info := get_pod_info(new)).finished:
+            return
+        fields: tuple[str, ...] = ("terminatingReplicas",) if new.deleting else ("replicas",)
+        if not new.deleting and self._template_labels <= new.labels.items():
+            fields += ("fullyLabeledReplicas",)
+        if not new.deleting and pod_info.ready:
+            is_available = is_pod_available(pod_info, self.min_ready_seconds, self.now)
+            fields += ("readyReplicas", "availableReplicas") if is_available else ("readyReplicas",)
+        self._fields_by_pod[key] = fields
+        for field in fields:
+            self.counts[field] += 1
+
+
+def plan_replicaset(
+    owner: View, pods: ReplicaSetMembers, claimed: OwnershipClaim, get_victims: Callable[[], VictimQueue]
+) -> ReplicaSetPlan:
+    """Return the writes that a ReplicaSet needs, and its status."""
+    adopting, alive_count = list(filter(is_pod_active, claimed.adopt)), pods.counts["replicas"]
+    difference = alive_count + len(adopting) - owner.memoize(read_replicaset_info).replicas
     to_delete: list[View] = []
     if difference > 0 and not (owner.deleting or adopting):  # Adopted pods are candidates in the next reconcile.
-        to_delete = choose_pods_to_delete(alive, related(), min(difference, BURST_REPLICAS), now)
-    missing = min(-difference, BURST_REPLICAS) if difference < 0 and not owner.deleting else 0
-    status, requeue_seconds = _compute_status(owner, wanted, alive, pod_infos, len(terminating), now)
-    final_claim = OwnershipClaim(claimed.owned, adopting, list(filter(is_pod_active, claimed.release)))
-    return ReplicaSetPlan(missing, to_delete, final_claim, status, requeue_seconds)
-
-
-def _compute_status(
-    owner: View,
-    wanted: ReplicaSetInfo,
-    alive: Sequence[View],
-    pod_infos: Sequence[PodInfo],
-    terminating: int,
-    now: float,
-) -> tuple[Object, float | None]:
-    labels = ((owner.spec.get("template") or {}).get("metadata") or {}).get("labels") or {}
-    ready = available_count = labeled = 0
-    requeue_seconds: float | None = None
-    last_labels: dict[str, str] | None = None
-    matches = False
-    for view, pod_info in zip(alive, pod_infos, strict=True):
-        if view.meta.labels is not last_labels or last_labels is None:  # pods of one template share their labels
-            last_labels = view.meta.labels
-            matches = labels.items() <= view.labels.items()
-        if matches:
-            labeled += 1
-        if not pod_info.ready:
-            continue
-        ready += 1
-        if not wanted.min_ready_seconds or is_pod_available(pod_info, wanted.min_ready_seconds, now):
-            available_count += 1
+        if (count := min(difference, BURST_REPLICAS)) < alive_count:
+            to_delete = get_victims().choose_pods(count)
         else:
-            remaining = pod_info.ready_since + wanted.min_ready_seconds - now
-            requeue_seconds = remaining if requeue_seconds is None else min(requeue_seconds, remaining)
-    counts = {"fullyLabeledReplicas": labeled, "readyReplicas": ready, "availableReplicas": available_count}
-    status: Object = {"replicas": len(alive), **{name: count for name, count in counts.items() if count}}
+            to_delete = list(filter(is_pod_active, pods.members.values()))
+    missing = min(-difference, BURST_REPLICAS) if difference < 0 and not owner.deleting else 0
+    final_claim = OwnershipClaim(adopting, list(filter(is_pod_active, claimed.release)))
+    status = _compute_status(owner, pods.counts)
+    return ReplicaSetPlan(missing, to_delete, final_claim, status, pods.compute_availability_delay(is_pod_active))
+
+
+def _compute_status(owner: View, counts: dict[str, int]) -> Object:
+    status: Object = {"replicas": counts["replicas"]} | {name: counts[name] for name in OPTIONAL_COUNTS if counts[name]}
     if owner.rest.get("kind") == REPLICASETS.kind:
-        status["terminatingReplicas"] = terminating
+        status["terminatingReplicas"] = counts["terminatingReplicas"]
     status["observedGeneration"] = owner.generation
     existing_conditions = owner.status.get("conditions")
     if existing_conditions:
         status["conditions"] = existing_conditions
-    return status, requeue_seconds
+    return status
 
 
 def set_failure_condition(status: Object, failure: tuple[str, str] | None, now: float) -> Object:
@@ -175,38 +162,46 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
     workers: ClassVar[int] = 64
     status_interval_seconds: ClassVar[float] = 0.05
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._members: DependentsTracker[ReplicaSetMembers] = DependentsTracker(PODS, self.caches)
+        self._victims: DependentsTracker[VictimQueue] = DependentsTracker(PODS, self.caches)
+
     def watches(self) -> list[WatchedKind]:
+        keys = workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector)
         return [
             WatchedKind(self.kind, own_keys),
-            WatchedKind(
-                PODS, workload_keys(self.kind, lambda: self.cache(self.kind), _read_selector), {ORPHANS: index_orphans}
-            ),
+            WatchedKind(PODS, TrackingKeys(keys, self._members, self._victims), {ORPHANS: index_orphans}),
         ]
 
     async def reconcile(self, key: str) -> Outcome:
         owner = self.cache(self.kind).get_key(key)
         if owner is None:
             self.status_pacer.forget(key)
+            self._forget_pods(key)
             return DONE
-        now = self.now()
-        pods = self.cache(PODS)
-        planned = plan_replicaset(
-            owner,
-            pods.by_owner(owner.uid),
-            pods.by_index(ORPHANS, owner.namespace),
-            lambda: self._related_pods(owner),
-            now,
-        )
+        now, wanted = self.now(), owner.memoize(read_replicaset_info)
+        settings = wanted.selector, wanted.min_ready_seconds, wanted.template_labels
+        pods = self._members.refresh(key, (owner.uid,), now, ReplicaSetMembers, *settings)
+        if not (wanted.replicas or pods.members):  # A Deployment keeps many empty ReplicaSets.
+            self._forget_pods(key)
+        claimed = plan_ownership(self.cache(PODS), owner, wanted.selector, pods.mismatched.values())
+        planned = plan_replicaset(owner, pods, claimed, lambda: self._refresh_victims(owner, now))
         if planned.claim.adopt and not await owner_still_exists(self.client, self.kind, owner):
             return retry(f"{key} is being deleted: nothing is adopted")
         failure = await self._manage_replicas(key, owner, planned)
         return await self._write_status(key, owner, planned, failure, now)
 
-    def _related_pods(self, owner: View) -> list[View]:
-        """The active pods of all ReplicaSets with the same controller. Without a controller, there are none."""
+    def _forget_pods(self, key: str) -> None:
+        self._members.forget(key)
+        self._victims.forget(key)
+
+    def _refresh_victims(self, owner: View, now: float) -> VictimQueue:
+        """The pods of all ReplicaSets with the same controller rank the nodes. Without a controller, no pods do."""
         parent = owner.owner
-        siblings = self.cache(self.kind).by_owner(parent.uid) if parent is not None else []
-        return [view for sibling in siblings for view in self.cache(PODS).by_owner(sibling.uid) if is_pod_active(view)]
+        siblings = self.cache(self.kind).by_owner(parent.uid) if parent is not None else [owner]
+        settings = owner.uid, _read_selector(owner), parent is not None
+        return self._victims.refresh(owner.key, tuple(view.uid for view in siblings), now, VictimQueue, *settings)
 
     async def _manage_replicas(self, key: str, owner: View, planned: ReplicaSetPlan) -> tuple[str, str] | None:
         """Execute the plan. Returns reason and message of the first refused create or delete."""

@@ -13,8 +13,11 @@ from orchestrator.client.kinds import CONTROLLERREVISIONS
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.outcome import list_failed_writes
-from orchestrator.controllers.framework.ownership import build_adopt_request, build_controller_reference, claim_objects
-from orchestrator.controllers.framework.pods import ORPHANS
+from orchestrator.controllers.framework.ownership import (
+    build_adopt_request,
+    build_controller_reference,
+    claim_objects,
+)
 from orchestrator.controllers.workloads import controller_revisions as histories
 
 MAX_COLLISIONS_PER_RECONCILE = 8
@@ -37,14 +40,13 @@ class SyncedHistory(msgspec.Struct, frozen=True):
 
 async def sync_history(controller: Controller, key: str, owner: View, selector: Selector) -> SyncedHistory:
     """Create or renumber the revision of the owner's template. A taken name counts as a hash collision."""
-    cache = controller.cache(CONTROLLERREVISIONS)
-    claimed = claim_objects(owner, selector, cache.by_owner(owner.uid), cache.by_index(ORPHANS, owner.namespace))
+    owned, claimed = claim_objects(controller.cache(CONTROLLERREVISIONS), owner, selector)
     reference = build_controller_reference(owner)
     collisions: int = owner.status.get("collisionCount", 0)
     if claimed.adopt:
         adopted = [build_adopt_request(CONTROLLERREVISIONS, view, reference) for view in claimed.adopt]
         await controller.write(key, CONTROLLERREVISIONS, adopted)
-    revisions = [*claimed.owned, *claimed.adopt]
+    revisions = [*owned, *claimed.adopt]
     for _ in range(MAX_COLLISIONS_PER_RECONCILE):
         planned = histories.plan_history(owner, revisions, reference, collisions)
         requests = planned.build_requests(owner.namespace)

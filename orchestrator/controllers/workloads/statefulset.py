@@ -11,27 +11,34 @@ from collections.abc import Iterable
 from typing import Any, ClassVar
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.kinds import CONTROLLERREVISIONS, PERSISTENTVOLUMECLAIMS, PODS, STATEFULSETS
 from orchestrator.client.protocol import Request, Response, ResponseDetail
 from orchestrator.client.requests import create, delete, patch, update_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
+    ORPHANS,
     OwnershipClaim,
     build_controller_reference,
-    claim_objects,
+    index_orphans,
+    plan_ownership,
 )
-from orchestrator.controllers.framework.pods import ORPHANS, PENDING, get_pod_info, index_orphans
-from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL, extract_template
+from orchestrator.controllers.framework.pods import PENDING, get_pod_info
+from orchestrator.controllers.workloads.controller_revisions import extract_template
 from orchestrator.controllers.workloads.revision_writer import SyncedHistory, sync_history, truncate_history
+from orchestrator.controllers.workloads.statefulset_members import (
+    UNLABELED,
+    StatefulSetMembers,
+)
 from orchestrator.controllers.workloads.statefulset_plan import (
     StatefulSetPlan,
     StatefulSetSnapshot,
     find_reached_ordinals,
-    index_by_ordinal,
     plan_statefulset,
 )
 from orchestrator.controllers.workloads.statefulset_pod import (
@@ -53,6 +60,14 @@ from orchestrator.controllers.workloads.statefulset_status import compute_status
 CLAIM_DELAY_SECONDS = 5.0
 """How long the deleted claim of a pending pod stays absent. ``kubectl delete`` waits until it sees the name unused, and
 would wait forever if the claim were created again at once."""
+BY_CLAIM_PREFIX = "claim-prefix"
+
+
+@mark_spec_index
+def index_by_claim_prefix(owner: View) -> list[str]:
+    """Index: StatefulSets by the keys of their claims, without the ordinal."""
+    names = [(template.get("metadata") or {}).get("name", "") for template in get_claim_templates(owner)]
+    return [f"{owner.namespace}/{name}-{owner.name}" for name in names]
 
 
 class StatefulSetController(Controller, kind=STATEFULSETS):
@@ -62,27 +77,28 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        self._members: DependentsTracker[StatefulSetMembers] = DependentsTracker(PODS, self.caches)
         self._claims_due_at: dict[str, float] = {}
         """By key: the monotonic time from which the deleted claims of pending pods may be created again."""
 
     def watches(self) -> list[WatchedKind]:
+        keys = workload_keys(STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector)
         return [
-            WatchedKind(STATEFULSETS, own_keys),
-            WatchedKind(
-                PODS,
-                workload_keys(STATEFULSETS, lambda: self.cache(STATEFULSETS), read_selector),
-                {ORPHANS: index_orphans},
-            ),
+            WatchedKind(STATEFULSETS, own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
+            WatchedKind(PODS, TrackingKeys(keys, self._members), {ORPHANS: index_orphans}),
             WatchedKind(CONTROLLERREVISIONS, owner_keys(STATEFULSETS), {ORPHANS: index_orphans}),
             WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_volume_claim),
         ]
 
     def _keys_for_volume_claim(self, old: View | None, new: View | None) -> Iterable[str]:
-        """When a claim is removed: the StatefulSets that may be waiting to create it again."""
-        if new is not None or old is None:
+        """The next reconcile checks a changed claim. A removal triggers it, because the claim may be needed again."""
+        prefix, _, digits = claim.key.rpartition("-") if (claim := new or old) else ("", "", "")
+        keys = self.cache(STATEFULSETS).index(BY_CLAIM_PREFIX).get(prefix, ()) if digits.isdecimal() else ()
+        for key in keys:
+            if (pods := self._members.find_summary(key)) is not None:
+                pods.unchecked_claims.add(int(digits))
+        if new is not None:
             return ()
-        owners = self.cache(STATEFULSETS).list(old.namespace)
-        keys = [owner.key for owner in owners if any(_match_claim_templates(owner, old.name))]
         self._claims_due_at |= dict.fromkeys(keys, self.context.clock.monotonic() + CLAIM_DELAY_SECONDS)
         return keys
 
@@ -100,39 +116,29 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         if owner is None:
             self._claims_due_at.pop(key, None)
             self.status_pacer.forget(key)
+            self._members.forget(key)
             return DONE
         wanted = owner.memoize(read_statefulset_info)
-        claimed = self._claim_pods(owner)
-        if claimed.adopt or claimed.release:
-            return await change_owners(self, key, PODS, owner, claimed)
+        settings = owner.name, wanted.selector, wanted.min_ready_seconds
+        pods = self._members.refresh(key, (owner.uid,), self.now(), StatefulSetMembers, *settings)
+        claimed = plan_ownership(self.cache(PODS), owner, wanted.selector, pods.mismatched.values())
+        adopted = [view for view in claimed.adopt if parse_ordinal(owner.name, view.name) is not None]
+        if adopted or claimed.release:
+            return await change_owners(self, key, PODS, owner, OwnershipClaim(adopted, claimed.release))
         synced = await sync_history(self, key, owner, wanted.selector)
         update = synced.history.name
         current = owner.status.get("currentRevision") or update
         if synced.find_revision(current) is None:
             current = update
-        owned_pods = claimed.owned
-        snapshot = StatefulSetSnapshot(wanted, index_by_ordinal(owner.name, owned_pods), current, update, self.now())
+        snapshot = StatefulSetSnapshot(wanted, pods, current, update, pods.now)
         planned = StatefulSetPlan() if owner.deleting else plan_statefulset(snapshot)
         # A pod that is scaled away must own its claims before it is deleted.
         if not owner.deleting and (failure := await self._update_claim_owners(key, owner, snapshot, planned.create)):
             return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
         failure = await self._execute_plan(key, owner, planned, synced, snapshot)
-        await truncate_history(
-            self, key, owner, synced, [current, *(view.labels.get(HASH_LABEL, "") for view in owned_pods)]
-        )
+        used_revisions = [current, *pods.alive_by_revision, *pods.terminating_by_revision]
+        await truncate_history(self, key, owner, synced, used_revisions)
         return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)
-
-    def _claim_pods(self, owner: View) -> OwnershipClaim:
-        """The pods that the set owns, adopts and releases. Only pods named ``<name>-<ordinal>`` can belong to it."""
-
-        def is_member(view: View) -> bool:
-            return parse_ordinal(owner.name, view.name) is not None
-
-        pods = self.cache(PODS)
-        owned, orphaned = pods.by_owner(owner.uid), pods.by_index(ORPHANS, owner.namespace)
-        claimed = claim_objects(owner, read_selector(owner), filter(is_member, owned), filter(is_member, orphaned))
-        foreign = [view for view in owned if not (is_member(view) or view.deleting or owner.deleting)]
-        return OwnershipClaim(claimed.owned, claimed.adopt, [*claimed.release, *foreign])
 
     # -- pods -----------------------------------------------------------------------------------------------------
 
@@ -253,30 +259,42 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
     ) -> str:
         """Set the owners of claims as the retention policy requires. Returns the message of an error, or ""."""
         if not get_claim_templates(owner):
+            snapshot.pods.unchecked_claims.clear()
             return ""
         writes = [*self._plan_owners_for_pods(owner, snapshot), *self._plan_owners_for_new_pods(owner, new_ordinals)]
         errors = list_failed_writes(await self.write(key, PERSISTENTVOLUMECLAIMS, writes)) if writes else []
         return next((message for _, reason, message in errors if reason != "NotFound"), "")
 
     def _plan_owners_for_pods(self, owner: View, snapshot: StatefulSetSnapshot) -> Iterable[Request]:
+        """An ordinal stays unchecked until the cache shows that its claims need no write."""
+        wanted, pods, templates = snapshot.set_info, snapshot.pods, get_claim_templates(owner)
+        reached, settings = find_reached_ordinals(snapshot), (wanted.delete_when_deleted, wanted.delete_when_scaled)
+        for number in pods.list_claims_to_check((templates, *settings), wanted.ordinals, reached):
+            claims = self._list_claims(owner, number)
+            patches = list(self._plan_owners_for_pod(owner, snapshot, number, claims, is_reached=number in reached))
+            yield from patches
+            lacks_claims = len(claims) < len(templates) and get_pod_info(pods.by_ordinal[number]).phase == PENDING
+            if not (patches or lacks_claims):
+                pods.unchecked_claims.discard(number)
+
+    def _plan_owners_for_pod(
+        self, owner: View, snapshot: StatefulSetSnapshot, number: int, claims: list[View], *, is_reached: bool
+    ) -> Iterable[Request]:
         """A change that can lead to a claim's deletion waits for the pod's turn. A change that protects it does not."""
-        reached = find_reached_ordinals(snapshot)
-        for number, view in snapshot.pods.items():
-            condemned = number not in snapshot.set_info.ordinals
-            references = retention_owner_references(snapshot.set_info, owner, view, condemned=condemned)
-            for volume_claim in self._list_claims(owner, number):
-                is_owned_by_pod = volume_claim.owner is not None and volume_claim.owner.uid == view.uid
-                if references and number not in reached and not is_owned_by_pod:
-                    continue
-                patches = _build_claim_owner_patches(volume_claim, references, owner, view.name, view.uid)
-                yield from patches
-                if patches and not condemned and get_pod_info(view).ready:
-                    self._record_pod_update(owner, view)
-                if has_conflicting_controller(volume_claim, owner, view):
-                    text = (
-                        f"The retention policy is ignored for claim {volume_claim.name}, which has another controller"
-                    )
-                    self.event(STATEFULSETS, owner, "ConflictingController", text, warning=True)
+        view, condemned = snapshot.pods.by_ordinal[number], number not in snapshot.set_info.ordinals
+        references = retention_owner_references(snapshot.set_info, owner, view, condemned=condemned)
+        for volume_claim in claims:
+            is_owned_by_pod = volume_claim.owner is not None and volume_claim.owner.uid == view.uid
+            if references and not is_reached and not is_owned_by_pod:
+                snapshot.pods.deferred_claims.add(number)
+                continue
+            patches = _build_claim_owner_patches(volume_claim, references, owner, view.name, view.uid)
+            yield from patches
+            if patches and not condemned and get_pod_info(view).ready:
+                self._record_pod_update(owner, view)
+            if has_conflicting_controller(volume_claim, owner, view):
+                text = f"The retention policy is ignored for claim {volume_claim.name}, which has another controller"
+                self.event(STATEFULSETS, owner, "ConflictingController", text, warning=True)
 
     def _plan_owners_for_new_pods(self, owner: View, numbers: list[int]) -> Iterable[Request]:
         """The policy also applies to the claims of a pod that is refused, unless another pod has that pod's name."""
@@ -323,34 +341,28 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
 
 
 def _list_pending_ordinals(snapshot: StatefulSetSnapshot, planned: StatefulSetPlan) -> list[int]:
-    """The ordinals of the pods that stay and have not started, perhaps because a claim was deleted."""
+    """The ordinals of the pods that stay, have not started and may lack a claim."""
+    deleted = set(planned.delete)
     return [
         number
-        for number, view in snapshot.pods.items()
+        for number in sorted(snapshot.pods.unchecked_claims)
         if number in snapshot.set_info.ordinals
+        and (view := snapshot.pods.by_ordinal.get(number)) is not None
         and get_pod_info(view).phase == PENDING
         and not view.deleting
-        and view not in planned.delete
+        and view not in deleted
     ]
 
 
 def _list_pods_without_identity(snapshot: StatefulSetSnapshot) -> list[tuple[int, View]]:
-    return [
-        (number, view)
-        for number, view in snapshot.pods.items()
-        if number in snapshot.set_info.ordinals and view.labels.get(NAME_LABEL) != view.name and not view.deleting
-    ]
+    pods, wanted = snapshot.pods, snapshot.set_info
+    return [(number, pods.by_ordinal[number]) for number in pods.groups[UNLABELED] if number in wanted.ordinals]
 
 
 def _build_identity_patch(view: View, number: int) -> Request:
     """The write that restores the labels by which a Service selects a single pod."""
     change = {"metadata": {"uid": view.uid, "labels": {NAME_LABEL: view.name, INDEX_LABEL: str(number)}}}
     return patch(PODS, view.name, view.namespace, change, want=ResponseDetail.REVISION)
-
-
-def _match_claim_templates(owner: View, name: str) -> Iterable[bool]:
-    for template in get_claim_templates(owner):
-        yield parse_ordinal(f"{template['metadata']['name']}-{owner.name}", name) is not None
 
 
 def _build_claim_owner_patches(

@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from itertools import islice
 
 import msgspec
 
 from orchestrator.api.reason import Reason
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.pods import PENDING, RUNNING, get_pod_info, is_pod_available
-from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
-from orchestrator.controllers.workloads.statefulset_pod import StatefulSetInfo, parse_ordinal
+from orchestrator.controllers.workloads.statefulset_members import (
+    ALIVE,
+    EXISTING,
+    FINISHED,
+    OUTDATED,
+    OUTDATED_BROKEN,
+    OUTDATED_SERVING,
+    UNHEALTHY,
+    StatefulSetMembers,
+)
+from orchestrator.controllers.workloads.statefulset_pod import StatefulSetInfo
 
 
 class StatefulSetPlan(msgspec.Struct, frozen=True):
@@ -25,39 +34,36 @@ class StatefulSetPlan(msgspec.Struct, frozen=True):
 
 
 class StatefulSetSnapshot(msgspec.Struct, frozen=True):
-    """What a plan is made from: the pods by ordinal, and the names of the current and the update revision."""
+    """What a plan is made from: the pods, and the names of the current and the update revision."""
 
     set_info: StatefulSetInfo
-    pods: dict[int, View]
+    pods: StatefulSetMembers
     current_revision: str
     update_revision: str
     now: float
 
-    @property
-    def condemned(self) -> list[View]:
-        """Pods whose ordinal is out of range, highest first."""
-        outside = [number for number in self.pods if number not in self.set_info.ordinals]
-        return [self.pods[number] for number in sorted(outside, reverse=True)]
+    def __post_init__(self) -> None:
+        self.pods.set_update_revision(self.update_revision)
 
     @property
-    def pods_to_recreate(self) -> list[View]:
-        """The pods that must be gone before the strategy Recreate creates any pod, including terminating ones."""
-        pods = self.pods.values() if self.set_info.recreates else ()
-        return [pod for pod in pods if pod.labels.get(HASH_LABEL) != self.update_revision]
+    def all_ordinals(self) -> range:
+        """A range that includes every pod."""
+        return range(self.pods.groups[EXISTING][-1] + 1 if self.pods.by_ordinal else 0)
+
+    @property
+    def condemned_ordinals(self) -> tuple[range, range]:
+        """The ordinals above and below the wanted ordinals."""
+        return range(self.set_info.ordinals.stop, self.all_ordinals.stop), range(self.set_info.start)
+
+    @property
+    def has_pods_to_recreate(self) -> bool:
+        """Whether pods, including terminating pods, must be gone before the strategy Recreate creates any pod."""
+        return self.set_info.recreates and OUTDATED in self.pods.groups
 
     def revision_for(self, number: int) -> str:
         """The revision for a new pod: below the partition the current one, otherwise the update revision."""
         below = self.set_info.rolling and number < self.set_info.start + self.set_info.partition
         return self.current_revision if below else self.update_revision
-
-
-def index_by_ordinal(owner_name: str, pods: Iterable[View]) -> dict[int, View]:
-    indexed: dict[int, View] = {}
-    for view in pods:
-        number = parse_ordinal(owner_name, view.name)
-        if number is not None:
-            indexed[number] = view
-    return indexed
 
 
 def is_healthy(view: View) -> bool:
@@ -77,31 +83,32 @@ def plan_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
     if step is None:
         step = _plan_rolling_update(snapshot)
     reason = step.reason or (None if step.create or step.delete else _explain_outdated_pods(snapshot))
-    return msgspec.structs.replace(step, requeue_seconds=_seconds_until_available(snapshot), reason=reason)
+    delay = snapshot.pods.compute_availability_delay(is_healthy)
+    return msgspec.structs.replace(step, requeue_seconds=delay, reason=reason)
 
 
 def _plan_recreation(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """Delete all outdated pods at once, and wait for their end. None: the strategy Recreate has no such pods."""
-    outdated = snapshot.pods_to_recreate
-    if not outdated:
+    if not snapshot.has_pods_to_recreate:
         return None
-    if running := _exclude_deleting(outdated):
-        return StatefulSetPlan(delete=running)
+    pods, groups = snapshot.pods.by_ordinal, snapshot.pods.groups
+    if running := sorted(groups[OUTDATED_SERVING] + groups[OUTDATED_BROKEN]):
+        return StatefulSetPlan(delete=[pods[number] for number in running])
+    awaited = pods[groups[OUTDATED][0]]
     text = "creates no pod until all pods of older templates are gone"
-    return StatefulSetPlan(reason=Reason(text, "spec.updateStrategy.type", awaited=f"pod/{outdated[0].name}"))
+    return StatefulSetPlan(reason=Reason(text, "spec.updateStrategy.type", awaited=f"pod/{awaited.name}"))
 
 
 def _explain_outdated_pods(snapshot: StatefulSetSnapshot) -> Reason | None:
     """Why a plan without steps leaves pods at an older template; None if all pods are up to date."""
-    wanted, field = snapshot.set_info, "spec.updateStrategy"
-    pods = {number: pod for number, pod in snapshot.pods.items() if number in wanted.ordinals}
-    outdated = [number for number, pod in pods.items() if pod.labels.get(HASH_LABEL) != snapshot.update_revision]
-    if not outdated:
+    wanted, pods, field = snapshot.set_info, snapshot.pods, "spec.updateStrategy"
+    if OUTDATED not in pods.groups or not (outdated_count := pods.count_pods(OUTDATED, wanted.ordinals)):
         return None
     if not wanted.rolling:
-        text = f"keeps {len(outdated)} of {len(pods)} pods at an older template, because {field}.type is OnDelete"
+        count = pods.count_pods(EXISTING, wanted.ordinals)
+        text = f"keeps {outdated_count} of {count} pods at an older template, because {field}.type is OnDelete"
         return Reason(text, f"{field}.type", remedy="Delete these pods, or set the type to RollingUpdate.")
-    if max(outdated) < wanted.start + wanted.partition:
+    if not pods.count_pods(OUTDATED, wanted.ordinals[wanted.partition :]):
         text = f"keeps the pods below number {wanted.start + wanted.partition} at the older template"
         return Reason(text, f"{field}.rollingUpdate.partition", remedy="Set the partition to 0 to update them all.")
     awaited = _find_first_unhealthy(snapshot)
@@ -111,32 +118,28 @@ def _explain_outdated_pods(snapshot: StatefulSetSnapshot) -> Reason | None:
 
 def _plan_ordered_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """The next step in order: create upwards, then delete downwards. None: all pods are available, none surplus."""
-    wanted, now = snapshot.set_info, snapshot.now
-    for number in wanted.ordinals:
-        view = snapshot.pods.get(number)
-        if view is None:
-            return StatefulSetPlan(create=[number])
-        if get_pod_info(view).finished:
-            return StatefulSetPlan(delete=_exclude_deleting([view]))
-        if not is_available(view, wanted, now):
-            return _wait_in_order(view)
-    return _plan_scale_down(snapshot, _find_first_unhealthy(snapshot))
+    number = next(snapshot.pods.healthy_ordinals.iter_missing(snapshot.set_info.ordinals), None)
+    if number is None:
+        return _plan_scale_down(snapshot, _find_first_unhealthy(snapshot))
+    view = snapshot.pods.by_ordinal.get(number)
+    if view is None:
+        return StatefulSetPlan(create=[number])
+    if get_pod_info(view).finished:
+        return StatefulSetPlan(delete=[] if view.deleting else [view])
+    return _wait_in_order(view)
 
 
-def find_reached_ordinals(snapshot: StatefulSetSnapshot) -> set[int]:
+def find_reached_ordinals(snapshot: StatefulSetSnapshot) -> range:
     """The ordinals whose claims may get an owner now.
 
     An ordered StatefulSet stops at its first unavailable pod, and includes that pod only while the pod is pending.
     """
-    reached: set[int] = set()
-    for number in snapshot.set_info.ordinals if snapshot.set_info.ordered else ():
-        pod = snapshot.pods.get(number)
-        if pod is None:
-            return reached
-        if not is_available(pod, snapshot.set_info, snapshot.now):
-            return reached | {number} if get_pod_info(pod).phase == PENDING else reached
-        reached.add(number)
-    return set(snapshot.pods)
+    wanted = snapshot.set_info
+    number = next(snapshot.pods.healthy_ordinals.iter_missing(wanted.ordinals), None) if wanted.ordered else None
+    if number is None:
+        return snapshot.all_ordinals
+    pod = snapshot.pods.by_ordinal.get(number)
+    return range(wanted.start, number + (pod is not None and get_pod_info(pod).phase == PENDING))
 
 
 def _wait_in_order(pod: View) -> StatefulSetPlan:
@@ -146,15 +149,14 @@ def _wait_in_order(pod: View) -> StatefulSetPlan:
 
 def _find_first_unhealthy(snapshot: StatefulSetSnapshot) -> View | None:
     """The unavailable pod with the lowest ordinal. A scale-down may delete that pod without waiting for it."""
-    ordered = [snapshot.pods[number] for number in sorted(snapshot.pods)]
-    return next((view for view in ordered if not is_available(view, snapshot.set_info, snapshot.now)), None)
+    pods = snapshot.pods
+    return pods.by_ordinal[pods.groups[UNHEALTHY][0]] if UNHEALTHY in pods.groups else None
 
 
 def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> StatefulSetPlan | None:
-    condemned = snapshot.condemned
-    if not condemned:
+    view = next(snapshot.pods.iter_descending(EXISTING, *snapshot.condemned_ordinals), None)
+    if view is None:
         return None
-    view = condemned[0]
     if view.deleting:
         return _wait_in_order(view)
     if not is_available(view, snapshot.set_info, snapshot.now) and view is not unhealthy:
@@ -164,16 +166,11 @@ def _plan_scale_down(snapshot: StatefulSetSnapshot, unhealthy: View | None) -> S
 
 def _plan_parallel_step(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """All creates and deletes at once. None: no pod is missing, finished or surplus."""
-    missing = [number for number in snapshot.set_info.ordinals if number not in snapshot.pods]
-    in_range = [snapshot.pods[number] for number in snapshot.set_info.ordinals if number in snapshot.pods]
-    to_delete = _exclude_deleting([view for view in in_range if get_pod_info(view).finished]) + _exclude_deleting(
-        snapshot.condemned
-    )
+    pods, ordinals = snapshot.pods, snapshot.set_info.ordinals
+    missing = list(pods.ordinals.iter_missing(ordinals))
+    to_delete = list(pods.iter_descending(FINISHED, ordinals))[::-1]
+    to_delete += pods.iter_descending(ALIVE, *snapshot.condemned_ordinals)
     return StatefulSetPlan(create=missing, delete=to_delete) if missing or to_delete else None
-
-
-def _exclude_deleting(views: Sequence[View]) -> list[View]:
-    return [view for view in views if not view.deleting]
 
 
 def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
@@ -182,27 +179,10 @@ def _plan_rolling_update(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
     Every unavailable pod counts against the limit, also below the partition. Outdated pods that are unavailable are
     replaced first, because their deletion takes nothing away. All ordinals have a pod when this step is planned.
     """
-    wanted = snapshot.set_info
-    if not wanted.rolling:
+    wanted, pods = snapshot.set_info, snapshot.pods
+    if not wanted.rolling or OUTDATED not in pods.groups:
         return StatefulSetPlan()
-    pods = [snapshot.pods[number] for number in wanted.ordinals]
-    unavailable_uids = {view.uid for view in pods if not is_available(view, wanted, snapshot.now)}
-    outdated = [
-        view
-        for view in _exclude_deleting(pods[wanted.partition :][::-1])
-        if view.labels.get(HASH_LABEL) != snapshot.update_revision
-    ]
-    broken = [view for view in outdated if view.uid in unavailable_uids]
-    serving = [view for view in outdated if view.uid not in unavailable_uids]
-    return StatefulSetPlan(delete=broken + serving[: max(0, wanted.max_unavailable - len(unavailable_uids))])
-
-
-def _seconds_until_available(snapshot: StatefulSetSnapshot) -> float | None:
-    """Seconds until the next ready pod becomes available."""
-    wanted, now = snapshot.set_info, snapshot.now
-    waiting = [
-        get_pod_info(view).ready_since + wanted.min_ready_seconds - now
-        for view in snapshot.pods.values()
-        if is_healthy(view) and get_pod_info(view).ready_since and not is_available(view, wanted, now)
-    ]
-    return min(waiting) if waiting else None
+    updatable = wanted.ordinals[wanted.partition :]
+    budget = max(0, wanted.max_unavailable - pods.count_pods(UNHEALTHY, wanted.ordinals))
+    serving = islice(pods.iter_descending(OUTDATED_SERVING, updatable), budget)
+    return StatefulSetPlan(delete=[*pods.iter_descending(OUTDATED_BROKEN, updatable), *serving])

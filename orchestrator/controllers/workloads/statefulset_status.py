@@ -5,9 +5,12 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.pods import RUNNING, get_pod_info, is_pod_available
 from orchestrator.controllers.workloads.controller_revisions import HASH_LABEL
 from orchestrator.controllers.workloads.rollout import has_lost_availability
+from orchestrator.controllers.workloads.statefulset_members import (
+    AVAILABLE,
+    READY,
+)
 from orchestrator.controllers.workloads.statefulset_plan import StatefulSetPlan, StatefulSetSnapshot
 
 PROGRESSING = "Progressing"
@@ -25,7 +28,7 @@ def compute_status(owner: View, snapshot: StatefulSetSnapshot, plan: StatefulSet
     ):
         counts[name] = max(0, counts[name] + created.count(revision) - deleted.count(revision))
     current = snapshot.current_revision
-    at_full_size = counts["replicas"] == wanted.replicas and len(snapshot.pods) == wanted.replicas
+    at_full_size = counts["replicas"] == wanted.replicas and len(snapshot.pods.by_ordinal) == wanted.replicas
     complete = at_full_size and counts["updatedReplicas"] == wanted.replicas == counts["readyReplicas"]
     if complete:
         current, counts["currentReplicas"] = snapshot.update_revision, counts["updatedReplicas"]
@@ -52,7 +55,7 @@ def _report_recreation(conditions: list[Object], snapshot: StatefulSetSnapshot, 
     """The conditions with the progress of the strategy Recreate. A set that was never updated reports no progress."""
     old = next((condition for condition in conditions if condition["type"] == PROGRESSING), None)
     is_updating = snapshot.current_revision != snapshot.update_revision
-    if snapshot.pods_to_recreate:
+    if snapshot.has_pods_to_recreate:
         status, reason, message = "True", "RecreateInProgress", "Deleting old revision pods"
     elif is_complete and (is_updating or old is not None):
         status, reason, message = "False", "RecreateCompleted", "All pods recreated successfully"
@@ -77,20 +80,11 @@ def is_status_urgent(owner: View, status: Object) -> bool:
 
 
 def _count_replicas(snapshot: StatefulSetSnapshot) -> dict[str, int]:
-    counts = {
-        "replicas": len(snapshot.pods),
-        "readyReplicas": 0,
-        "availableReplicas": 0,
-        "currentReplicas": 0,
-        "updatedReplicas": 0,
+    pods = snapshot.pods
+    return {
+        "replicas": len(pods.by_ordinal),
+        "readyReplicas": len(pods.groups[READY]),
+        "availableReplicas": len(pods.groups[AVAILABLE]),
+        "currentReplicas": len(pods.alive_by_revision[snapshot.current_revision]),
+        "updatedReplicas": len(pods.alive_by_revision[snapshot.update_revision]),
     }
-    for view in snapshot.pods.values():
-        pod_info = get_pod_info(view)
-        if pod_info.phase == RUNNING and pod_info.ready:
-            counts["readyReplicas"] += 1
-            counts["availableReplicas"] += is_pod_available(pod_info, snapshot.set_info.min_ready_seconds, snapshot.now)
-        if not view.deleting:
-            revision = view.labels.get(HASH_LABEL)
-            counts["currentReplicas"] += revision == snapshot.current_revision
-            counts["updatedReplicas"] += revision == snapshot.update_revision
-    return counts

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cache, partial
+from collections.abc import Iterable, Iterator
+from heapq import merge
+from itertools import islice
 
+from orchestrator.client.cache import Selector
 from orchestrator.client.view import View
+from orchestrator.controllers.framework.dependents import Dependents
 from orchestrator.controllers.framework.pods import (
     PENDING,
     UNKNOWN,
@@ -15,28 +18,70 @@ from orchestrator.controllers.framework.pods import (
     get_creation_time,
     get_deletion_cost,
     get_pod_info,
+    is_pod_active,
 )
+from orchestrator.controllers.framework.sorted_sets import SortedGroups
 
-DeletionOrder = tuple[int, ...]
+PodOrder = tuple[tuple[int, ...], tuple[int, ...], str]
+"""The criteria before the node's rank, those after the rank, and the pod's key as the tie-breaker."""
+DeletionOrder = tuple[tuple[int, ...], int, tuple[int, ...], str]
+_NODES = "nodes"
 _PHASE_RANKS = {PENDING: 0, UNKNOWN: 1}
 _INIT_STATUSES_KEY = b"initContainerStatuses"
 """Only an encoded status that contains this name needs to be decoded."""
 
 
-def choose_pods_to_delete(candidates: Sequence[View], related: Iterable[View], count: int, now: float) -> list[View]:
-    """The ``count`` pods to delete. ``related``: pods of the whole workload; nodes with many lose pods first."""
-    if count >= len(candidates):
-        return list(candidates)
-    ranks = Counter([get_pod_info(view).node for view in related])
-    age = cache(partial(_age_bucket, now=now))
-    groups: dict[DeletionOrder, list[View]] = {}  # most pods differ only in their names, so sorting groups is faster
-    for view in candidates:
-        groups.setdefault(_deletion_sort_key(view, ranks, age), []).append(view)
-    chosen: list[View] = []
-    for order in sorted(groups):
-        if len(chosen) < count:
-            chosen += sorted(groups[order], key=_name_sort_key)
-    return chosen[:count]
+class VictimQueue(Dependents):
+    """The pods of a ReplicaSet in the order of deletion. The members include the pods of its sibling ReplicaSets.
+
+    With ``ranks_nodes``, nodes with many members lose pods first. That rank changes for all pods of a node at once, so
+    the pods are sorted within each node, and the nodes are sorted by their first pod.
+    """
+
+    def __init__(self, owner_uid: str, selector: Selector, ranks_nodes: bool) -> None:
+        super().__init__()
+        self._owner_uid = owner_uid
+        self._owner_selector = selector
+        self._ranks_nodes = ranks_nodes
+        self._active_counts: Counter[str] = Counter()
+        self._pods_by_node: SortedGroups[PodOrder] = SortedGroups()
+        self._first_pods: SortedGroups[tuple[DeletionOrder, str]] = SortedGroups()
+        self._changed_nodes: set[str] = set()
+
+    def choose_pods(self, count: int) -> list[View]:
+        for node in self._changed_nodes:
+            if node in self._pods_by_node:
+                self._first_pods.put(node, (next(self._iter_node(node)), node), (_NODES,))
+            else:
+                self._first_pods.discard(node)
+            if not self._active_counts[node]:
+                del self._active_counts[node]
+        self._changed_nodes.clear()
+        orders = merge(*[self._iter_node(node) for _, node in self._first_pods[_NODES][:count]])
+        return [self.members[order[-1]] for order in islice(orders, count)]
+
+    def _iter_node(self, node: str) -> Iterator[DeletionOrder]:
+        rank = -self._active_counts[node] if self._ranks_nodes else 0
+        return ((before, rank, after, key) for before, after, key in self._pods_by_node[node])
+
+    def _index_object(self, key: str, old: View | None, new: View | None) -> None:
+        for pod, difference in ((old, -1), (new, 1)):
+            if pod is not None and is_pod_active(pod):
+                node = get_pod_info(pod).node
+                self._active_counts[node] += difference
+                self._changed_nodes.add(node)
+        if new is not None and self._is_owned(new) and is_pod_active(new) and self._owner_selector.matches(new.labels):
+            self._pods_by_node.put(key, _compute_pod_order(new, self.now), (get_pod_info(new).node,))
+        else:
+            self._pods_by_node.discard(key)
+
+    def _is_owned(self, pod: View) -> bool:
+        return pod.owner is not None and pod.owner.uid == self._owner_uid
+
+    def _find_expiry(self, view: View) -> float | None:
+        """When the pod enters its next age bucket."""
+        timestamps = (get_pod_info(view).ready_since, get_creation_time(view)) if self._is_owned(view) else ()
+        return min((time + (2 << _age_bucket(time, self.now)) for time in timestamps if time > 0), default=None)
 
 
 def sort_by_progress(pods: Iterable[View]) -> list[View]:
@@ -65,15 +110,13 @@ def _rank_restarts(view: View) -> tuple[int, int]:
     return -get_pod_info(view).restarts, -sidecar_restarts
 
 
-def _deletion_sort_key(view: View, ranks: Mapping[str, int], age: Callable[[float], int]) -> DeletionOrder:
+def _compute_pod_order(view: View, now: float) -> PodOrder:
     pod_info = get_pod_info(view)
+    ready_age = _age_bucket(pod_info.ready_since, now) if pod_info.ready else 0
     return (
-        *_rank_state(pod_info),
-        get_deletion_cost(view),
-        -ranks[pod_info.node],
-        age(pod_info.ready_since) if pod_info.ready else 0,
-        *_rank_restarts(view),
-        age(get_creation_time(view)),
+        (*_rank_state(pod_info), get_deletion_cost(view)),
+        (ready_age, *_rank_restarts(view), _age_bucket(get_creation_time(view), now)),
+        view.key,
     )
 
 

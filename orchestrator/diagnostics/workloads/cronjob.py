@@ -15,6 +15,7 @@ from orchestrator.controllers.framework.ownership import build_controller_refere
 from orchestrator.controllers.framework.pods import get_creation_time
 from orchestrator.controllers.jobs.cronjob import parse_schedule_or_error
 from orchestrator.controllers.jobs.cronjob_plan import (
+    CronJobMembers,
     CronJobPlan,
     CronJobSnapshot,
     build_job,
@@ -53,7 +54,8 @@ def explain_cronjob(obj: Object) -> Search[RootCause | None]:
         return RootCause(f"{name} starts no Jobs: {to_clause(schedule)} (spec.schedule)", "Correct the schedule.")
     jobs_by_owner, taken_names = compute_once(_index_jobs, (yield from list_objects(JOBS, cron.namespace)))
     jobs = jobs_by_owner.get(cron.uid, [])
-    snapshot = CronJobSnapshot(cron, jobs, taken_names.__contains__, _read_schedule_change_time(obj), now)
+    members = CronJobMembers().load(jobs, now)
+    snapshot = CronJobSnapshot(cron, members, taken_names.__contains__, _read_schedule_change_time(obj), now)
     cause = yield from _explain_plan(cron, plan_cronjob(snapshot, schedule), schedule, jobs, now)
     if cause is not None:
         return cause

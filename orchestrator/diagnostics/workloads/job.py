@@ -15,7 +15,8 @@ from orchestrator.controllers.framework.ownership import build_controller_refere
 from orchestrator.controllers.framework.pods import get_creation_time, get_pod_info, is_pod_active
 from orchestrator.controllers.jobs.accounting import tally_ended_pods
 from orchestrator.controllers.jobs.backoff import JobBackoff
-from orchestrator.controllers.jobs.plan import plan_job, take_snapshot
+from orchestrator.controllers.jobs.members import JobMembers
+from orchestrator.controllers.jobs.plan import JobSnapshot, plan_job
 from orchestrator.controllers.jobs.pod import build_job_pod, get_end_time, read_job_info
 from orchestrator.controllers.jobs.result import FAILED, JobResult, explain_failure
 from orchestrator.diagnostics.admission import explain_refusal
@@ -99,7 +100,8 @@ def _describe_deleted_pod(pod: Object) -> Search[str]:
 
 def _evaluate_plan(job: View, pods: list[View]) -> Search[RootCause | None]:
     job_info, now = read_job_info(job), (yield from read_time())
-    snapshot = take_snapshot(job, job_info, pods, tally_ended_pods(job, job_info, pods), now)
+    members = JobMembers(*job_info.member_settings).load(pods, now)
+    snapshot = JobSnapshot(job, job_info, members, tally_ended_pods(job, job_info, members), now)
     planned = plan_job(snapshot, JobBackoff())
     if planned.reason is not None:
         return report_reason(f"job/{job.name}", planned.reason, (yield from explain_awaited_pod(planned.reason, pods)))

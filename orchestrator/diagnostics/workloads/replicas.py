@@ -28,6 +28,7 @@ from orchestrator.controllers.workloads import daemonset_plan, daemonset_pod, st
 from orchestrator.controllers.workloads.controller_revisions import plan_history
 from orchestrator.controllers.workloads.deployment_plan import plan_deployment
 from orchestrator.controllers.workloads.deployment_revisions import find_new_replicaset
+from orchestrator.controllers.workloads.statefulset_members import StatefulSetMembers
 from orchestrator.controllers.workloads.template import pod_from_template
 from orchestrator.diagnostics.admission import explain_refusal
 from orchestrator.diagnostics.deletions.finalizers import explain_pending_deletion
@@ -134,13 +135,9 @@ def _explain_deployment(deployment: View, pods: Sequence[View]) -> Search[RootCa
 def _explain_statefulset(statefulset: View, pods: Sequence[View]) -> Search[RootCause | None]:
     name, status = f"statefulset/{statefulset.name}", statefulset.status
     revision = status.get("updateRevision", "")
-    snapshot = statefulset_plan.StatefulSetSnapshot(
-        statefulset_pod.read_statefulset_info(statefulset),
-        statefulset_plan.index_by_ordinal(statefulset.name, pods),
-        status.get("currentRevision", ""),
-        revision,
-        (yield from read_time()),
-    )
+    wanted, now = statefulset_pod.read_statefulset_info(statefulset), (yield from read_time())
+    members = StatefulSetMembers(statefulset.name, wanted.selector, wanted.min_ready_seconds).load(pods, now)
+    snapshot = statefulset_plan.StatefulSetSnapshot(wanted, members, status.get("currentRevision", ""), revision, now)
     planned = statefulset_plan.plan_statefulset(snapshot)
     if planned.create:
         return (yield from _explain_missing_ordinal(statefulset, planned.create[0], revision))
@@ -174,18 +171,19 @@ def _explain_daemonset(daemonset: View, pods: Sequence[View]) -> Search[RootCaus
     revision_hash = plan_history(daemonset, filter_owned(revisions, daemonset), reference, collisions).hash
     daemon_info, now = daemonset_pod.read_daemonset_info(daemonset), (yield from read_time())
     snapshot = daemonset_plan.take_snapshot(daemon_info, nodes, pods, revision_hash, now)
-    planned = daemonset_plan.plan_daemon_pods(snapshot, {})
+    planned = daemonset_plan.plan_daemon_pods(snapshot, lambda node: 0.0)
     if planned.create:
         pod = daemonset_pod.build_daemon_pod(daemonset, revision_hash, planned.create[0], reference)
         return (yield from explain_refusal(DAEMONSETS, daemonset.object, PODS, pod))
-    if planned.reason is None:
+    reason = None if planned.delete else daemonset_plan.explain_waiting(snapshot, nodes)
+    if reason is None:
         return None
-    cause = yield from explain_awaited_pod(planned.reason, pods)
-    if not snapshot.desired and planned.reason.owner:
+    cause = yield from explain_awaited_pod(reason, pods)
+    if not snapshot.desired and reason.owner:
         taints = format_names(format_taint(taint) for node in nodes for taint in node.spec.get("taints") or ())
-        cause = RootCause(f"the nodes have {taints}", planned.reason.remedy)
-    cause = cause or (_explain_min_ready_seconds(daemonset) if planned.reason.awaited else None)
-    return report_reason(f"daemonset/{daemonset.name}", planned.reason, cause)
+        cause = RootCause(f"the nodes have {taints}", reason.remedy)
+    cause = cause or (_explain_min_ready_seconds(daemonset) if reason.awaited else None)
+    return report_reason(f"daemonset/{daemonset.name}", reason, cause)
 
 
 def _count_pods(workload: View) -> tuple[int, int, int]:
