@@ -226,6 +226,19 @@ async def test_claims_get_an_owner_in_order_but_lose_it_at_once(policy: str, own
         assert await set_retention(harness, "Retain") == []
 
 
+async def test_the_next_reconcile_restores_the_owner_of_a_changed_claim() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(StatefulSetController)
+        await harness.client.create(STATEFULSETS, statefulset(1, volumeClaimTemplates=[CLAIM]))
+        assert await set_retention(harness, "Delete") == ["data-web-0"]
+        await settle_and_make_ready(harness, 1)
+        change = {"metadata": {"ownerReferences": None}}
+        await harness.client.patch(PERSISTENTVOLUMECLAIMS, "data-web-0", "default", change)
+        await harness.settle()
+        await harness.client.patch(STATEFULSETS, "web", "default", {"spec": {"revisionHistoryLimit": 5}})
+        assert await set_retention(harness, "Delete") == ["data-web-0"]
+
+
 async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
