@@ -13,6 +13,7 @@ from orchestrator.api.groups.devices.allocation import (
     DeviceId,
     allocation_results,
     device_id,
+    get_rule_pool,
     taint_rule_selects,
     tolerates,
 )
@@ -36,6 +37,8 @@ IN_PROGRESS = "EvictionInProgress"
 NO_EXECUTE = "NoExecute"
 BY_POOL = "pool"
 """The index of ResourceSlices and allocated claims by ``driver/pool``."""
+BY_POOL_NAME = "poolName"
+"""The index of DeviceTaintRules by the pool that they select, or "" for any pool. Allocated claims are under both."""
 RECHECK_SECONDS = 1.0
 """The delay before a pod that is not bound yet is looked at again."""
 
@@ -48,6 +51,15 @@ def index_claim_by_pool(view: View) -> Iterable[str]:
     return dict.fromkeys(
         "/".join(device_id(result)[:2]) for result in allocation_results(view.status.get("allocation"))
     )
+
+
+def index_rule_by_pool_name(view: View) -> Iterable[str]:
+    return (get_rule_pool(view.spec),)
+
+
+def index_claim_by_pool_name(view: View) -> Iterable[str]:
+    results = allocation_results(view.status.get("allocation"))
+    return dict.fromkeys(name for result in results for name in (result["pool"], ""))
 
 
 def compute_eviction_time(
@@ -80,9 +92,13 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
 
     def watches(self) -> list[WatchedKind]:
         return [
-            WatchedKind(RESOURCECLAIMS, self._keys_for_claim, {BY_POOL: index_claim_by_pool}),
+            WatchedKind(
+                RESOURCECLAIMS,
+                self._keys_for_claim,
+                {BY_POOL: index_claim_by_pool, BY_POOL_NAME: index_claim_by_pool_name},
+            ),
             WatchedKind(RESOURCESLICES, self._keys_for_slice, {BY_POOL: index_slice_by_pool}),
-            WatchedKind(DEVICETAINTRULES, self._keys_for_rule),
+            WatchedKind(DEVICETAINTRULES, self._keys_for_rule, {BY_POOL_NAME: index_rule_by_pool_name}),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
@@ -90,7 +106,22 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
 
     def _keys_for_claim(self, old: View | None, new: View | None) -> Iterable[str]:
         reserved = new is not None and new.status.get("reservedFor")
-        return [*(own_keys(old, new) if reserved else ()), *self.cache(DEVICETAINTRULES).keys()]
+        rules = [rule.name for claim in (old, new) if claim is not None for rule in self._list_rules(claim)]
+        return [*(own_keys(old, new) if reserved else ()), *rules]
+
+    def _list_rules(self, claim: View) -> list[View]:
+        """The DeviceTaintRules that select a device of the claim."""
+        devices = [device_id(result) for result in allocation_results(claim.status.get("allocation"))]
+        return [
+            rule
+            for pool in index_claim_by_pool_name(claim)
+            for rule in self.cache(DEVICETAINTRULES).by_index(BY_POOL_NAME, pool)
+            if any(taint_rule_selects(rule.spec, device) for device in devices)
+        ]
+
+    def _list_claims(self, rule: View) -> Sequence[View]:
+        """The claims whose devices the rule may select."""
+        return self.cache(RESOURCECLAIMS).by_index(BY_POOL_NAME, get_rule_pool(rule.spec))
 
     def _keys_for_slice(self, old: View | None, new: View | None) -> Iterable[str]:
         if new is None or NO_EXECUTE.encode() not in new.encoded.rest:
@@ -102,8 +133,9 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
         ]
 
     def _keys_for_rule(self, old: View | None, new: View | None) -> Iterable[str]:
-        changed = new is not None and (old is None or old.encoded.rest != new.encoded.rest)
-        return [*own_keys(old, new), *(self.cache(RESOURCECLAIMS).keys() if changed else ())]
+        if new is None or (old is not None and old.encoded.rest == new.encoded.rest):
+            return own_keys(old, new)
+        return [new.key, *(claim.key for claim in self._list_claims(new))]
 
     async def reconcile(self, key: str) -> Outcome:
         if "/" not in key:
@@ -144,7 +176,7 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
 
         The name is "" for a taint from a ResourceSlice.
         """
-        rules = self.cache(DEVICETAINTRULES).list()
+        rules = self._list_rules(claim)
         for result in allocation_results(claim.status.get("allocation")):
             device = device_id(result)
             taints = [(rule.spec["taint"], rule.name) for rule in rules if taint_rule_selects(rule.spec, device)]
@@ -219,7 +251,7 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
     def _find_affected_by_rule(self, rule: View) -> tuple[int, set[str]]:
         """The number of allocated devices that a rule selects, and the pods that it evicts if it is NoExecute."""
         taint, allocated, pods = {**rule.spec["taint"], "effect": NO_EXECUTE}, 0, set[str]()
-        for claim in self.cache(RESOURCECLAIMS).list():
+        for claim in self._list_claims(rule):
             selected = [
                 result
                 for result in allocation_results(claim.status.get("allocation"))

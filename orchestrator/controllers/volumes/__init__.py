@@ -2,6 +2,6 @@
 ``default_class``, ``attachment`` (volumes of CSI drivers), ``ephemeral`` (the claims of generic ephemeral volumes) and
 ``protection``.
 
-``matching`` (pure) says which volume suits which claim, and ``placement`` (pure) which machine holds a volume of an
-earlier release.
+``matching`` (pure) says which volume suits which claim, ``unbound`` (pure) indexes the free volumes and the waiting
+claims, and ``placement`` (pure) says which machine holds a volume of an earlier release.
 """

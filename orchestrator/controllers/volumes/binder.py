@@ -8,7 +8,7 @@ interrupted binding continues from what is stored.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import ClassVar
+from typing import Any, ClassVar
 
 import msgspec
 
@@ -42,20 +42,21 @@ from orchestrator.controllers.volumes.matching import (
     BY_CLAIM_REF,
     BY_PENDING_CLASS,
     BY_VOLUME_NAME,
-    FREE,
     build_claim_ref,
-    choose_volume,
     find_mismatch,
     find_reserved_volume,
     get_storage_class_name,
     has_storage_class,
     index_by_claim_ref,
-    index_by_reservation,
     index_by_volume_name,
     index_pending_by_class,
     is_reserved_for,
     list_pod_claim_keys,
 )
+from orchestrator.controllers.volumes.unbound import FreeVolumes, WaitingClaims
+
+WITHHOLD_SECONDS = 1.0
+"""The longest time for which other claims skip a volume whose reservation the cache does not show."""
 
 
 class PlannedEvent(msgspec.Struct, frozen=True):
@@ -81,7 +82,7 @@ class ClaimSnapshot(msgspec.Struct, frozen=True):
     """What the next step of a claim is decided from."""
 
     volumes: Iterable[View]
-    """The volumes that are free or reserved for the claim."""
+    """The volumes that are reserved for the claim."""
     named_volume: View | None
     """The volume in the claim's ``volumeName``."""
     storage_class: View | None
@@ -94,7 +95,7 @@ class ClaimSnapshot(msgspec.Struct, frozen=True):
 
 
 def plan_claim(claim: View, snapshot: ClaimSnapshot) -> BindingStep:
-    """Pure: the next step of a claim."""
+    """Pure: the next step of a claim that needs no free volume, or that no free volume suits."""
     name = claim.spec.get("volumeName")
     if BIND_COMPLETED in claim.annotations:
         return _plan_bound_claim(claim, snapshot.named_volume)
@@ -104,11 +105,14 @@ def plan_claim(claim: View, snapshot: ClaimSnapshot) -> BindingStep:
         return _plan_binding(claim, reserved)
     if _waits_for_consumer(snapshot):
         return BindingStep(event=_build_waiting_event(snapshot.unscheduled_pods))
-    if (volume := choose_volume(claim, snapshot.volumes, snapshot.node)) is not None:
-        return _plan_binding(claim, volume)
     if snapshot.default_class and not has_storage_class(claim):
         return _plan_default_class(claim, snapshot.default_class)
     return _plan_provisioning(claim, snapshot.storage_class)
+
+
+def _needs_free_volume(claim: View, snapshot: ClaimSnapshot) -> bool:
+    has_volume = BIND_COMPLETED in claim.annotations or claim.spec.get("volumeName")
+    return not (has_volume or find_reserved_volume(claim, snapshot.volumes) or _waits_for_consumer(snapshot))
 
 
 def _build_waiting_event(pod_names: Sequence[str]) -> PlannedEvent:
@@ -307,6 +311,13 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     workers: ClassVar[int] = 4
 
+    def __init__(self, *args: Any, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._free_volumes = FreeVolumes()
+        self._waiting_claims = WaitingClaims(self._find_consumer_node)
+        self._offers: dict[str, str] = {}
+        """By the key of a queued claim: the free volume that goes to the next claim unless this claim takes it."""
+
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(
@@ -314,7 +325,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
                 _keys_for_claim,
                 {BY_PENDING_CLASS: index_pending_by_class, BY_VOLUME_NAME: index_by_volume_name},
             ),
-            WatchedKind(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_reservation}),
+            WatchedKind(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_claim_ref}),
             WatchedKind(STORAGECLASSES, self._keys_for_storage_class),
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_claims, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
@@ -325,13 +336,11 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return {NODES: {}}
 
     def _keys_for_volume(self, old: View | None, new: View | None) -> Iterable[str]:
-        """The volume, its claims before and after the change, and if it is free the claims that may bind to it."""
+        """The volume, its claims before and after the change, and the claims that name it."""
         views = [view for view in (new, old) if view is not None]
         keys = dict.fromkeys(key for view in views for key in (view.name, *index_by_claim_ref(view)))
-        claims = self.cache(PERSISTENTVOLUMECLAIMS)
-        waiting = list(claims.by_index(BY_VOLUME_NAME, views[0].name))
-        if new is not None and not new.spec.get("claimRef"):
-            waiting += claims.by_index(BY_PENDING_CLASS, get_storage_class_name(new))
+        waiting = self.cache(PERSISTENTVOLUMECLAIMS).by_index(BY_VOLUME_NAME, views[0].name)
+        self._free_volumes.set_volume(views[0].name, new)
         return [*keys, *(claim.key for claim in waiting)]
 
     def _keys_for_storage_class(self, old: View | None, new: View | None) -> Iterable[str]:
@@ -353,8 +362,28 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
     async def reconcile(self, key: str) -> Outcome:
         if "/" not in key:
             return await self._reconcile_volume(key)
+        offered = self._offers.pop(key, "")
+        try:
+            return await self._reconcile_claim(key)
+        finally:
+            self._offer_volume(offered)
+
+    def _offer_volume(self, name: str) -> None:
+        """If the volume is free, queue one waiting claim that it suits."""
+        volume = self._free_volumes.views.get(name)
+        while volume is not None and (key := self._waiting_claims.take_claim(volume)):
+            self.queue.add(key, (volume.revision,))
+            if self._offers.setdefault(key, name) == name:
+                return
+
+    def _refresh_free_volume(self, name: str) -> None:
+        self._free_volumes.set_volume(name, self.cache(PERSISTENTVOLUMES).get_key(name))
+        self._offer_volume(name)
+
+    async def _reconcile_claim(self, key: str) -> Outcome:
         claim = self.cache(PERSISTENTVOLUMECLAIMS).get_key(key)
         if claim is None or claim.deleting:
+            self._waiting_claims.discard_claim(key)
             return DONE
         volumes = self.cache(PERSISTENTVOLUMES)
         named_volume_view = volumes.get_key(claim.spec.get("volumeName") or "")
@@ -364,22 +393,44 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
             and await self._volume_exists(claim.spec["volumeName"])
         ):
             return retry(f"{key}: its volume is not in the cache yet")
-        step = plan_claim(claim, self._take_snapshot(claim, named_volume_view))
-        return await self._execute_step(key, PERSISTENTVOLUMECLAIMS, claim, step)
+        snapshot = self._take_snapshot(claim, named_volume_view)
+        if _needs_free_volume(claim, snapshot):
+            if (volume := self._free_volumes.find_best_volume(claim, snapshot.node)) is not None:
+                self._waiting_claims.discard_claim(key)
+                return await self._reserve_free_volume(claim, volume)
+            self._waiting_claims.add_claim(claim)
+        else:
+            self._waiting_claims.discard_claim(key)
+        return await self._execute_step(key, PERSISTENTVOLUMECLAIMS, claim, plan_claim(claim, snapshot))
+
+    async def _reserve_free_volume(self, claim: View, volume: View) -> Outcome:
+        """Other claims skip the volume meanwhile, because all of them would choose it and get a conflict."""
+        self._free_volumes.set_volume(volume.name, None)
+        outcome = None
+        try:
+            outcome = await self._execute_step(claim.key, self.kind, claim, _plan_reservation(claim, volume))
+        finally:
+            if outcome != DONE:
+                self._refresh_free_volume(volume.name)
+        for key in (volume.name, claim.key):  # No event follows if the volume is gone or the state goes back.
+            self.queue.add_after(key, WITHHOLD_SECONDS, ())
+        return outcome
 
     def _take_snapshot(self, claim: View, named_volume: View | None) -> ClaimSnapshot:
-        classes, users = self.cache(STORAGECLASSES), self.cache(PODS).by_index(BY_CLAIM, claim.key)
-        volumes = self.cache(PERSISTENTVOLUMES)
+        classes = self.cache(STORAGECLASSES)
+        users = () if claim.spec.get("volumeName") else self.cache(PODS).by_index(BY_CLAIM, claim.key)
+        defaults = () if has_storage_class(claim) else classes.list()
         return ClaimSnapshot(
-            [*volumes.by_index(BY_CLAIM_REF, claim.key), *volumes.by_index(BY_CLAIM_REF, FREE)],
+            self.cache(PERSISTENTVOLUMES).by_index(BY_CLAIM_REF, claim.key),
             named_volume,
             classes.get_key(get_storage_class_name(claim)),
             self._find_consumer_node(claim),
-            find_newest_default(({"metadata": view.metadata} for view in classes.list()), DEFAULT_CLASS_ANNOTATIONS),
+            find_newest_default(({"metadata": view.metadata} for view in defaults), DEFAULT_CLASS_ANNOTATIONS),
             sorted(pod.name for pod in users if not get_pod_info(pod).node and not get_pod_info(pod).finished),
         )
 
     async def _reconcile_volume(self, name: str) -> Outcome:
+        self._refresh_free_volume(name)
         volume = self.cache(PERSISTENTVOLUMES).get_key(name)
         if volume is None:
             return DONE

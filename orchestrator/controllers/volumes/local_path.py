@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.view import View
 
 LOCAL_PATH_CLASS = "local-path"
 LOCAL_PATH_PROVISIONER = "rancher.io/local-path"
+BY_PROVISIONER = "provisioner"
 LOCAL_PATH_FIELDS: Object = {
     "provisioner": LOCAL_PATH_PROVISIONER,
     "reclaimPolicy": "Delete",
@@ -17,13 +17,14 @@ LOCAL_PATH_FIELDS: Object = {
 """These fields are immutable, so they must be those of the real provisioner's manifest, which can then be applied."""
 
 
-def has_real_provisioner(deployments: Iterable[View]) -> bool:
-    """Whether a Deployment runs the real provisioner under its usual name, even if it has no pod yet."""
-    return any(
+@mark_spec_index
+def index_by_provisioner(deployment: View) -> tuple[str, ...]:
+    """Index the Deployments that run the real provisioner under its usual name, even if they have no pod yet."""
+    is_real = b"local-path-provisioner" in deployment.encoded.rest and any(
         "local-path-provisioner" in container.get("image", "") and _has_usual_name(container)
-        for deployment in deployments
         for container in deployment.spec["template"]["spec"]["containers"]
     )
+    return (LOCAL_PATH_PROVISIONER,) if is_real else ()
 
 
 def _has_usual_name(container: Object) -> bool:

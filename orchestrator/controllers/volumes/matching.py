@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
 
 from orchestrator.api.reason import Reason
@@ -10,8 +10,8 @@ from orchestrator.api.volumes import BETA_CLASS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.client.cache import mark_spec_index
+from orchestrator.apimachinery.selectors import Selector, from_label_selector
+from orchestrator.client.cache import Cache, mark_spec_index
 from orchestrator.client.view import View
 
 MAX_CACHED_SPECS = 2048
@@ -20,8 +20,7 @@ MAX_CACHED_SPECS = 2048
 BY_CLAIM = "claims"
 """Index of pods: the keys of the claims that they use."""
 BY_CLAIM_REF = "claimRef"
-"""Index of volumes: the key of the claim in ``claimRef``, or ``FREE``."""
-FREE = "free"
+"""Index of volumes: the key of the claim in ``claimRef``."""
 BY_PENDING_CLASS = "pending"
 """Index of unbound claims: their StorageClass."""
 BY_VOLUME_NAME = "volumeName"
@@ -61,13 +60,14 @@ def _iter_claim_names(pod: View) -> Iterable[str]:
             yield f"{pod.name}-{volume['name']}"
 
 
+def iter_claim_users(pods: Cache, claim_key: str) -> Iterator[View]:
+    """The pods that use a claim. The iterator reads the live index, so it must not be used across an ``await``."""
+    return filter(None, map(pods.get_key, pods.index(BY_CLAIM).get(claim_key, ())))
+
+
 def index_by_claim_ref(volume: View) -> tuple[str, ...]:
     reference = volume.spec.get("claimRef")
     return (f"{reference.get('namespace', '')}/{reference.get('name', '')}",) if reference else ()
-
-
-def index_by_reservation(volume: View) -> tuple[str, ...]:
-    return index_by_claim_ref(volume) or (FREE,)
 
 
 def index_pending_by_class(claim: View) -> tuple[str, ...]:
@@ -175,14 +175,21 @@ def find_reserved_volume(claim: View, volumes: Iterable[View]) -> View | None:
     return None
 
 
+def is_available(volume: View) -> bool:
+    return not volume.deleting and not volume.spec.get("claimRef") and volume.status.get("phase") == "Available"
+
+
+def read_claim_selector(claim: View) -> Selector:
+    return from_label_selector(claim.spec.get("selector") or {})
+
+
 def choose_volume(claim: View, volumes: Iterable[View], node: View | None) -> View | None:
     """Among the free volumes that suit the claim, the smallest of those with the fewest access modes."""
-    selector = from_label_selector(claim.spec.get("selector") or {})
+    selector = claim.memoize(read_claim_selector)
     available = [
         volume
         for volume in volumes
-        if not volume.spec.get("claimRef")
-        and volume.status.get("phase") == "Available"
+        if is_available(volume)
         and not find_mismatch(volume, claim)
         and is_reachable_from(volume, node)
         and selector.matches(volume.labels)

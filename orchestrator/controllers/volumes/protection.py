@@ -20,15 +20,15 @@ from orchestrator.client.kinds import (
     VOLUMEATTRIBUTESCLASSES,
     Kind,
 )
-from orchestrator.client.protocol import Request, ResponseDetail
-from orchestrator.client.requests import patch
+from orchestrator.client.protocol import Options, Request, ResponseDetail
+from orchestrator.client.requests import list_, patch
 from orchestrator.client.subscription import IdleFilteredKeys
-from orchestrator.client.view import PartDecoder, View
+from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
 from orchestrator.controllers.framework.pods import get_pod_info
-from orchestrator.controllers.volumes.matching import BY_CLAIM, list_pod_claim_keys
+from orchestrator.controllers.volumes.matching import BY_CLAIM, iter_claim_users, list_pod_claim_keys
 
 CLAIM_FINALIZER = "kubernetes.io/pvc-protection"
 VOLUME_FINALIZER = "kubernetes.io/pv-protection"
@@ -36,6 +36,7 @@ ATTRIBUTES_FINALIZER = "kubernetes.io/vac-protection"
 UNUSED = "Unused"
 UNUSED_REASON = ("NoPodsUsingPVC", "No pods are currently referencing this PVC")
 IN_USE_REASON = ("PodUsingPVC", "A pod is currently referencing this PVC")
+CATCH_UP_DELAYS_SECONDS = (0.001, 0.01, 0.1)
 BY_ATTRIBUTES_CLASS = "volumeAttributesClass"
 """Index of claims and volumes: the VolumeAttributesClasses that they name."""
 
@@ -120,20 +121,29 @@ class ClaimProtectionController(_ProtectionController, kind=PERSISTENTVOLUMECLAI
         claim = self.cache(self.kind).get_key(key)
         if claim is None:
             return DONE
-        pods = self.cache(PODS).by_index(BY_CLAIM, key)
+        pods = iter_claim_users(self.cache(PODS), key)
         if not claim.deleting and CLAIM_FINALIZER not in claim.meta.finalizers:
             return await self._restore_finalizer(key, claim, CLAIM_FINALIZER)
         if not claim.deleting:
             return await self._write_or_retry(key, self.kind, build_unused_patch(claim, pods, self.now()))
         if any(is_holding_claim(pod, claim) for pod in pods):
             return DONE
-        parts, live = PartDecoder(), await self.client.list(PODS, claim.namespace)
-        if any(
-            key in list_pod_claim_keys(pod) and is_holding_claim(pod, claim)
-            for pod in (View(item, parts) for item in live.items)
-        ):
-            return retry(f"{key}: a pod that uses it is not in the cache yet")
+        if not await self._catch_up_with_pods(claim.namespace):
+            return retry(f"{key}: a pod that uses it may not be in the cache yet")
+        if any(is_holding_claim(pod, claim) for pod in iter_claim_users(self.cache(PODS), key)):
+            return DONE
         return await self._remove_finalizer(key, claim, CLAIM_FINALIZER)
+
+    async def _catch_up_with_pods(self, namespace: str) -> bool:
+        """Wait briefly until the cache has every pod that the server has now. Returns whether it does."""
+        response, pods = await self.client.request(list_(PODS, namespace, Options(limit=1))), self.cache(PODS)
+        if not response.items:
+            return True
+        for delay in CATCH_UP_DELAYS_SECONDS:
+            if pods.revision < response.revision:
+                self.informers.request_progress(PODS)
+                await self.context.clock.sleep(delay)
+        return pods.synced and pods.revision >= response.revision
 
 
 class VolumeProtectionController(_ProtectionController, kind=PERSISTENTVOLUMES):
@@ -169,7 +179,7 @@ class AttributesClassProtectionController(_ProtectionController, kind=VOLUMEATTR
         if attributes_class is not None and not attributes_class.deleting:
             return await self._restore_finalizer(key, attributes_class, ATTRIBUTES_FINALIZER)
         if attributes_class is None or any(
-            self.cache(kind).by_index(BY_ATTRIBUTES_CLASS, key) for kind in REFERRING_KINDS
+            self.cache(kind).count(BY_ATTRIBUTES_CLASS, key) for kind in REFERRING_KINDS
         ):
             return DONE
         return await self._remove_finalizer(key, attributes_class, ATTRIBUTES_FINALIZER)

@@ -50,11 +50,12 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import PENDING, get_pod_info
-from orchestrator.controllers.volumes.local_path import LOCAL_PATH_PROVISIONER, has_real_provisioner
+from orchestrator.controllers.volumes.local_path import BY_PROVISIONER, LOCAL_PATH_PROVISIONER, index_by_provisioner
 from orchestrator.controllers.volumes.matching import (
     BY_CLAIM,
     build_claim_ref,
     get_storage_class_name,
+    iter_claim_users,
     list_pod_claim_keys,
 )
 from orchestrator.controllers.volumes.placement import choose_holders, may_be_unused
@@ -168,7 +169,9 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {STORAGECLASSES: {}, NODES: {}} | ({DEPLOYMENTS: {}} if self._serves_local_path else {})
+        return {STORAGECLASSES: {}, NODES: {}} | (
+            {DEPLOYMENTS: {BY_PROVISIONER: index_by_provisioner}} if self._serves_local_path else {}
+        )
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         """The volumes of a pod that has just been bound to a node."""
@@ -193,7 +196,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         if claim.annotations[PROVISIONER] == LOCAL_PATH_PROVISIONER:
             if not self._serves_local_path:
                 return DONE
-            if has_real_provisioner(self.cache(DEPLOYMENTS).list()):
+            if not self.cache(DEPLOYMENTS).empty(BY_PROVISIONER):
                 return requeue_after(NODE_RETRY_SECONDS)  # It may be uninstalled before it acts.
             if parameters := storage_class.rest.get("parameters"):
                 text = f"the built-in provisioner ignores the parameters {', '.join(sorted(parameters))} of the class"
@@ -251,16 +254,18 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     async def _choose_node(self, claim_key: str, path: str) -> str:
         """The node of the claim's first consumer, or else a node of the cluster's only machine, or else ""."""
-        if consumers := self._list_consumers(claim_key):
-            return get_pod_info(consumers[0]).node
-        nodes = [node.name for node in self.cache(NODES).list()]
+        for pod in iter_claim_users(self.cache(PODS), claim_key):
+            if node := get_pod_info(pod).node:
+                return node
+        nodes = self.cache(NODES)
+        first_node = next(nodes.keys(), "")
         if len(nodes) < 2:
-            return "".join(nodes)
+            return first_node
         try:
-            directory = await self._request_action(nodes[0], "inspect", path)
+            directory = await self._request_action(first_node, "inspect", path)
         except PlacementError:
             return ""  # The claim does not have to wait for this node: its first consumer decides.
-        return nodes[0] if set(nodes) <= set(directory.nodes) else ""
+        return first_node if len({name for name in directory.nodes if name in nodes}) == len(nodes) else ""
 
     async def _request_action(
         self, node: str, action: DirectoryAction, path: str, *, legacy: bool = False

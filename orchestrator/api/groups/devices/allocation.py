@@ -58,6 +58,11 @@ def taint_rule_selects(rule: Object, device: DeviceId) -> bool:
     return all(selector.get(field) in (None, value) for field, value in fields)
 
 
+def get_rule_pool(rule: Object) -> str:
+    """The name of the pool to which the spec of a DeviceTaintRule is restricted; "" if there is none."""
+    return (rule.get("deviceSelector") or {}).get("pool") or ""
+
+
 def compute_device_quota_usage(spec: Object) -> Counter[str]:
     """The most devices that a claim can get of each DeviceClass, by the resource name in a ResourceQuota."""
     usage: Counter[str] = Counter()
