@@ -11,12 +11,15 @@ In reading order:
 - ``node_info``, ``pod_info``: the fields of nodes and pods that matter here; updates of other fields are
   ignored
 - ``snapshot``: nodes and placed pods as numpy arrays, updated with each change
+- ``node_results``: results for single nodes, which are kept until the node changes
 - ``volumes/``: claims, volumes and storage classes, with decisions that are not written yet
 - ``devices/``: ResourceClaims and the devices that they get, imported with the first pod that needs it
 - ``framework``, ``plugins/``, ``profiles/``: the public plugin interface, the built-in filters and scores, and profiles
 - ``cycle``, ``score_table``, ``tie_breaking``: one scheduling cycle, and a run of identical pods that share its cost
-- ``decision``, ``preemption``: why a pod fits nowhere, and which pods to evict for it
+- ``decision``, ``preemption``, ``victims``: why a pod fits nowhere, and which pods to evict for it
 - ``queue``, ``hints``: which pod is next, and which events make an unschedulable pod worth another attempt
+- ``equivalence``, ``event_topics``: which unschedulable pods wait for the same thing, and how an event finds them
+- ``nominations``, ``waiting_pods``: pods that wait for their victims, and pods that wait for volumes or devices
 - ``engine``, ``outcome``: the scheduler without I/O: objects in, bindings out
 - ``actor``, ``writes``, ``binding_recovery``: watches objects, sends bindings in batches, reports unschedulable pods
 - ``boundary``: keeps an exception within the object that caused it

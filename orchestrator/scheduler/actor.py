@@ -323,18 +323,19 @@ class Scheduler(Actor):
         self._request_cycle()
 
     def _on_budget_changed(self, engine: SchedulingEngine, key: str, view: View | None) -> None:
-        from orchestrator.scheduler.preemption import DisruptionBudget
+        from orchestrator.scheduler.victims import DisruptionBudget
 
         if view is None:
-            engine.budgets.pop(key, None)
+            engine.budgets.set_budget(key, None)
             return
         status = view.status
-        engine.budgets[key] = DisruptionBudget(
+        budget = DisruptionBudget(
             view.namespace,
             from_label_selector(view.spec.get("selector")),
             status.get("disruptionsAllowed", 0),
             frozenset(status.get("disruptedPods") or ()),
         )
+        engine.budgets.set_budget(key, budget)
 
     def _schedule_next_cycle(self, engine: SchedulingEngine, now: float) -> None:
         if self._timer is not None:

@@ -128,14 +128,6 @@ class SchedulingRun:
             return grouped if grouped is not None else self._place_one_by_one(count)
         return self._place_with_independent_scores(count)
 
-    def total_scores(self) -> Ints:
-        """The current final scores; ``BLOCKED`` for infeasible nodes."""
-        self._run_scores()
-        total = self._local_scores.copy()
-        for weight, session in self._score_sessions:
-            total += weight * session.scores(self.feasible)
-        return np.where(self.feasible, total, BLOCKED)
-
     def _run_scores(self) -> None:
         self._score_sessions: list[tuple[int, ScoreSession]] = []
         self._static_scores: list[_StaticScore] = []

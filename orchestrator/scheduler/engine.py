@@ -8,27 +8,29 @@ from __future__ import annotations
 
 import random
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from itertools import groupby
 from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration
 from orchestrator.scheduler.constraints.siblings import OwnerSelector, SiblingIndex
 from orchestrator.scheduler.cycle import MAX_RUN, SchedulingRun
 from orchestrator.scheduler.decision import Diagnosis
+from orchestrator.scheduler.equivalence import build_equivalence_key
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
 from orchestrator.scheduler.node_info import NodeInfo
+from orchestrator.scheduler.nominations import Nominations
 from orchestrator.scheduler.outcome import Assignment, Attempt, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
 from orchestrator.scheduler.pod_info import PodInfo
-from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
+from orchestrator.scheduler.preemption import PreemptionResult, find_preemption
 from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.queue import QueuedPod, QueueStatistics, SchedulingQueue
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape, resource_shape
 from orchestrator.scheduler.shapes import ShapeCache
 from orchestrator.scheduler.snapshot import Placed, Snapshot
+from orchestrator.scheduler.victims import DisruptionBudgets
 from orchestrator.scheduler.volumes.bindings import VolumeBindings
 from orchestrator.scheduler.volumes.info import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
 from orchestrator.scheduler.volumes.state import VolumePlan
@@ -67,8 +69,8 @@ class SchedulingEngine:
         self._report_exception = report_exception
         configuration = configuration or default_configuration()
         self.snapshot = Snapshot()
-        self.budgets: dict[str, DisruptionBudget] = {}
-        """PodDisruptionBudgets by key."""
+        self.budgets = DisruptionBudgets(self.snapshot)
+        self._nominations = Nominations(self.snapshot)
         self._random = random_
         self._queue = SchedulingQueue(configuration.backoff_seconds, configuration.backoff_max_seconds)
         self._siblings = SiblingIndex(owner_selector)
@@ -96,10 +98,11 @@ class SchedulingEngine:
         if info is None:
             self.snapshot.remove_node(name)
             if self.snapshot.devices is not None:
-                self.snapshot.devices.forget_nodes()
+                self.snapshot.devices.forget_node(name)
             self._requeue_on_event(ClusterEvent(ChangeKind.NODE_GONE, before=before), now)
         else:
             self.snapshot.set_node(info)
+            self._volume_bindings.waiting.report_change(name)
             self._requeue_on_event(ClusterEvent(ChangeKind.NODE, node=info, before=before), now)
 
     def _requeue_on_event(self, event: ClusterEvent, now: float) -> None:
@@ -114,23 +117,25 @@ class SchedulingEngine:
 
     def update_claim(self, key: str, info: ClaimInfo | None, now: float) -> None:
         self.snapshot.volumes.set_claim(key, info)
+        self._volume_bindings.waiting.report_change(key)
         self._requeue_on_event(ClusterEvent(ChangeKind.CLAIM, claim=key), now)
 
     def update_volume(self, name: str, info: VolumeInfo | None, now: float) -> None:
         """Records a volume. A volume that is or was reserved for a claim concerns only the pods of that claim."""
         before = self.snapshot.volumes.volumes.get(name)
         self.snapshot.volumes.set_volume(name, info)
+        for claim_key in self.snapshot.volumes.claims_by_volume.iter_items([name]):
+            self._volume_bindings.waiting.report_change(claim_key)
         if before is not None and before.claim and (info is None or info.claim != before.claim):
             self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=before.claim), now)
         if info is not None:
             self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=info.claim), now)
 
     def update_storage_class(self, name: str, info: StorageClassInfo | None, now: float) -> None:
-        classes = self.snapshot.volumes.classes
-        if info is None:
-            classes.pop(name, None)
-        elif classes.get(name) != info:
-            classes[name] = info
+        if self.snapshot.volumes.classes.get(name) == info:
+            return
+        self.snapshot.volumes.set_class(name, info)
+        if info is not None:
             self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CLASS), now)
 
     def update_csi_node(self, node: str, csi_node: Object | None, now: float) -> None:
@@ -143,10 +148,8 @@ class SchedulingEngine:
         self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CAPACITY), now)
 
     def update_storage_capacity(self, key: str, info: StorageCapacityInfo | None, now: float) -> None:
-        if info is None:
-            self.snapshot.volumes.capacities.pop(key, None)
-        else:
-            self.snapshot.volumes.capacities[key] = info
+        self.snapshot.volumes.set_capacity(key, info)
+        if info is not None:
             self._requeue_on_event(ClusterEvent(ChangeKind.STORAGE_CAPACITY), now)
 
     def update_device_object(self, kind: Kind, key: str, obj: Object | None, now: float) -> None:
@@ -183,6 +186,7 @@ class SchedulingEngine:
 
     def reserve_room(self, key: str, uid: str, node: str, spec: Object, now: float) -> None:
         """Counts the requests of a bound pod whose update has raised, unless the pod is on its node already."""
+        self._nominations.withdraw_pod(uid)
         if (placed := self.snapshot.placed.get(uid)) is not None and placed.node == node:
             return
         self.update_pod(key, None, now)
@@ -207,29 +211,36 @@ class SchedulingEngine:
         return key in self._suspended or self._queue.is_active(key)
 
     def _forget_pod(self, key: str, now: float) -> None:
-        uid, shape, _ = self._known_pods.pop(key)
-        self._queue.remove(key, shape)
+        uid, _, _ = self._known_pods.pop(key)
+        self._queue.remove(key)
         self._assumed.pop(uid, None)
         self._volume_bindings.forget_pod(uid)
         if self._claims is not None:
             self._claims.forget_pod(uid)
-        self.snapshot.nominated.pop(uid, None)
-        if self.snapshot.remove(uid) is not None:
-            self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, shape), now)
+        self._nominations.withdraw_pod(uid)
+        if (placed := self.snapshot.remove(uid)) is not None:
+            self._requeue_for_freed_room(placed, now)
+
+    def _requeue_for_freed_room(self, pod: Placed, now: float) -> None:
+        column = self.snapshot.columns.get(pod.node)
+        host = None if column is None else self.snapshot.facts[column]
+        self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, pod.shape, host=host), now)
 
     def _on_pod_bound(self, info: PodInfo, now: float) -> None:
         assumed = self._assumed.pop(info.uid, None)
         self._volume_bindings.forget_pod(info.uid)
         if self._claims is not None:
             self._claims.forget_pod(info.uid)
+        self._nominations.withdraw_pod(info.uid)
         before = self.snapshot.placed.get(info.uid)
         shape = self._resolve_shape(info, assumed, before)
         known = self._known_pods.get(info.key)
         self._known_pods[info.key] = (info.uid, shape, True)
         if assumed is None and known is not None and not known[2]:
-            self._queue.remove(info.key, known[1])
-        self.snapshot.nominated.pop(info.uid, None)
+            self._queue.remove(info.key)
         if before is not None and _is_same_placement(before, info, shape):
+            if before.started != info.started:  # The start time ranks the victims of a preemption.
+                self.snapshot.node_results.invalidate_nodes([(None, info.node)])
             before.started, before.preempted = info.started, info.preempted
             # Refer to the strings and bytes of the cache, so that no second copy stays in memory.
             before.namespace, before.name, before.rest = info.namespace, info.name, info.rest
@@ -253,9 +264,7 @@ class SchedulingEngine:
             )
         )
         if before is not None and _requests_less(shape, before.shape):
-            self._requeue_on_event(
-                ClusterEvent(ChangeKind.POD_GONE, before.shape), now
-            )  # the pod has shrunk, which frees room
+            self._requeue_for_freed_room(before, now)
         self._requeue_on_event(ClusterEvent(ChangeKind.POD_PLACED, shape), now)
 
     def _resolve_shape(self, info: PodInfo, assumed: QueuedPod | None, before: Placed | None) -> Shape:
@@ -281,11 +290,11 @@ class SchedulingEngine:
         ):
             return
         if known is not None:
-            self._queue.remove(info.key, known[1])
+            self._queue.remove(info.key)
         self._known_pods[info.key] = (info.uid, shape, False)
         if not info.terminating and not (shape.gates and self._profiles[shape.scheduler].gates):
             queued_pod = QueuedPod(info.key, info.uid, shape, info.created)
-            self._nominate_node(queued_pod, info.nominated)
+            self._nominations.nominate_node(queued_pod, info.nominated)
             self._queue.add(queued_pod)
 
     # decisions
@@ -298,11 +307,10 @@ class SchedulingEngine:
             for assignment in self._claims.collect_finished(outcome, now, self._volume_bindings.is_waiting):
                 self._volume_bindings.revert_binding(assignment.uid)
                 self.on_binding_failed(assignment, now)
-        pods = self._queue.pop(limit, now)
-        for pod in pods:
-            if pod.first_attempt is None:
-                pod.first_attempt = now
-        for _, same_shape in groupby(pods, key=lambda pod: id(pod.shape)):
+        for same_shape in self._queue.pop_runs(limit, now):
+            for pod in same_shape:
+                if pod.first_attempt is None:
+                    pod.first_attempt = now
             remaining = deque(same_shape)
             while remaining:
                 try:
@@ -338,18 +346,15 @@ class SchedulingEngine:
                 else:
                     pods.rotate(-1)
         while pods:
-            reserved = self._place_nominated_pods(shape, pods[0].uid)
-            try:
-                run = SchedulingRun(self.snapshot, shape, profile, self._random)
-                columns = self._try_nominated_node(run, pods[0]) or run.place(_next_run_length(pods))
-            finally:
-                self._remove_nominated_pods(reserved)
+            self._nominations.reserve_room(pods[0])
+            run = SchedulingRun(self.snapshot, shape, profile, self._random)
+            columns = self._try_nominated_node(run, pods[0]) or run.place(min(len(pods), MAX_RUN))
             if claims is not None and (error := claims.find_search_error(run.diagnosis)):
                 for pod in pods:
                     outcome.unschedulable.append(
                         UnschedulablePod(pod.key, pod.uid, error, reason="SchedulerError", profile=shape.scheduler)
                     )
-                    self._queue.add_unschedulable(pod, run.diagnosis.plugins, now)
+                    self._queue.add_unschedulable(pod, run.diagnosis.plugins, shape.key, now)
                 pods.clear()
                 return
             if not columns:
@@ -377,22 +382,9 @@ class SchedulingEngine:
         column = self.snapshot.columns.get(pod.nominated)
         return [column] if column is not None and run.feasible[column] else []
 
-    def _place_nominated_pods(self, shape: Shape, uid: str) -> list[str]:
-        """Places nominated pods of equal or higher priority, so that this pod cannot take their room. Returns their
-        uids."""
-        nominated = self.snapshot.nominated
-        outranking = [pod for pod in nominated.values() if pod.uid != uid and pod.shape.priority >= shape.priority]
-        for pod in outranking:
-            self.snapshot.place(pod)
-        return [pod.uid for pod in outranking]
-
-    def _remove_nominated_pods(self, uids: Iterable[str]) -> None:
-        for uid in uids:
-            self.snapshot.remove(uid)
-
     def _assume_pod(self, pod: QueuedPod, node: str, plan: VolumePlan, outcome: CycleOutcome, now: float) -> None:
         namespace, _, name = pod.key.partition("/")
-        self.snapshot.nominated.pop(pod.uid, None)
+        self._nominations.withdraw_pod(pod.uid)
         self.snapshot.place(Placed(pod.uid, namespace, name, node, pod.shape))
         self._assumed[pod.uid] = pod
         self._known_pods[pod.key] = (pod.uid, pod.shape, True)
@@ -418,9 +410,11 @@ class SchedulingEngine:
     def _poll_volume_bindings(self, outcome: CycleOutcome, now: float) -> None:
         """Binds pods whose volumes are bound, and requeues pods whose volumes failed."""
         bound, failed = self._volume_bindings.collect_finished(now)
-        outcome.assignments += [
-            assignment for assignment in bound if self._claims is None or not self._claims.is_waiting(assignment.uid)
-        ]
+        for assignment in bound:
+            if self._claims is not None and self._claims.is_waiting(assignment.uid):
+                self._claims.waiting.report_change(assignment.uid)
+            else:
+                outcome.assignments.append(assignment)
         for assignment in failed:
             self.on_volumes_failed(assignment, now)
 
@@ -429,15 +423,16 @@ class SchedulingEngine:
     ) -> None:
         """Pods of one shape share the diagnosis. Preemption is tried for each of them until it finds no node."""
         message = diagnosis.message()
+        equivalence_key = build_equivalence_key(pods[0].shape, diagnosis, self.snapshot)
         failed_preemption: PreemptionResult | None = None
         while pods:
             pod = pods[0]
             preemption = failed_preemption or self._try_preemption(pod, diagnosis, profile)
-            displaced = self._clear_lower_nominations(preemption.node, pod.shape.priority)
+            displaced = self._nominations.displace_lower_pods(preemption.node, pod.shape.priority)
             if not preemption.node:
                 failed_preemption = preemption
             if preemption.nominated is not None:
-                self._nominate_node(pod, preemption.nominated)
+                self._nominations.nominate_node(pod, preemption.nominated)
             claim_message = (
                 self._claims.deallocate_blocking_claim(pod, diagnosis, outcome) if self._claims is not None else ""
             )
@@ -458,35 +453,16 @@ class SchedulingEngine:
                     profile=pod.shape.scheduler,
                 )
             )
-            self._queue.add_unschedulable(pod, diagnosis.plugins, now)
+            self._queue.add_unschedulable(
+                pod, diagnosis.plugins, pod.shape.key if preemption.is_specific else equivalence_key, now
+            )
             pods.popleft()
-
-    def _nominate_node(self, pod: QueuedPod, node: str) -> None:
-        """Keeps room for the pod on the node; "" keeps none."""
-        pod.nominated = node
-        self.snapshot.nominated.pop(pod.uid, None)
-        if node:
-            namespace, _, name = pod.key.partition("/")
-            self.snapshot.nominated[pod.uid] = Placed(pod.uid, namespace, name, node, pod.shape)
-
-    def _clear_lower_nominations(self, node: str, priority: int) -> tuple[Placed, ...]:
-        """Withdraws the nominations of lower-priority pods on the node, and returns these pods."""
-        nominated = self.snapshot.nominated
-        displaced = tuple(pod for pod in nominated.values() if pod.node == node and pod.shape.priority < priority)
-        for pod in displaced:
-            del nominated[pod.uid]
-        return displaced
 
     def _try_preemption(self, pod: QueuedPod, diagnosis: Diagnosis, profile: Profile) -> PreemptionResult:
         if diagnosis.resolvable is None or not diagnosis.nodes:
             return PreemptionResult("")
-        reserved = self._place_nominated_pods(pod.shape, pod.uid)
-        try:
-            return find_preemption(
-                self.snapshot, pod, diagnosis.resolvable, profile, self.budgets.values(), self._random
-            )
-        finally:
-            self._remove_nominated_pods(reserved)
+        self._nominations.reserve_room(pod)
+        return find_preemption(self.snapshot, pod, diagnosis.resolvable, profile, self.budgets, self._random)
 
     # results of bindings
 
@@ -495,7 +471,7 @@ class SchedulingEngine:
         pod = self._assumed.pop(assignment.uid, None)
         if pod is None:
             return
-        self.snapshot.remove(assignment.uid)
+        placed = self.snapshot.remove(assignment.uid)
         if pod.has_expected_node:
             pod.has_expected_node, pod.nominated = False, ""
             self._expected_nodes[pod.key, pod.uid] = ""
@@ -503,7 +479,8 @@ class SchedulingEngine:
             self._claims.release_pod_claims(pod)
         self._known_pods[pod.key] = (pod.uid, pod.shape, False)
         self._queue.add_failed(pod, now)
-        self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, pod.shape), now)
+        if placed is not None:
+            self._requeue_for_freed_room(placed, now)
 
     def on_volumes_failed(self, assignment: Assignment, now: float) -> None:
         """Reverts the volume decisions for the pod, and its placement."""
@@ -539,7 +516,7 @@ class SchedulingEngine:
     def statistics(self) -> EngineStatistics:
         return EngineStatistics(
             nodes=self.snapshot.node_count,
-            placed=len(self.snapshot.placed),
+            placed=len(self.snapshot.placed) - len(self.snapshot.nominated.keys() & self.snapshot.placed.keys()),
             assumed=len(self._assumed),
             shapes=len(self._shapes),
             queue=self._queue.statistics(),
@@ -549,12 +526,6 @@ class SchedulingEngine:
     def measure_backlog(self) -> tuple[int, float]:
         """The number of pods that are ready for an attempt, and the creation time of the oldest of these pods."""
         return self._queue.measure_backlog()
-
-
-def _next_run_length(pods: Sequence[QueuedPod]) -> int:
-    """The number of pods that the next run may place. A pod with a nominated node starts a run of its own."""
-    later = (index for index, pod in enumerate(pods) if index and pod.nominated)
-    return min(next(later, len(pods)), MAX_RUN)
 
 
 def _is_same_placement(before: Placed, info: PodInfo, shape: Shape) -> bool:

@@ -1,7 +1,7 @@
 """Queueing hints: which events may make an unschedulable pod schedulable, given the filters that rejected its nodes.
 
-Hints are evaluated once for each shape, not for each pod (KEP-4247). In doubt a hint must say yes: a needless attempt
-is cheap, but a pod that misses its event waits five minutes.
+Hints are evaluated once for equivalent pods, not for each pod (KEP-4247). In doubt a hint must say yes: a needless
+attempt is cheap, but a pod that misses its event waits five minutes.
 """
 
 from __future__ import annotations
@@ -54,9 +54,11 @@ class ClusterEvent:
     node: NodeInfo | None = None
     before: NodeInfo | None = None
     """The node before the change; None for a new one."""
+    host: NodeInfo | None = None
+    """The node that the pod has left."""
 
 
-_CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
+CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
     "NodeName": frozenset({ChangeKind.NODE}),
     "NodeUnschedulable": frozenset({ChangeKind.NODE}),
     "TaintToleration": frozenset({ChangeKind.NODE}),
@@ -78,19 +80,6 @@ _CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
         {ChangeKind.NODE, ChangeKind.DEVICE_CLAIM, ChangeKind.DEVICE_CLASS, ChangeKind.DEVICES}
     ),
 }
-
-
-def waits_for_change(change: ChangeKind, refused_by: Set[str]) -> bool:
-    """Whether a pod that these filter plugins refused may fit after the change. True for a user's own plugin."""
-    if not refused_by:
-        return change is ChangeKind.NODE
-    return any(plugin not in _CHANGES_BY_PLUGIN or change in _CHANGES_BY_PLUGIN[plugin] for plugin in refused_by)
-
-
-def concerns_only_claim_users(event: ClusterEvent, refused_by: Set[str]) -> bool:
-    """Whether the event can help only pods that use its claim, among those that these filter plugins refused."""
-    is_about_claim = bool(event.claim) and event.change in (ChangeKind.CLAIM, ChangeKind.VOLUME)
-    return is_about_claim and all(plugin in _HINTS for plugin in refused_by)
 
 
 def list_claim_keys(shape: Shape) -> list[str]:

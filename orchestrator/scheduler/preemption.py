@@ -7,43 +7,31 @@ its victims, the lowest sum of priorities, the fewest victims, and the latest st
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import chain
+from operator import attrgetter
 from random import Random
 
 import numpy as np
 
 from orchestrator.api.reason import Reason, format_names
-from orchestrator.apimachinery.selectors import Selector
 from orchestrator.scheduler.decision import format_reason_counts
 from orchestrator.scheduler.framework import Filter, Nodes, Profile, Scope
 from orchestrator.scheduler.plugins.fit import NodeResourcesFit
+from orchestrator.scheduler.plugins.node_ports import NodePorts
+from orchestrator.scheduler.profiles.plugin_points import POINTS_BY_PLUGIN
 from orchestrator.scheduler.queue import QueuedPod
-from orchestrator.scheduler.snapshot import PODS, Mask, Placed, Snapshot
+from orchestrator.scheduler.shape import Shape
+from orchestrator.scheduler.snapshot import Ints, Mask, Placed, Snapshot
+from orchestrator.scheduler.victims import INFINITE_COST, NO_VICTIMS, DisruptionBudgets, NodeVerdict, PreemptionDryRun
 
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
-NO_VICTIMS = "No preemption victims found for incoming pod"
 POLICY_NEVER_MESSAGE = "preemption: not eligible due to preemptionPolicy=Never."
 VICTIMS_TERMINATING_MESSAGE = "preemption: not eligible due to a terminating pod on the nominated node."
 
-PRIORITY_OFFSET = 2**31
-"""Makes every priority positive, so that more victims never have a lower sum than fewer."""
-
-
-@dataclass(frozen=True, slots=True)
-class DisruptionBudget:
-    """A PodDisruptionBudget. ``allowed``: how many more of its pods may be evicted; ``disrupted``: names of evicted
-    pods."""
-
-    namespace: str
-    selector: Selector
-    allowed: int
-    disrupted: frozenset[str] = frozenset()
-
-    def covers(self, pod: Placed) -> bool:
-        if pod.namespace != self.namespace or pod.name in self.disrupted:
-            return False
-        return not self.selector.empty and self.selector.matches(pod.shape.labels)
+VERDICT_DTYPE = np.dtype([("verdict", object), ("cost", np.float64, len(INFINITE_COST)), ("hopeless", np.bool_)])
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,20 +45,8 @@ class PreemptionResult:
     node: str = ""
     victims: tuple[Placed, ...] = ()
     nominated: str | None = None
-
-
-@dataclass(frozen=True, slots=True)
-class PreemptionCandidate:
-    column: int
-    victims: tuple[Placed, ...]
-    broken_budgets: int
-
-    def cost(self) -> tuple[float, ...]:
-        priorities = [pod.shape.priority for pod in self.victims]
-        highest = max(priorities)
-        earliest = min(pod.started for pod in self.victims if pod.shape.priority == highest)
-        total = sum(priority + PRIORITY_OFFSET for priority in priorities)
-        return self.broken_budgets, highest, total, len(priorities), -earliest
+    is_specific: bool = False
+    """Whether preemption has failed for a reason that another pod with equal requests and ports may not have."""
 
 
 def find_preemption(
@@ -78,7 +54,7 @@ def find_preemption(
     pod: QueuedPod,
     resolvable: Mask,
     profile: Profile,
-    budgets: Iterable[DisruptionBudget],
+    budgets: DisruptionBudgets,
     source: Random,
 ) -> PreemptionResult:
     """Finds a node and victims; the snapshot is left unchanged. ``resolvable``: nodes where removing pods could
@@ -92,23 +68,16 @@ def find_preemption(
         return PreemptionResult(VICTIMS_TERMINATING_MESSAGE)
     columns = np.flatnonzero(resolvable)
     first = source.randrange(max(1, len(columns)))
-    if all(priority >= pod.shape.priority for priority in snapshot.priorities):
+    if not len(columns) or all(priority >= pod.shape.priority for priority in snapshot.priorities):
         reasons = {NO_VICTIMS: len(columns)} if len(columns) else {}
         return PreemptionResult(_format_failure(reasons, snapshot.node_count, len(columns)), nominated="")
-    all_budgets = tuple(budgets)
-    dry_run = _PreemptionDryRun(snapshot, pod, profile, all_budgets)
+    search = _CandidateSearch(snapshot, pod.shape, profile, budgets)
     min_candidates = max(limits.least, snapshot.node_count * limits.percent // 100)
-    candidates: list[PreemptionCandidate] = []
-    for column in np.roll(columns, -first).tolist():
-        candidate = dry_run.evaluate_node(column)
-        if candidate is not None:
-            candidates.append(candidate)
-            if len(candidates) >= min_candidates and any(not option.broken_budgets for option in candidates):
-                break
-    if not candidates:
-        return PreemptionResult(_format_failure(dry_run.reasons, snapshot.node_count, len(columns)), nominated="")
-    best = min(candidates, key=PreemptionCandidate.cost)
-    node = snapshot.names[best.column]
+    best = search.find_best_verdict(np.roll(columns, -first), min_candidates)
+    if best is None:
+        text = _format_failure(search.count_reasons(columns), snapshot.node_count, len(columns))
+        return PreemptionResult(text, nominated="", is_specific=bool(search.full_verdicts))
+    node = best.victims[0].node
     count = len(best.victims)
     text = f"preemption: found a potential placement for pod on node {node}, preempting {count} victims"
     return PreemptionResult(text, node, best.victims, node)
@@ -125,7 +94,7 @@ def explain_preemption(
         text = f"it waits for room on {pod.nominated} until pod/{victim} is gone"
         return Reason(text, "status.nominatedNodeName", awaited=f"pod/{victim}")
     preempting_pod = replace(pod, shape=replace(shape, preemption_policy="PreemptLowerPriority"))
-    result = find_preemption(snapshot, preempting_pod, resolvable, profile, (), Random(0))
+    result = find_preemption(snapshot, preempting_pod, resolvable, profile, DisruptionBudgets(snapshot), Random(0))
     if result.node and shape.preemption_policy == "Never":
         victims = format_names(f"pod/{victim.name}" for victim in result.victims)
         text = f"it would displace {victims} on {result.node}, but its preemptionPolicy is Never"
@@ -145,124 +114,78 @@ def _has_terminating_victims(snapshot: Snapshot, pod: QueuedPod, resolvable: Mas
     )
 
 
-@dataclass(frozen=True, slots=True)
-class _NodeVerdict:
-    """The result for one node: indexes of the victims in its list of lower-priority pods, or reasons why it does not
-    help."""
+class _CandidateSearch:
+    """Compares the nodes for one pod.
 
-    victims: tuple[int, ...] = ()
-    broken_budgets: int = 0
-    reasons: tuple[str, ...] = ()
-
-
-class _PreemptionDryRun:
-    """Removes pods from one node at a time, runs the filters, and restores the pods.
-
-    If only resources decide, nodes with equal resources and equal pods have the same result, which is computed once.
+    On most nodes only resources and host ports decide. Later pods reuse those verdicts until the node changes. Only the
+    nodes that another filter may reject get a dry run of all filters.
     """
 
-    def __init__(
-        self, snapshot: Snapshot, pod: QueuedPod, profile: Profile, budgets: Sequence[DisruptionBudget]
-    ) -> None:
-        self._snapshot = snapshot
-        self._pod = pod
-        self._budgets = budgets
-        self.reasons: dict[str, int] = {}
-        self._filters = [plugin for plugin in profile.filters if plugin.applies(pod.shape, snapshot)]
-        self._cacheable = not budgets and all(
-            plugin.scope is Scope.STATIC or type(plugin) is NodeResourcesFit for plugin in self._filters
-        )
-        self._verdicts: dict[tuple[object, ...], _NodeVerdict] = {}
-        self._resource_arrays = [
-            array for name in (PODS, *pod.shape.requests) for array in (snapshot.allocatable(name), snapshot.used(name))
-        ]
+    def __init__(self, snapshot: Snapshot, shape: Shape, profile: Profile, budgets: DisruptionBudgets) -> None:
+        filters = [plugin for plugin in profile.filters if plugin.applies(shape, snapshot)]
+        room_filters = [plugin for plugin in filters if type(plugin) in (NodeResourcesFit, NodePorts)]
+        self._room_run = PreemptionDryRun(snapshot, shape, room_filters, budgets)
+        self._full_run = PreemptionDryRun(snapshot, shape, filters, budgets)
+        other_filters = [plugin for plugin in filters if plugin not in room_filters]
+        self._needs_full_run = _find_rejectable_nodes(shape, Nodes(snapshot, shape), other_filters)
+        key = (budgets, profile.scheduler, shape.priority, frozenset(shape.requests.items()), shape.ports)
+        self._table = snapshot.node_results.get_table(key, VERDICT_DTYPE)
+        self._versions = snapshot.node_results.versions
+        self.full_verdicts: dict[int, NodeVerdict] = {}
 
-    def evaluate_node(self, column: int) -> PreemptionCandidate | None:
-        """The victims that make room on this node, as few and as unimportant as possible; None if the pod would not
-        fit."""
-        lower = [
-            other
-            for other in self._snapshot.on_node[column].values()
-            if other.shape.priority < self._pod.shape.priority
-        ]
-        if not lower:
-            self._count_reasons([NO_VICTIMS])
+    def find_best_verdict(self, columns: Ints, min_candidates: int) -> NodeVerdict | None:
+        """The cheapest candidate among the first columns that hold enough candidates, of which at least one violates
+        no budget."""
+        is_unknown = self._table.versions[columns] != self._versions[columns]
+        is_unknown |= self._needs_full_run[columns] & ~self._table.results["hopeless"][columns]
+        costs = self._table.results["cost"][columns]
+        costs[is_unknown] = 0  # With this estimate, the search evaluates no node beyond its true end.
+        broken_budgets = costs[:, 0]
+        while True:
+            has_enough = (np.cumsum(broken_budgets < np.inf) >= min_candidates) & (np.cumsum(broken_budgets == 0) > 0)
+            end = int(has_enough.argmax()) + 1 if has_enough[-1] else len(columns)
+            if not is_unknown[:end].any():
+                break
+            for index in np.flatnonzero(is_unknown[:end]).tolist():
+                costs[index] = self._evaluate_node(int(columns[index])).compute_cost()
+            is_unknown[:end] = False
+        candidates = np.flatnonzero(broken_budgets[:end] < np.inf)
+        if not len(candidates):
             return None
-        lower.sort(key=lambda other: (-other.shape.priority, other.started))
-        verdict = self._get_cached_verdict(column, lower)
-        self._count_reasons(verdict.reasons)
-        if not verdict.victims:
-            return None
-        return PreemptionCandidate(column, tuple([lower[index] for index in verdict.victims]), verdict.broken_budgets)
+        return self._evaluate_node(int(columns[candidates[np.lexsort(costs[candidates].T[::-1])[0]]]))
 
-    def _get_cached_verdict(self, column: int, lower: Sequence[Placed]) -> _NodeVerdict:
-        if not self._cacheable or self._fails_static_filter(column):
-            return self._simulate_eviction(column, lower)
-        key = (*[array[column] for array in self._resource_arrays], *[id(other.shape) for other in lower])
-        verdict = self._verdicts.get(key)
-        if verdict is None:
-            verdict = self._verdicts[key] = self._simulate_eviction(column, lower)
-        return verdict
+    def _evaluate_node(self, column: int) -> NodeVerdict:
+        if self._table.versions[column] != self._versions[column]:
+            verdict = self._room_run.evaluate_node(column)
+            self._table.results[column] = verdict, verdict.compute_cost(), bool(verdict.reasons)
+            self._table.versions[column] = self._versions[column]
+        room_verdict: NodeVerdict = self._table.results["verdict"][column]
+        if room_verdict.reasons or not self._needs_full_run[column]:
+            return room_verdict
+        if column not in self.full_verdicts:
+            self.full_verdicts[column] = self._full_run.evaluate_node(column)
+        return self.full_verdicts[column]
 
-    def _fails_static_filter(self, column: int) -> bool:
-        """Whether a filter on the Node object rejects the node, so that its reasons cannot be shared with other
-        nodes."""
-        return any(plugin.scope is Scope.STATIC and self._run_filter(plugin, column) for plugin in self._filters)
+    def count_reasons(self, columns: Ints) -> dict[str, int]:
+        """The number of nodes for each reason, after a search of these columns has found no candidate."""
+        verdicts = self._table.results["verdict"][columns[~self._needs_full_run[columns]]].tolist()
+        for column in columns[self._needs_full_run[columns]].tolist():
+            verdicts.append(self.full_verdicts.get(column) or self._full_run.evaluate_node(column))
+        return dict(Counter(chain.from_iterable(map(attrgetter("reasons"), verdicts))))
 
-    def _simulate_eviction(self, column: int, lower: Sequence[Placed]) -> _NodeVerdict:
-        for other in lower:
-            self._snapshot.remove(other.uid)
-        try:
-            return self._reprieve_victims(column, lower)
-        finally:
-            for other in lower:
-                if other.uid not in self._snapshot.placed:
-                    self._snapshot.place(other)
 
-    def _reprieve_victims(self, column: int, lower: Sequence[Placed]) -> _NodeVerdict:
-        reasons = self._run_filters(column)
-        if reasons:
-            return _NodeVerdict(reasons=tuple(reasons))
-        breaking, harmless = self._split_by_budget(lower)
-        victims: list[int] = []
-        broken = 0
-        for other in (*breaking, *harmless):
-            self._snapshot.place(other)
-            if self._run_filters(column):
-                self._snapshot.remove(other.uid)
-                victims.append(lower.index(other))
-                broken += other in breaking
-        return _NodeVerdict(tuple(victims), broken)
+def _find_rejectable_nodes(shape: Shape, nodes: Nodes, filters: Sequence[Filter]) -> Mask:
+    """The nodes that the filters may reject after some of the node's pods were removed.
 
-    def _run_filters(self, column: int) -> list[str]:
-        """The reasons of the first filter that rejects the node; empty if the pod fits."""
-        for plugin in self._filters:
-            reasons = self._run_filter(plugin, column)
-            if reasons:
-                return reasons
-        return []
-
-    def _run_filter(self, plugin: Filter, column: int) -> list[str]:
-        nodes = Nodes(self._snapshot, self._pod.shape, np.array([column], np.int64))
-        return [block.reason for block in plugin.blocks(self._pod.shape, nodes) if block.nodes[0]]
-
-    def _split_by_budget(self, pods: Sequence[Placed]) -> tuple[list[Placed], list[Placed]]:
-        """(pods whose eviction violates a budget, the others), both in the given order."""
-        remaining = [budget.allowed for budget in self._budgets]
-        breaking: list[Placed] = []
-        harmless: list[Placed] = []
-        for pod in pods:
-            breaks = False
-            for index, budget in enumerate(self._budgets):
-                if budget.covers(pod):
-                    remaining[index] -= 1
-                    breaks = breaks or remaining[index] < 0
-            (breaking if breaks else harmless).append(pod)
-        return breaking, harmless
-
-    def _count_reasons(self, reasons: Iterable[str]) -> None:
-        for reason in reasons:
-            self.reasons[reason] = self.reasons.get(reason, 0) + 1
+    A built-in filter that accepts a node also accepts the node with fewer pods, unless the pod has a required affinity.
+    """
+    rejectable = nodes.none()
+    for plugin in filters:
+        if shape.terms.affinity or (plugin.scope is not Scope.STATIC and plugin.name not in POINTS_BY_PLUGIN):
+            return nodes.every()
+        for block in plugin.blocks(shape, nodes):
+            rejectable |= block.nodes
+    return rejectable
 
 
 def _format_failure(reasons: dict[str, int], nodes: int, tried: int) -> str:

@@ -1,24 +1,25 @@
 """The scheduling queue: pods are active (by priority, then age), in backoff, or unschedulable until an event helps.
 
 Each pod is in exactly one of the three, so the queue is bounded by the number of pods.
+
+Unschedulable pods are in groups of equivalent pods. In a long queue, an event requeues only the first pod of a group.
+The next pods follow until one returns to the group, because the rest would fail for the same reason.
 """
 
 from __future__ import annotations
 
 import heapq
 import itertools
+from bisect import bisect_left, insort
 from collections import OrderedDict
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field
+from operator import attrgetter
 
+from orchestrator.scheduler.constraints.label_index import AnchorIndex
 from orchestrator.scheduler.constraints.terms import NamespaceLabels
-from orchestrator.scheduler.hints import (
-    ClusterEvent,
-    concerns_only_claim_users,
-    event_may_help,
-    list_claim_keys,
-    waits_for_change,
-)
+from orchestrator.scheduler.event_topics import Topic, collect_group_topics, collect_pod_topics, list_event_topics
+from orchestrator.scheduler.hints import ClusterEvent, event_may_help
 from orchestrator.scheduler.shape import Shape
 
 BACKOFF_FIRST_SECONDS = 1.0
@@ -26,6 +27,10 @@ BACKOFF_MAX_SECONDS = 10.0
 """The backoff doubles with each failed attempt, up to this limit."""
 UNSCHEDULABLE_SECONDS = 300.0
 """An unschedulable pod is tried again after this time even if no event seemed to help."""
+MAX_SHORT_QUEUE = 16
+"""With up to this many unschedulable pods, an event requeues whole groups, so that each pod gets a current message."""
+
+_get_order = attrgetter("order")
 
 
 @dataclass(slots=True, eq=False)
@@ -37,7 +42,6 @@ class QueuedPod:
     shape: Shape
     created: float
     attempts: int = 0
-    refused_by: frozenset[str] = frozenset()
     last_attempt: float = 0.0
     """The time of the last failed attempt."""
     order: tuple[float, ...] = field(default=())
@@ -45,6 +49,22 @@ class QueuedPod:
     first_attempt: float | None = None
     has_expected_node: bool = False
     """Whether the pod's ``nominatedNodeName`` announces a binding that waits for volumes or devices."""
+    group: _PodGroup | None = None
+    """The pod's group while the pod is unschedulable."""
+    followers: _PodGroup | None = None
+    """The group whose remaining pods wait for the result of this pod's next attempt."""
+
+
+@dataclass(slots=True, eq=False)
+class _PodGroup:
+    key: Hashable
+    refused_by: frozenset[str]
+    topics: set[Topic]
+    pods: list[QueuedPod] = field(default_factory=list)
+    """In the order of scheduling."""
+    attempts: int = 0
+    last_attempt: float = 0.0
+    """In a long queue, the pods share a backoff, as if each pod had made every attempt."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,72 +87,97 @@ class SchedulingQueue:
         self._early: dict[str, None] = {}
         """Pods in backoff that an event may have helped. They are tried early if no pod is active (KEP-5142)."""
         self._backoff_heap: list[tuple[float, int, str]] = []
-        self._unschedulable: dict[frozenset[str], dict[str, dict[str, QueuedPod]]] = {}
-        """By the filters that rejected the pods, then by shape key. An event is evaluated once for all pods of a shape,
-        and not at all for filters that do not wait for events of its kind."""
+        self._groups: dict[Hashable, _PodGroup] = {}
+        self._groups_by_topic: AnchorIndex[_PodGroup] = AnchorIndex()
+        self._pods_by_topic: AnchorIndex[QueuedPod] = AnchorIndex()
         self._unschedulable_by_age: OrderedDict[str, QueuedPod] = OrderedDict()
         """All unschedulable pods by key, in the order of their last attempt."""
-        self._claim_users: dict[tuple[frozenset[str], str], dict[str, None]] = {}
-        """The shape keys in ``_unschedulable`` by the rejecting filters and by each claim that the shape uses."""
         self.exceptions: list[tuple[QueuedPod, Exception]] = []
         """The pods that have left the queue because the evaluation of an event has raised. The engine takes them."""
 
     def add(self, pod: QueuedPod) -> None:
         """Makes a pod active that is new, or that changed and may fit now."""
-        self.remove(pod.key, pod.shape)
+        self.remove(pod.key)
         pod.order = (-pod.shape.priority, pod.created, next(self._sequence))
         self._active[pod.key] = pod
         heapq.heappush(self._heap, (pod.order, pod.key))
 
-    def remove(self, key: str, shape: Shape) -> None:
-        self._active.pop(key, None)
-        self._backoff.pop(key, None)
+    def remove(self, key: str) -> None:
+        pod = self._backoff.pop(key)[1] if key in self._backoff else self._active.pop(key, None)
         self._early.pop(key, None)
-        for refused_by, shapes in self._unschedulable.items():
-            group = shapes.get(shape.key)
-            if group is not None and key in group:
-                if len(group) == 1:
-                    self._pop_group(refused_by, shape.key)
-                else:
-                    del group[key]
-                    self._unschedulable_by_age.pop(key, None)
+        if pod is not None:
+            self._activate_followers([pod])
+        elif key in self._unschedulable_by_age:
+            self._take_from_group(self._unschedulable_by_age[key])
 
-    def _pop_group(self, refused_by: frozenset[str], shape_key: str) -> Iterable[QueuedPod]:
-        """Removes and returns the unschedulable pods of one shape."""
-        group = self._unschedulable[refused_by].pop(shape_key)
-        for claim in set(list_claim_keys(next(iter(group.values())).shape)):
-            users = self._claim_users[refused_by, claim]
-            del users[shape_key]
-            if not users:
-                del self._claim_users[refused_by, claim]
-        for key in group:
-            self._unschedulable_by_age.pop(key, None)
-        return group.values()
+    def _take_from_group(self, pod: QueuedPod) -> QueuedPod:
+        group, pod.group = pod.group, None
+        assert group is not None
+        del group.pods[bisect_left(group.pods, pod.order, key=_get_order)], self._unschedulable_by_age[pod.key]
+        self._pods_by_topic.remove(pod, collect_pod_topics(pod.shape, pod.nominated))
+        if not group.pods:
+            del self._groups[group.key]
+            self._groups_by_topic.remove(group, group.topics)
+        return pod
 
-    def pop(self, limit: int, now: float) -> list[QueuedPod]:
-        """Takes up to ``limit`` active pods in order. They are in no queue until the caller puts them back."""
+    def _take_leader(self, group: _PodGroup) -> QueuedPod:
+        pod = self._take_from_group(group.pods[0])
+        pod.followers, pod.attempts, pod.last_attempt = group, group.attempts, group.last_attempt
+        return pod
+
+    def _activate_followers(self, leaders: list[QueuedPod]) -> None:
+        """Continues with each group to which none of these pods has returned."""
+        failed = {pod.group for pod in leaders}
+        groups = [pod.followers for pod in leaders if pod.followers is not None and pod.followers not in failed]
+        for pod in leaders:
+            pod.followers = None
+        for group in groups:
+            if group.pods:
+                self._move_to_active(self._take_leader(group))
+            if group.pods and group.pods[0].shape is leaders[0].shape:  # Runs are cheaper, so their length doubles.
+                self._move_to_active(self._take_leader(group))
+
+    def pop_runs(self, limit: int, now: float) -> Iterator[list[QueuedPod]]:
+        """Takes up to ``limit`` active pods in order, in runs of one shape. A nominated pod is a run of its own.
+
+        The pods are in no queue until the caller puts them back, which it must do before it takes the next run.
+        """
         self._activate_expired(now)
         if not self._active:
             self._activate_before_backoff_ends()
-        pods: list[QueuedPod] = []
-        while self._heap and len(pods) < limit:
-            order, key = heapq.heappop(self._heap)
+        while self._heap and (run := self._pop_run(limit)):
+            limit -= len(run)
+            yield run
+            if self._groups:
+                self._activate_followers(run)
+
+    def _pop_run(self, limit: int) -> list[QueuedPod]:
+        run: list[QueuedPod] = []
+        while self._heap and len(run) < limit:
+            order, key = self._heap[0]
             pod = self._active.get(key)
             if pod is not None and pod.order == order:
+                if run and (pod.shape is not run[0].shape or pod.nominated or run[0].nominated):
+                    break
                 del self._active[key]
-                pods.append(pod)
-        return pods
+                run.append(pod)
+            heapq.heappop(self._heap)
+        return run
 
-    def add_unschedulable(self, pod: QueuedPod, refused_by: Iterable[str], now: float) -> None:
-        """Keeps a pod that fits no node until an event may help it."""
-        pod.attempts += 1
-        pod.last_attempt = now
-        pod.refused_by = frozenset(refused_by)
-        shapes = self._unschedulable.setdefault(pod.refused_by, {})
-        shapes.setdefault(pod.shape.key, {})[pod.key] = pod
+    def add_unschedulable(self, pod: QueuedPod, plugins: Iterable[str], equivalence_key: Hashable, now: float) -> None:
+        """Keeps a pod for which the filter ``plugins`` have rejected all nodes, until an event may help it."""
+        refused_by = frozenset(plugins)
+        key = (refused_by, equivalence_key, bool(pod.nominated))
+        group = self._groups.get(key)
+        if group is None:
+            topics = collect_group_topics(pod.shape, refused_by, self._groups_by_topic.count_items)
+            group = self._groups[key] = _PodGroup(key, refused_by, topics)
+            self._groups_by_topic.add(group, topics)
+        pod.group, pod.attempts, pod.last_attempt = group, pod.attempts + 1, now
+        group.attempts, group.last_attempt = max(group.attempts, pod.attempts), now
+        insort(group.pods, pod, key=_get_order)
         self._unschedulable_by_age[pod.key] = pod
-        for claim in list_claim_keys(pod.shape):
-            self._claim_users.setdefault((pod.refused_by, claim), {})[pod.shape.key] = None
+        self._pods_by_topic.add(pod, collect_pod_topics(pod.shape, pod.nominated))
 
     def add_failed(self, pod: QueuedPod, now: float) -> None:
         """Puts a pod in backoff after another failure, such as a rejected binding."""
@@ -142,19 +187,31 @@ class SchedulingQueue:
 
     def requeue_on_event(self, event: ClusterEvent, now: float, namespaces: NamespaceLabels) -> None:
         """Moves the pods that the event may help to backoff, or to active if their backoff is over."""
-        for refused_by, shapes in self._unschedulable.items():
-            if not waits_for_change(event.change, refused_by):
-                continue
-            is_indexed = concerns_only_claim_users(event, refused_by)
-            for key in list(self._claim_users.get((refused_by, event.claim), ()) if is_indexed else shapes):
-                try:
-                    may_help = event_may_help(event, next(iter(shapes[key].values())).shape, refused_by, namespaces)
-                except Exception as error:
-                    self.exceptions += [(pod, error) for pod in self._pop_group(refused_by, key)]
-                    continue
-                if may_help:
-                    for pod in self._pop_group(refused_by, key):
-                        self._requeue_pod(pod, now)
+        if not self._groups:
+            return
+        topics = list_event_topics(event, self._groups_by_topic.count_items)
+        is_long = len(self._unschedulable_by_age) > MAX_SHORT_QUEUE
+        for pod in list(self._pods_by_topic.iter_items(topics)):
+            if self._evaluate_hint(event, pod, namespaces):
+                self._requeue_pod(self._take_from_group(pod), now)
+        for group in dict.fromkeys(self._groups_by_topic.iter_items(topics)):
+            may_help = None
+            while may_help is None and group.pods:
+                may_help = self._evaluate_hint(event, group.pods[0], namespaces)
+            if may_help and is_long:
+                self._requeue_pod(self._take_leader(group), now)
+            elif may_help:
+                while group.pods:
+                    self._requeue_pod(self._take_from_group(group.pods[-1]), now)
+
+    def _evaluate_hint(self, event: ClusterEvent, pod: QueuedPod, namespaces: NamespaceLabels) -> bool | None:
+        """Whether the event may help the pod. None: the hint has raised, and the pod has left the queue."""
+        assert pod.group is not None
+        try:
+            return event_may_help(event, pod.shape, pod.group.refused_by, namespaces)
+        except Exception as error:
+            self.exceptions.append((self._take_from_group(pod), error))
+            return None
 
     def seconds_until_ready(self, now: float) -> float | None:
         """Seconds until a pod may become active without any event; None if no pod waits."""
@@ -214,5 +271,7 @@ class SchedulingQueue:
                 self._early.pop(key, None)
                 self._move_to_active(entry[1])
         while (oldest := self._get_oldest_unschedulable()) and oldest.last_attempt + UNSCHEDULABLE_SECONDS <= now:
-            for pod in self._pop_group(oldest.refused_by, oldest.shape.key):
-                self._move_to_active(pod)
+            group = oldest.group
+            assert group is not None
+            while group.pods:
+                self._move_to_active(self._take_from_group(group.pods[-1]))

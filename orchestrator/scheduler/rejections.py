@@ -73,8 +73,7 @@ def _add_storage_capacities(snapshot: Snapshot, views: Views) -> None:
     for view in views["csidrivers"]:
         snapshot.volumes.set_csi_driver(view.key, view.object)
     for view in views["csistoragecapacities"]:
-        if (capacity := read_capacity_info(view.object)) is not None:
-            snapshot.volumes.capacities[view.key] = capacity
+        snapshot.volumes.set_capacity(view.key, read_capacity_info(view.object))
 
 
 def _reserve_nominated_nodes(snapshot: Snapshot, shapes: ShapeCache, pods: Sequence[PodInfo], priority: int) -> None:

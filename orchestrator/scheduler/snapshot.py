@@ -16,9 +16,11 @@ import numpy as np
 from numpy.typing import NDArray
 
 from orchestrator.scheduler.constraints.counters import PodClass, PodCounters
-from orchestrator.scheduler.constraints.taints import Taint
+from orchestrator.scheduler.constraints.label_index import AnchorIndex
+from orchestrator.scheduler.constraints.taint_index import TaintIndex
 from orchestrator.scheduler.constraints.terms import Labels
 from orchestrator.scheduler.node_info import NodeInfo
+from orchestrator.scheduler.node_results import NodeResults
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.volumes.state import VolumeState
 
@@ -83,10 +85,14 @@ class Snapshot:
         self.scored_cpu: Ints = np.zeros(FIRST_CAPACITY, np.int64)
         self.scored_memory: Ints = np.zeros(FIRST_CAPACITY, np.int64)
         self.taint_ids: Ints = np.zeros(FIRST_CAPACITY, np.int64)
-        self.taint_sets: dict[tuple[Taint, ...], int] = {(): 0}
+        self.taints = TaintIndex()
+        self.taint_sets = self.taints.set_ids
         self.images: dict[str, dict[int, int]] = {}
         self.ports: dict[tuple[str, int], dict[int, dict[str, int]]] = {}
-        self.volumes = VolumeState()
+        self.disk_users: AnchorIndex[Placed] = AnchorIndex()
+        """The pods on nodes by the identity of each disk in their spec."""
+        self.node_results = NodeResults(self, FIRST_CAPACITY)
+        self.volumes = VolumeState(self.node_results)
         self.devices: DeviceState | None = None
         """ResourceClaims and devices; None until a pod may need them."""
         self.namespaces: dict[str, Labels] = {}
@@ -118,6 +124,7 @@ class Snapshot:
             column = self._allocate_column(facts.name)
         self._write_node_column(column, facts)
         for pod in self._orphans.pop(facts.name, {}).values():
+            del self.placed[pod.uid]
             self.place(pod)
 
     def remove_node(self, name: str) -> None:
@@ -170,11 +177,13 @@ class Snapshot:
         for labels in self._labels.values():
             labels.ids = extend_array(labels.ids)
         self.counters.grow(capacity)
+        self.node_results.grow(capacity)
 
     def _write_node_column(self, column: int, info: NodeInfo) -> None:
         before, self.facts[column] = self.facts[column], info
         self.unschedulable[column] = info.unschedulable
-        self.taint_ids[column] = self.taint_sets.setdefault(info.taints, len(self.taint_sets))
+        self.taint_ids[column] = self.taints.intern_taints(info.taints)
+        self.node_results.invalidate_columns(column)
         for name in {**info.allocatable, **(before.allocatable if before else {})}:
             self._allocatable[self.resource(name)][column] = info.allocatable.get(name, 0)
         for key, labels in self._labels.items():
@@ -266,6 +275,7 @@ class Snapshot:
 
     def _count_pod(self, pod: Placed, column: int, sign: int) -> None:
         self.version += 1
+        self.node_results.versions[column] = self.version
         shape = pod.shape
         for name, amount in shape.requests.items():
             self._used[self.resource(name)][column] += sign * amount
@@ -280,6 +290,8 @@ class Snapshot:
         self.counters.add(pod.pods, column, shape.terms, terminating=pod.terminating, count=sign)
         if shape.ports:
             self._count_ports(shape, column, sign)
+        if shape.disks:
+            (self.disk_users.add if sign > 0 else self.disk_users.remove)(pod, {disk.identity for disk in shape.disks})
         if shape.claims:
             if sign > 0:
                 self.volumes.mount(shape, pod.uid, column)

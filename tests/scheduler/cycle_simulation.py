@@ -5,10 +5,11 @@ from __future__ import annotations
 import random
 from typing import Any
 
+from orchestrator.scheduler.configuration import default_configuration
 from orchestrator.scheduler.cycle import SchedulingRun
 from orchestrator.scheduler.node_info import read_node_info
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
-from orchestrator.scheduler.profiles.builder import default_profile
+from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.shape import Shape, shape_of
 from orchestrator.scheduler.snapshot import Placed, Snapshot
 from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
@@ -19,7 +20,7 @@ from tests.scheduler.reference import ClusterState
 from tests.scheduler.reference_volumes import prefilter_reason
 
 Object = dict[str, Any]
-PROFILE = default_profile()
+PROFILE = build_profiles(default_configuration({}))[0]
 PODS_PER_RUN = 4
 
 
@@ -66,6 +67,13 @@ def new_run(snapshot: Snapshot, shape: Shape, seed: int) -> SchedulingRun:
     return SchedulingRun(snapshot, shape, PROFILE, random.Random(seed))
 
 
+def score_feasible_nodes(snapshot: Snapshot, shape: Shape) -> dict[str, int]:
+    run = new_run(snapshot, shape, 0)
+    run._run_scores()
+    totals = run._local_scores + sum(weight * session.scores(run.feasible) for weight, session in run._score_sessions)
+    return {name: int(totals[column]) for name, column in snapshot.columns.items() if run.feasible[column]}
+
+
 def expected_message(state: ClusterState, pod: Object) -> str:
     reason = prefilter_reason(state, pod)
     if reason:
@@ -84,9 +92,7 @@ def check_seed(seed: int) -> None:
     siblings = {"matchLabels": {"app": pod["metadata"]["labels"]["app"]}} if generator.chance(0.5) else None
     snapshot, shape = build_snapshot(state), pod_shape(pod, siblings)
     expected = reference.score_nodes(state, pod, siblings)
-    totals = new_run(snapshot, shape, seed).total_scores()
-    actual = {snapshot.names[column]: int(score) for column, score in enumerate(totals) if score >= 0}
-    assert actual == expected, f"seed {seed}"
+    assert score_feasible_nodes(snapshot, shape) == expected, f"seed {seed}"
     if not expected:
         assert new_run(snapshot, shape, seed).diagnosis.message() == expected_message(state, pod), f"seed {seed}"
     check_run(seed, state, snapshot, pod, shape, siblings)

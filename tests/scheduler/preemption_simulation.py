@@ -5,8 +5,9 @@ from __future__ import annotations
 from random import Random
 
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.scheduler.preemption import DisruptionBudget, PreemptionResult, find_preemption
+from orchestrator.scheduler.preemption import PreemptionResult, find_preemption
 from orchestrator.scheduler.queue import QueuedPod
+from orchestrator.scheduler.victims import DisruptionBudget, DisruptionBudgets
 from tests.scheduler.clusters import ClusterGenerator
 from tests.scheduler.cycle_simulation import PROFILE, build_snapshot, new_run, pod_shape
 from tests.scheduler.reference_preemption import find_candidates
@@ -16,22 +17,35 @@ REQUIRED_EVENTS = ("preemptions",)
 
 
 def check_seed(seed: int) -> bool:
-    """Compare one preemption with the reference. Returns False if the pod fits without preemption, or no node was
+    """Compare preemptions with the reference. Returns False if the pod fits without preemption, or no node was
     checked."""
     generator = ClusterGenerator(seed)
     state, pod = generator.state(), generator.pod()
     pod["spec"]["priority"] = 10  # Some running pods have the same priority.
     budgets = generator.budgets()
-    cluster, preemptor_shape = build_snapshot(state), pod_shape(pod)
+    cluster = build_snapshot(state)
+    disruption_budgets, compared = DisruptionBudgets(cluster), False
+    for _ in range(3):  # Later rounds reuse the verdicts of unchanged nodes.
+        for number, budget in enumerate(budgets):
+            selector = from_label_selector(budget["selector"])
+            disruption_budgets.set_budget(
+                str(number), DisruptionBudget(budget["namespace"], selector, budget["allowed"])
+            )
+        compared |= compare_preemption(seed, state, pod, budgets, cluster, disruption_budgets)
+        if budgets and generator.chance(0.5):
+            budgets[0]["allowed"] = 0 if budgets[0]["allowed"] else 5
+        elif state.pods:
+            cluster.remove(state.pods.pop()["metadata"]["uid"])
+    return compared
+
+
+def compare_preemption(seed, state, pod, budgets, cluster, disruption_budgets) -> bool:
+    preemptor_shape = pod_shape(pod)
     run = new_run(cluster, preemptor_shape, seed)
     if run.feasible.any() or prefilter_reason(state, pod):
         return False
     resolvable = run.diagnosis.resolvable
     assert resolvable is not None
-    disruption_budgets = [
-        DisruptionBudget(budget["namespace"], from_label_selector(budget["selector"]), budget["allowed"])
-        for budget in budgets
-    ]
     before = {uid: placed.node for uid, placed in cluster.placed.items()}
     waiting = QueuedPod("default/p", "p", preemptor_shape, 0.0)
     result: PreemptionResult = find_preemption(cluster, waiting, resolvable, PROFILE, disruption_budgets, Random(seed))

@@ -14,10 +14,11 @@ from tests.scheduler.cycle_simulation import (
     PROFILE,
     build_snapshot,
     check_seed,
-    new_run,
     pod_shape,
+    score_feasible_nodes,
 )
 from tests.scheduler.reference import ClusterState
+from tests.scheduler.transcript import TranscriptRunner
 
 
 @pytest.mark.parametrize("block", range(20))
@@ -32,15 +33,13 @@ def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: in
         generator = ClusterGenerator(seed)
         state, pod = generator.state(), generator.pod()
         snapshot, shape = build_snapshot(state), pod_shape(pod)
-        new_run(snapshot, shape, seed).total_scores()  # creates the counters, which are updated from here on
+        score_feasible_nodes(snapshot, shape)  # creates the counters, which are updated from here on
         for other in (
             other for other in state.pods if "deletionTimestamp" not in other["metadata"] and generator.chance(0.5)
         ):
             other["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
             snapshot.terminate(snapshot.placed[other["metadata"]["uid"]])
-        totals = new_run(snapshot, shape, seed).total_scores()
-        actual = {snapshot.names[column]: int(score) for column, score in enumerate(totals) if score >= 0}
-        assert actual == reference.score_nodes(state, pod, None), f"seed {seed}"
+        assert score_feasible_nodes(snapshot, shape) == reference.score_nodes(state, pod, None), f"seed {seed}"
         for uid in [other["metadata"]["uid"] for other in state.pods]:
             snapshot.remove(uid)
         assert not any(snapshot.used(name).any() for name in snapshot.resources), f"seed {seed}"
@@ -68,3 +67,10 @@ def test_ties_are_broken_at_random_and_the_same_for_one_seed() -> None:
     ]
     assert chosen == again
     assert len(set(chosen)) > 4
+
+
+def test_pods_count_on_a_node_that_appears_after_them() -> None:
+    runner = TranscriptRunner()
+    for command in ("pod early {cpu: 3, nodeName: a}", "node a", "remove a", "node a", "pod late {cpu: 3}"):
+        runner.run(command)
+    assert "1 Insufficient cpu" in runner.run("schedule")[0]

@@ -24,7 +24,7 @@ from orchestrator.scheduler.engine import SchedulingEngine
 from orchestrator.scheduler.node_info import read_node_info
 from orchestrator.scheduler.outcome import Assignment, CycleOutcome
 from orchestrator.scheduler.pod_info import read_pod_info
-from orchestrator.scheduler.preemption import DisruptionBudget
+from orchestrator.scheduler.victims import DisruptionBudget
 from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
 from tests import transcripts
 
@@ -103,7 +103,7 @@ class TranscriptRunner:
 
     def do_budget(self, name: str, arguments: Object) -> None:
         selector = from_label_selector({"matchLabels": arguments["labels"]})
-        self._engine.budgets[name] = DisruptionBudget("default", selector, arguments["allowed"])
+        self._engine.budgets.set_budget(name, DisruptionBudget("default", selector, arguments["allowed"]))
 
     def do_class(self, name: str, arguments: Object) -> None:
         storage_class = {"provisioner": "made.example.com", "volumeBindingMode": "WaitForFirstConsumer", **arguments}

@@ -1,6 +1,6 @@
 """Plays a trace directly against the scheduler's engine, which sees the same events as in a whole cluster.
 
-The engine's queue tries all waiting pods whenever a pod ends, which takes quadratic time in an overloaded cluster.
+The engine's queue tries a waiting pod of each size whenever a pod ends, which takes quadratic time for many sizes.
 After too many failed attempts, pods for which no node has room therefore wait in a ``Backlog`` until a node has room.
 """
 

@@ -3,9 +3,9 @@
 | in reading order | |
 |---|---|
 | ``node_selector`` | node selectors and node affinity |
-| ``taints`` | taints and tolerations |
+| ``taints``, ``taint_index`` | taints and tolerations, and the taints of all nodes |
 | ``terms`` | inter-pod affinity terms and topology spread constraints |
 | ``siblings`` | the pods that default spreading keeps apart |
 | ``counters`` | the number of pods on each node that a term selects |
-| ``label_index`` | finds the selectors that may match a pod, and the reverse |
+| ``label_index`` | an index by labels and other keys |
 """

@@ -2,7 +2,7 @@
 
 Pods with equal namespace and labels form a class. A counter has a selector and an array of counts by node. Placing a
 pod updates only the counters that match its class. The least recently used counters are dropped, and are recomputed
-from the classes when they are needed again. Classes, counters and terms find each other through ``label_index``.
+from the classes when they are needed again.
 """
 
 from __future__ import annotations
@@ -14,7 +14,8 @@ from dataclasses import dataclass, field
 import numpy as np
 from numpy.typing import NDArray
 
-from orchestrator.scheduler.constraints.label_index import Anchor, AnchorIndex, list_pod_anchors, list_selector_anchors
+from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex
+from orchestrator.apimachinery.selectors import NOTHING, Selector
 from orchestrator.scheduler.constraints.terms import Labels, NamespaceLabels, PodSelector, PodTerm, PodTerms
 
 MAX_COUNTERS = 512
@@ -31,7 +32,6 @@ class PodClass:
 
     namespace: str
     labels: Labels
-    anchors: list[Anchor]
     columns: dict[int, int] = field(default_factory=dict)
     terminating: dict[int, int] = field(default_factory=dict)
     counters: list[SelectorCounter] = field(default_factory=list)
@@ -46,7 +46,6 @@ class SelectorCounter:
     selectors: tuple[PodSelector, ...]
     terminating: bool
     counts: Counts
-    anchor: Anchor
 
     def matches(self, namespace: str, labels: Labels, namespace_labels: NamespaceLabels) -> bool:
         return all(selector.matches(namespace, labels, namespace_labels) for selector in self.selectors)
@@ -60,7 +59,6 @@ class ExistingTerm:
     term: PodTerm
     role: str
     counts: Counts
-    anchor: Anchor
     total: int = 0
 
 
@@ -80,9 +78,9 @@ class PodCounters:
         self._version = 0
         self._terms: dict[TermKey, ExistingTerm] = {}
         self._terms_version = 0
-        self._class_index: AnchorIndex[PodClass] = AnchorIndex()
-        self._counter_index: AnchorIndex[SelectorCounter] = AnchorIndex()
-        self._term_index: AnchorIndex[ExistingTerm] = AnchorIndex()
+        self._class_index: LabelIndex[PodClass] = LabelIndex()
+        self._counter_index: SelectorIndex[SelectorCounter] = SelectorIndex()
+        self._term_index: SelectorIndex[ExistingTerm] = SelectorIndex()
         self._term_matches: dict[ClassKey, tuple[int, tuple[tuple[str, ExistingTerm], ...]]] = {}
 
     def grow(self, capacity: int) -> None:
@@ -97,14 +95,9 @@ class PodCounters:
         key = (namespace, frozenset(labels.items()))
         pod_class = self._classes.get(key)
         if pod_class is None:
-            pod_class = self._classes[key] = PodClass(namespace, labels, list_pod_anchors(namespace, labels))
-            self._class_index.add(pod_class, pod_class.anchors)
+            pod_class = self._classes[key] = PodClass(namespace, labels)
+            self._class_index.put(pod_class, labels, namespace)
         return pod_class
-
-    def _choose_anchor(self, selectors: Sequence[PodSelector]) -> Anchor:
-        """The anchor that the fewest classes have, among those that all pods which match the selectors have."""
-        anchors = (anchor for selector in selectors for anchor in list_selector_anchors(selector))
-        return min(anchors, key=self._class_index.count_items, default=(None, None))
 
     def add(self, pods: PodClass, column: int, terms: PodTerms, *, terminating: bool, count: int = 1) -> None:
         """Adds ``count`` pods of the class to the node; a negative count removes them."""
@@ -120,7 +113,7 @@ class PodCounters:
         if not pods.columns and not pods.terminating:
             empty_class = self._classes.pop((pods.namespace, frozenset(pods.labels.items())), None)
             if empty_class is not None:
-                self._class_index.remove(empty_class, empty_class.anchors)
+                self._class_index.discard(empty_class)
 
     def terminate(self, pods: PodClass, column: int) -> None:
         """Counts one pod of the class on the node as terminating from now on."""
@@ -136,7 +129,7 @@ class PodCounters:
         if pod_class.version != self._version:
             pod_class.counters = [
                 counter
-                for counter in self._counter_index.iter_items(pod_class.anchors)
+                for counter in self._counter_index.find_selecting(pod_class.labels, pod_class.namespace)
                 if counter.matches(pod_class.namespace, pod_class.labels, self._namespace_labels)
             ]
             pod_class.version = self._version
@@ -147,22 +140,21 @@ class PodCounters:
         key = (str(terminating), *(selector.key for selector in selectors))
         counter = self._counters.get(key)
         if counter is None:
-            anchor = self._choose_anchor(selectors)
-            counter = SelectorCounter(tuple(selectors), terminating, np.zeros(self._capacity, np.int32), anchor)
-            self._counter_index.add(counter, (anchor,))
+            counter = SelectorCounter(tuple(selectors), terminating, np.zeros(self._capacity, np.int32))
+            self._counter_index.put(counter, *_build_index_query(selectors))
             self._recount_pods(counter)
             self._counters[key] = counter
             self._version += 1
             if len(self._counters) > MAX_COUNTERS:
                 _, oldest = self._counters.popitem(last=False)
-                self._counter_index.remove(oldest, (oldest.anchor,))
+                self._counter_index.discard(oldest)
         else:
             self._counters.move_to_end(key)
         return counter.counts
 
     def _recount_pods(self, counter: SelectorCounter) -> None:
         counter.counts[:] = 0
-        for pod_class in self._class_index.iter_items((counter.anchor,)):
+        for pod_class in self._class_index.select(*_build_index_query(counter.selectors)):
             if counter.matches(pod_class.namespace, pod_class.labels, self._namespace_labels):
                 for tally in (
                     (pod_class.columns, pod_class.terminating) if counter.terminating else (pod_class.columns,)
@@ -180,19 +172,20 @@ class PodCounters:
                 key = (role, term.pods.key, term.topology, term.weight)
                 existing = self._terms.get(key)
                 if existing is None:
-                    anchor = self._choose_anchor((term.pods,))
-                    existing = self._terms[key] = ExistingTerm(term, role, np.zeros(self._capacity, np.int32), anchor)
-                    self._term_index.add(existing, (anchor,))
+                    existing = self._terms[key] = ExistingTerm(term, role, np.zeros(self._capacity, np.int32))
+                    self._term_index.put(existing, *_build_index_query([term.pods]))
                     self._terms_version += 1
                 existing.counts[column] += count
                 existing.total += count
                 if not existing.total:
                     del self._terms[key]
-                    self._term_index.remove(existing, (existing.anchor,))
+                    self._term_index.discard(existing)
                     self._terms_version += 1
 
     def existing_terms(self, namespace: str, labels: Labels) -> tuple[tuple[str, ExistingTerm], ...]:
         """(role, term) for all terms of placed pods that select a pod with this namespace and these labels."""
+        if not self._terms:
+            return ()
         key = (namespace, frozenset(labels.items()))
         cached = self._term_matches.get(key)
         if cached is None or cached[0] != self._terms_version:
@@ -200,7 +193,7 @@ class PodCounters:
                 self._term_matches.clear()
             matching = tuple(
                 (existing.role, existing)
-                for existing in self._term_index.iter_items(list_pod_anchors(namespace, labels))
+                for existing in self._term_index.find_selecting(labels, namespace)
                 if existing.term.pods.matches(namespace, labels, self._namespace_labels)
             )
             cached = self._term_matches[key] = (self._terms_version, matching)
@@ -213,6 +206,11 @@ class PodCounters:
         for counter in self._counters.values():
             if any(selector.namespace_selector is not None for selector in counter.selectors):
                 self._recount_pods(counter)
+
+
+def _build_index_query(selectors: Sequence[PodSelector]) -> tuple[Selector, str | None]:
+    """A label selector and a namespace (None: any) that cover all pods which match every selector."""
+    return selectors[0].selector or NOTHING, selectors[0].only_namespace
 
 
 def sum_by_domain(

@@ -8,8 +8,12 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import compare_integers
+from orchestrator.scheduler.constraints.terms import HOSTNAME
 
 NAME_FIELD = "metadata.name"
+
+NodeAnchor = tuple[str | None, str] | None
+"""A key under which an index finds nodes: a label, ``(None, name)`` for one node, or None for every node."""
 
 
 class NodeRequirement(msgspec.Struct, frozen=True, array_like=True):
@@ -85,6 +89,26 @@ def _matches_term(term: NodeTerm, name: str, labels: Mapping[str, str]) -> bool:
     return all(requirement.matches(labels.get(requirement.key)) for requirement in term.labels) and all(
         requirement.matches(name) for requirement in term.fields
     )
+
+
+def list_node_anchors(name: str, labels: Mapping[str, str]) -> list[NodeAnchor]:
+    return [None, (None, name), *labels.items()]
+
+
+def list_term_anchors(terms: Iterable[NodeTerm] | None) -> list[NodeAnchor]:
+    """Distinct anchors, of which every node that matches the terms has at least one."""
+    if terms is None:
+        return [None]
+    anchors: list[NodeAnchor] = []
+    for term in terms:
+        if (names := term.names()) is not None:
+            anchors += [(None, name) for name in sorted(names)]
+        elif requirements := [requirement for requirement in term.labels if requirement.operator == "In"]:
+            narrowest = max(requirements, key=lambda requirement: requirement.key == HOSTNAME)
+            anchors += [(narrowest.key, value) for value in narrowest.values]
+        else:
+            return [None]
+    return list(dict.fromkeys(anchors))
 
 
 def read_required_terms(spec: Object) -> tuple[NodeTerm, ...] | None:

@@ -66,8 +66,3 @@ def is_tolerated(taint: Taint, allowed: Sequence[Toleration]) -> bool:
 def has_untolerated_taint(node_taints: Sequence[Taint], allowed: Sequence[Toleration]) -> bool:
     """Whether the node has a taint that forbids scheduling and is not tolerated."""
     return any(taint.effect in (NO_SCHEDULE, NO_EXECUTE) and not is_tolerated(taint, allowed) for taint in node_taints)
-
-
-def count_untolerated_soft_taints(node_taints: Sequence[Taint], allowed: Sequence[Toleration]) -> int:
-    """The number of ``PreferNoSchedule`` taints of the node that are not tolerated."""
-    return sum(taint.effect == PREFER_NO_SCHEDULE and not is_tolerated(taint, allowed) for taint in node_taints)

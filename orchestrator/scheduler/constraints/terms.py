@@ -34,6 +34,11 @@ class PodSelector:
     selector: Selector | None = field(compare=False)
     """A term whose selector is None matches no pod."""
 
+    @property
+    def only_namespace(self) -> str | None:
+        """The namespace of all matching pods; None if there can be several."""
+        return next(iter(self.namespaces)) if len(self.namespaces) == 1 and self.namespace_selector is None else None
+
     def matches(self, namespace: str, labels: Labels, namespace_labels: NamespaceLabels) -> bool:
         if self.selector is None or not self.selector.matches(labels):
             return False

@@ -10,11 +10,13 @@ from orchestrator.api.groups.devices.allocation import allocation_results
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEVICECLASSES, DEVICETAINTRULES, RESOURCECLAIMS, Kind
 from orchestrator.scheduler.decision import Diagnosis
+from orchestrator.scheduler.devices.inventory import DeviceInventory
 from orchestrator.scheduler.devices.state import FAILED, NOT_CREATED, UNAVAILABLE, ClaimPlan, DeviceState
 from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
 from orchestrator.scheduler.outcome import Assignment, ClaimRelease, ClaimWork, CycleOutcome
 from orchestrator.scheduler.queue import QueuedPod
 from orchestrator.scheduler.snapshot import Snapshot
+from orchestrator.scheduler.waiting_pods import WaitingPods
 
 DEALLOCATED = "deallocation of ResourceClaim completed"
 
@@ -24,7 +26,6 @@ class _PendingClaimBinding:
     work: ClaimWork
     deadline: float
     """The time by which the binding conditions of the pod's devices must hold."""
-    written: bool = False
     error: str = ""
 
 
@@ -35,15 +36,20 @@ class ClaimBindings:
         self._snapshot = snapshot
         self._ids = ids
         self._bindings: dict[str, _PendingClaimBinding] = {}
+        self.waiting = WaitingPods()
+        """The pods whose claims are written. The engine reports a pod's uid here when its volumes are bound."""
         self._releases: list[ClaimRelease] = []
-        self.devices = snapshot.devices = DeviceState(search_seconds)
+        self.devices = snapshot.devices = DeviceState(
+            search_seconds, DeviceInventory(snapshot.node_results.invalidate_nodes)
+        )
 
     def update_object(self, kind: Kind, key: str, obj: Object | None) -> ClusterEvent:
         """Records a changed claim, class, taint rule or slice. Returns the event that may wake unschedulable pods."""
         inventory, spec = self.devices.inventory, None if obj is None else obj.get("spec") or {}
         if kind == RESOURCECLAIMS:
             freed = self.devices.set_claim(key, obj)
-            return ClusterEvent(ChangeKind.DEVICES) if freed else ClusterEvent(ChangeKind.DEVICE_CLAIM, claim=key)
+            self.waiting.report_change(key)
+            return ClusterEvent(ChangeKind.DEVICES if freed else ChangeKind.DEVICE_CLAIM, claim=key)
         if kind == DEVICECLASSES:
             inventory.set_class(key, obj)
             return ClusterEvent(ChangeKind.DEVICE_CLASS)
@@ -94,14 +100,16 @@ class ClaimBindings:
         self.devices.forget(work.plan)
         binding = self._bindings.get(work.assignment.uid)
         if binding is not None and binding.work is work:
-            binding.written, binding.error = True, error
+            binding.error = error
+            self.waiting.add_pod(work.assignment.uid, [work.assignment.uid, *work.claim_keys()], binding.deadline)
 
     def is_waiting(self, uid: str) -> bool:
         return uid in self._bindings
 
     def forget_pod(self, uid: str) -> None:
         """Forgets a pod that is bound or gone. The controller releases the claims of a pod that is gone."""
-        self._bindings.pop(uid, None)
+        if self._bindings.pop(uid, None) is not None:
+            self.waiting.discard_pod(uid)
 
     def release_pod_claims(self, pod: QueuedPod) -> None:
         """Releases the claims of a pod that could not be bound."""
@@ -112,14 +120,7 @@ class ClaimBindings:
                 self._releases.append(ClaimRelease(claim.key, claim.uid, pod.key, pod.uid))
 
     def next_deadline(self) -> float | None:
-        if self._releases:
-            return 0.0
-        waiting = (
-            binding
-            for binding in self._bindings.values()
-            if binding.written and self._check_readiness(binding) is False
-        )
-        return min((binding.deadline for binding in waiting), default=None)
+        return 0.0 if self._releases else self.waiting.find_next_deadline()
 
     def collect_finished(
         self, outcome: CycleOutcome, now: float, is_blocked: Callable[[str], bool]
@@ -132,16 +133,17 @@ class ClaimBindings:
         outcome.releases += self._releases
         self._releases = []
         failed: list[Assignment] = []
-        for uid, binding in list(self._bindings.items()):
+        for uid in self.waiting.take_due_pods(now):
+            binding = self._bindings[uid]
             assignment = binding.work.assignment
-            state = binding.written and self._check_readiness(binding)
-            if state is False and binding.written and binding.deadline <= now:
+            state = self._check_readiness(binding)
+            if state is False and binding.deadline <= now:
                 state = "device binding timeout"
             if isinstance(state, str):
                 failed.append(assignment)
                 outcome.failures.append((assignment, f'running PreBind plugin "DynamicResources": {state}'))
             elif state and not is_blocked(uid):
-                del self._bindings[uid]
+                self.forget_pod(uid)
                 outcome.assignments.append(assignment)
         return failed
 

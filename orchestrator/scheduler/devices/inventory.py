@@ -3,14 +3,21 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from orchestrator.api.groups.devices.allocation import DeviceId, taint_rule_selects
+from orchestrator.api.groups.devices.allocation import DeviceId, get_rule_pool, taint_rule_selects
 from orchestrator.api.groups.devices.selectors import build_device_variable, evaluate_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.scheduler.constraints.node_selector import NodeTerm, matches_node, parse_node_term
+from orchestrator.scheduler.constraints.label_index import AnchorIndex
+from orchestrator.scheduler.constraints.node_selector import (
+    NodeAnchor,
+    NodeTerm,
+    list_term_anchors,
+    matches_node,
+    parse_node_term,
+)
 from orchestrator.scheduler.constraints.terms import Labels
 from orchestrator.scheduler.node_info import NodeInfo
 
@@ -115,13 +122,19 @@ class NodeDevices:
 
 
 class DeviceInventory:
-    def __init__(self) -> None:
+    def __init__(self, report_change: Callable[[Iterable[NodeAnchor]], None]) -> None:
+        """``report_change`` gets the nodes on which a search for devices may have a new result."""
+        self._report_change = report_change
         self.classes: dict[str, Object] = {}
         """DeviceClasses by name."""
         self.extended: dict[str, str] = {}
         """The name of the class that provides each extended resource."""
         self._rules: dict[str, Object] = {}
+        self._rules_by_pool: AnchorIndex[str] = AnchorIndex()
+        """The names of the rules by the name of the pool that they select, which is "" for any pool."""
         self._slices: dict[PoolId, dict[str, Object]] = {}
+        self._pools_by_name: AnchorIndex[PoolId] = AnchorIndex()
+        """Each pool under its name and under the empty name."""
         self._pool_of: dict[str, PoolId] = {}
         self._pools_by_node: dict[str, Counter[PoolId]] = {}
         """The number of slices of each pool by ``nodeName``, which may be ``ANY_NODE``."""
@@ -138,13 +151,19 @@ class DeviceInventory:
         ):
             if resource := self.classes[class_name]["spec"].get("extendedResourceName"):
                 self.extended[resource] = class_name
-        self.clear_node_devices()
+        self._node_devices.clear()
+        self._report_change([None])
 
     def set_rule(self, name: str, spec: Object | None) -> None:
-        if self._rules.get(name) != spec:
-            _set_or_remove(self._rules, name, spec)
-            self._pools.clear()
-            self.clear_node_devices()
+        before = self._rules.get(name)
+        if before == spec:
+            return
+        _set_or_remove(self._rules, name, spec)
+        for rule, update_index in ((before, self._rules_by_pool.remove), (spec, self._rules_by_pool.add)):
+            if rule is not None:
+                update_index(name, [get_rule_pool(rule)])
+                for pool in self._pools_by_name.iter_items([get_rule_pool(rule)]):
+                    self._invalidate_pool(pool)
 
     def set_slice(self, name: str, spec: Object | None) -> None:
         if name in self._pool_of:
@@ -153,21 +172,36 @@ class DeviceInventory:
             pool = self._pool_of[name] = (spec["driver"], spec["pool"]["name"])
             self._slices.setdefault(pool, {})[name] = spec
             self._pools_by_node.setdefault(spec.get("nodeName") or ANY_NODE, Counter())[pool] += 1
-            self._pools.pop(pool, None)
-        self.clear_node_devices()
+            self._pools_by_name.add(pool, {pool[1], ""})
+            self._invalidate_pool(pool)
 
     def _remove_slice(self, name: str) -> None:
         pool = self._pool_of.pop(name)
+        self._invalidate_pool(pool)
         node = self._slices[pool].pop(name).get("nodeName") or ANY_NODE
         self._pools_by_node[node] -= Counter([pool])
-        self._pools.pop(pool, None)
         if not self._pools_by_node[node]:
             del self._pools_by_node[node]
         if not self._slices[pool]:
             del self._slices[pool]
+            self._pools_by_name.remove(pool, {pool[1], ""})
 
-    def clear_node_devices(self) -> None:
-        self._node_devices.clear()
+    def _invalidate_pool(self, pool: PoolId) -> None:
+        self._pools.pop(pool, None)
+        for spec in self._slices[pool].values():
+            if node := spec.get("nodeName"):
+                self.forget_node(node)
+            else:
+                self._node_devices.clear()
+        self.report_pool_change(pool)
+
+    def report_pool_change(self, pool: PoolId) -> None:
+        for spec in self._slices.get(pool, {}).values():
+            scope = NodeScope.from_spec(spec)
+            self._report_change([(None, scope.node)] if scope.node else list_term_anchors(scope.terms))
+
+    def forget_node(self, name: str) -> None:
+        self._node_devices.pop(name, None)
 
     def get_node_devices(self, node: NodeInfo) -> NodeDevices:
         node_devices = self._node_devices.get(node.name)
@@ -189,7 +223,8 @@ class DeviceInventory:
     def _get_pool(self, id: PoolId) -> DevicePool:
         if id not in self._pools:
             slices = [spec for _, spec in sorted(self._slices[id].items())]
-            self._pools[id] = _build_pool(id, slices, list(self._rules.values()))
+            rules = [self._rules[name] for name in self._rules_by_pool.iter_items([id[1], ""])]
+            self._pools[id] = _build_pool(id, slices, rules)
         return self._pools[id]
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import NamedTuple
@@ -11,7 +11,7 @@ from typing import NamedTuple
 from orchestrator.api.groups.devices.allocation import MAX_CONSUMERS, allocation_results
 from orchestrator.api.groups.devices.claims import MAX_ALTERNATIVES
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.constraints.node_selector import matches_node
+from orchestrator.scheduler.constraints.node_selector import NodeTerm, matches_node
 from orchestrator.scheduler.devices.allocator import AllocationError, DevicePick, DeviceSearch, StepLimitExceeded
 from orchestrator.scheduler.devices.claims import DeviceClaim, parse_claim
 from orchestrator.scheduler.devices.extended import RequestMapping, build_extended_requests
@@ -88,18 +88,21 @@ _ResultCache = dict[str, tuple[NodeDevices, list[int], SearchResult]]
 
 @dataclass(slots=True)
 class DeviceState:
-    search_seconds: Mapping[str, float] = field(default_factory=dict)
+    search_seconds: Mapping[str, float]
     """The ``filterTimeout`` of each scheduler profile."""
-    inventory: DeviceInventory = field(default_factory=DeviceInventory)
+    inventory: DeviceInventory
     claims: dict[str, DeviceClaim] = field(default_factory=dict)
     extended_of: dict[str, set[str]] = field(default_factory=dict)
     """The keys of the claims for extended resources, by the uid of their pod."""
     paused: bool = False
     """True while nothing may be allocated, because an earlier scheduler's allocations may still be in flight."""
-    _usage: DeviceUsage = field(default_factory=DeviceUsage)
+    _usage: DeviceUsage = field(init=False)
     _writing: dict[str, dict[ClaimPlan, ClaimUse]] = field(default_factory=dict)
     """The plans that are being written, by the uid of each of their claims."""
     _search_results: OrderedDict[tuple[object, ...], _ResultCache] = field(default_factory=OrderedDict)
+
+    def __post_init__(self) -> None:
+        self._usage = DeviceUsage(self.inventory.report_pool_change)
 
     def set_claim(self, key: str, obj: Object | None) -> bool:
         """Records a changed claim, or a deleted one (None). Returns whether devices were freed."""
@@ -183,15 +186,27 @@ class DeviceState:
     def _list_unallocated_claims(self, shape: Shape) -> list[DeviceClaim]:
         return [claim for claim in self._list_pod_claims(shape) if self._get_allocation(claim) is None]
 
+    def describe_claims(self, shape: Shape) -> Hashable:
+        """Pods with equal descriptions get the same verdicts and scores."""
+        if refusal := self.refusal(shape):
+            return refusal
+        claims = tuple(
+            (claim.spec_key, repr(self._get_allocation(claim)), claim.check_binding_conditions())
+            for claim in self._list_pod_claims(shape)
+        )
+        fields = ("initContainers", "containers") if shape.extended else ()
+        resources = [[{**container, "image": ""} for container in shape.spec.get(name, ())] for name in fields]
+        return shape.scheduler, claims, repr(resources)
+
+    def list_node_selectors(self, shape: Shape) -> list[tuple[NodeTerm, ...] | None]:
+        """The node selector of each allocated claim of the pod."""
+        allocations = filter(None, map(self._get_allocation, self._list_pod_claims(shape)))
+        return [parse_selector_terms(allocation.get("nodeSelector")) for allocation in allocations]
+
     def verdicts(self, shape: Shape, nodes: Iterable[NodeInfo | None]) -> Iterator[SearchResult]:
         unallocated = self._list_unallocated_claims(shape)
-        allocated = [
-            (claim, allocation)
-            for claim in self._list_pod_claims(shape)
-            if (allocation := self._get_allocation(claim)) is not None
-        ]
-        failed = any(isinstance(claim.check_binding_conditions(), str) for claim, _ in allocated)
-        selectors = [parse_selector_terms(allocation.get("nodeSelector")) for _, allocation in allocated]
+        failed = any(isinstance(claim.check_binding_conditions(), str) for claim in self._list_pod_claims(shape))
+        selectors = self.list_node_selectors(shape)
         provided = [name for name in shape.requests if name in self.inventory.extended]
         by_missing_resources: dict[tuple[str, ...], tuple[list[DeviceClaim], _ResultCache]] = {}
         steps = step_limit = _compute_step_limit(self.search_seconds.get(shape.scheduler, DEFAULT_SEARCH_SECONDS))
@@ -258,10 +273,11 @@ class DeviceState:
         cache[node.name] = offer, versions, result
         return result
 
-    def forget_nodes(self) -> None:
-        """Clears the cached search results and device lists of all nodes. Called after a node was removed."""
-        self._search_results.clear()
-        self.inventory.clear_node_devices()
+    def forget_node(self, name: str) -> None:
+        """Drops the cached search results and devices of a removed node."""
+        for cache in self._search_results.values():
+            cache.pop(name, None)
+        self.inventory.forget_node(name)
 
     def has_alternatives(self, shape: Shape) -> bool:
         return any(len(options) > 1 for claim in self._list_pod_claims(shape) for options in claim.requests)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 
 from orchestrator.api.groups.devices.allocation import DeviceId, allocation_results, device_id
 from orchestrator.apimachinery.encoded import Object
@@ -16,7 +17,8 @@ class DeviceUsage:
     An allocation may be added twice, as assumed and as stored. It counts once, until both are removed.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, report_change: Callable[[PoolId], None]) -> None:
+        self._report_change = report_change
         self.exclusive: Counter[DeviceId] = Counter()
         self.versions: dict[PoolId, int] = {}
         """For each pool with allocations, a number that changes whenever its allocations do."""
@@ -51,6 +53,7 @@ class DeviceUsage:
             self._update_pool(device[:2], -1)
 
     def _update_pool(self, pool: PoolId, delta: int) -> None:
+        self._report_change(pool)
         self._version += 1
         self.versions[pool] = self._version
         self._in_pool[pool] += delta

@@ -22,7 +22,12 @@ class NodeDeclaredFeatures(Filter):
         return bool(shape.features)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        return [Block(np.fromiter(map(bool, _iter_missing_features(shape, nodes)), np.bool_), REASON, False)]
+        def check_nodes(columns: list[int]) -> Iterator[bool]:
+            return map(bool, _iter_missing_features(shape, Nodes(nodes.snapshot, shape, np.array(columns))))
+
+        key = (self.name, shape.features)
+        lacking = nodes.snapshot.node_results.compute_results(key, np.bool_, nodes.columns, check_nodes)
+        return [Block(lacking, REASON, False)]
 
     def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
         missing = ", ".join(sorted(frozenset[str]().union(*_iter_missing_features(shape, nodes))))

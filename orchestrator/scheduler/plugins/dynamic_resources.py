@@ -11,6 +11,7 @@ import numpy as np
 
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Score
 from orchestrator.scheduler.node_info import NodeInfo
+from orchestrator.scheduler.plugins.node_affinity import match_any_term
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Snapshot
 
@@ -33,14 +34,26 @@ class DynamicResources(Filter):
         return snapshot.devices.refusal(shape)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        assert nodes.snapshot.devices is not None
-        rejected: dict[str, Block] = {}
-        for index, (reason, _) in enumerate(nodes.snapshot.devices.verdicts(shape, _iter_node_infos(nodes))):
-            if reason:
-                if reason not in rejected:
-                    rejected[reason] = Block(nodes.none(), reason, False)
-                rejected[reason].nodes[index] = True
-        return list(rejected.values())
+        from orchestrator.scheduler.devices.state import FAILED, UNAVAILABLE
+
+        snapshot, devices = nodes.snapshot, nodes.snapshot.devices
+        assert devices is not None
+        reachable, columns = nodes.every(), nodes.cut(np.arange(snapshot.size))
+        for terms in devices.list_node_selectors(shape):
+            if terms is not None:
+                reachable &= match_any_term(terms, nodes)
+        reasons = np.array([UNAVAILABLE], object).repeat(len(nodes))
+        reasons[reachable] = snapshot.node_results.compute_results(
+            ("device verdicts", devices.describe_claims(shape)),
+            object,
+            columns[reachable],
+            lambda stale: (verdict.reason for verdict in devices.verdicts(shape, _iter_node_infos(snapshot, stale))),
+        )
+        blocks = [Block(reasons == reason, reason, False) for reason in dict.fromkeys(reasons.tolist()) if reason]
+        for block in blocks:
+            if block.reason.startswith(FAILED):  # The message names this pod's claim.
+                snapshot.node_results.invalidate_columns(columns[block.nodes])
+        return blocks
 
 
 class PreferredDevices(Score):
@@ -52,9 +65,15 @@ class PreferredDevices(Score):
         return devices is not None and not devices.refusal(shape) and devices.has_alternatives(shape)
 
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
-        assert nodes.snapshot.devices is not None
-        return np.fromiter(nodes.snapshot.devices.scores(shape, _iter_node_infos(nodes)), np.int64)
+        snapshot, devices = nodes.snapshot, nodes.snapshot.devices
+        assert devices is not None
+        return snapshot.node_results.compute_results(
+            ("device scores", devices.describe_claims(shape)),
+            np.int64,
+            nodes.columns,
+            lambda stale: devices.scores(shape, _iter_node_infos(snapshot, stale)),
+        )
 
 
-def _iter_node_infos(nodes: Nodes) -> Iterator[NodeInfo | None]:
-    return (nodes.snapshot.facts[column] for column in nodes.indexes())
+def _iter_node_infos(snapshot: Snapshot, columns: list[int]) -> Iterator[NodeInfo | None]:
+    return (snapshot.facts[column] for column in columns)

@@ -28,7 +28,8 @@ class ImageLocality(Score):
             sizes = snapshot.images.get(image)
             if sizes:
                 spread = len(sizes) / snapshot.node_count
-                present_bytes[list(sizes)] += np.array([int(size * spread) for size in sizes.values()], np.int64)
+                weighted_sizes = np.fromiter(sizes.values(), np.int64) * spread
+                present_bytes[np.fromiter(sizes, np.int64)] += weighted_sizes.astype(np.int64)
         max_bytes = MAX_BYTES_PER_IMAGE * len(shape.images)
         clamped = np.clip(nodes.cut(present_bytes), MIN_BYTES, max_bytes)
         score: Ints = MAX_SCORE * (clamped - MIN_BYTES) // (max_bytes - MIN_BYTES)

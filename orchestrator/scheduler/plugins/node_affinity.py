@@ -66,7 +66,7 @@ class NodeNameTerms(Filter):
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         names = _required_node_names(shape) or frozenset()
-        return [Block(~_match_names(names, nodes), REASON_NAMES, False)]
+        return [Block(~match_names(names, nodes), REASON_NAMES, False)]
 
     def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
         return [explain_node_selection(shape, nodes)]
@@ -111,7 +111,7 @@ def match_any_term(terms: Sequence[NodeTerm], nodes: Nodes) -> Mask:
     return matched
 
 
-def _match_names(names: Iterable[str], nodes: Nodes) -> Mask:
+def match_names(names: Iterable[str], nodes: Nodes) -> Mask:
     """The nodes with these names, looked up by name instead of searching all nodes."""
     columns = nodes.snapshot.columns
     named_columns = [columns[name] for name in names if name in columns]
@@ -137,7 +137,9 @@ def _match_term(term: NodeTerm, nodes: Nodes) -> Mask:
         allowed &= _match_label_requirement(requirement, nodes)
     for requirement in term.fields:
         if requirement.key == NAME_FIELD and requirement.operator == "In":
-            allowed &= _match_names(requirement.values, nodes)
+            allowed &= match_names(requirement.values, nodes)
+        elif requirement.key == NAME_FIELD and requirement.operator == "NotIn":
+            allowed &= ~match_names(requirement.values, nodes)
         elif requirement.key == NAME_FIELD:
             allowed &= np.array([requirement.matches(name) for name in nodes.names()], np.bool_)
         else:
@@ -147,7 +149,13 @@ def _match_term(term: NodeTerm, nodes: Nodes) -> Mask:
 
 def _match_label_requirement(requirement: NodeRequirement, nodes: Nodes) -> Mask:
     labels = nodes.snapshot.label(requirement.key)
-    verdicts = np.array([requirement.matches(None), *map(requirement.matches, labels.values)], np.bool_)
+    if requirement.operator in ("Gt", "Lt"):
+        verdicts = np.array([False, *map(requirement.matches, labels.values)], np.bool_)
+    else:
+        verdicts = np.full(len(labels.values) + 1, requirement.operator in ("NotIn", "Exists"))
+        verdicts[0] = requirement.matches(None)
+        for value in labels.values.keys() & requirement.values:
+            verdicts[labels.values[value]] = requirement.matches(value)
     matching: Mask = verdicts[nodes.cut(labels.ids)]
     return matching
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Scope
+from orchestrator.scheduler.plugins.node_affinity import match_names
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Snapshot
 
@@ -19,8 +20,4 @@ class NodeName(Filter):
         return bool(shape.node_name)
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        blocked = nodes.every()
-        column = nodes.snapshot.columns.get(shape.node_name)
-        if column is not None:
-            blocked[[index for index, node_column in enumerate(nodes.indexes()) if node_column == column]] = False
-        return [Block(blocked, REASON, False)]
+        return [Block(~match_names([shape.node_name], nodes), REASON, False)]

@@ -42,7 +42,8 @@ class NodePorts(Filter):
 def _find_port_conflicts(shape: Shape, snapshot: Snapshot) -> Mask:
     taken = np.zeros(snapshot.size, np.bool_)
     for protocol, address, port in shape.ports:
-        for column, addresses in snapshot.ports.get((protocol, port), {}).items():
-            if address == ANY_ADDRESS or address in addresses or ANY_ADDRESS in addresses:
-                taken[column] = True
+        users = snapshot.ports.get((protocol, port), {})
+        if address != ANY_ADDRESS:
+            users = {column: used for column, used in users.items() if address in used or ANY_ADDRESS in used}
+        taken[np.fromiter(users, np.int64)] = True
     return taken

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from orchestrator.scheduler.constraints.counters import Counts, sum_by_domain
-from orchestrator.scheduler.constraints.taints import has_untolerated_taint
+from orchestrator.scheduler.constraints.taint_index import HARD
 from orchestrator.scheduler.constraints.terms import HOSTNAME, SpreadRule
 from orchestrator.scheduler.framework import Nodes
 from orchestrator.scheduler.plugins.node_affinity import matching_nodes
@@ -99,7 +99,7 @@ def _find_eligible_nodes(spread: SpreadRule, shape: Shape, snapshot: Snapshot) -
     if spread.honor_affinity:
         eligible &= matching_nodes(shape, nodes)
     if spread.honor_taints:
-        untolerated = np.array([has_untolerated_taint(taints, shape.tolerations) for taints in snapshot.taint_sets])
+        untolerated = snapshot.taints.count_untolerated(shape.tolerations, HARD) > 0
         eligible &= ~untolerated[snapshot.taint_ids[: snapshot.size]]
     return eligible
 

@@ -1,7 +1,4 @@
-"""Taints: ``NoSchedule`` and ``NoExecute`` exclude a node, ``PreferNoSchedule`` lowers its score.
-
-Tolerations are matched once for each distinct set of taints, not for each node.
-"""
+"""Taints: ``NoSchedule`` and ``NoExecute`` exclude a node, ``PreferNoSchedule`` lowers its score."""
 
 from __future__ import annotations
 
@@ -10,12 +7,10 @@ from collections.abc import Sequence
 import numpy as np
 
 from orchestrator.api.reason import Reason, format_names
+from orchestrator.scheduler.constraints.taint_index import HARD, SOFT
 from orchestrator.scheduler.constraints.taints import (
-    PREFER_NO_SCHEDULE,
     UNSCHEDULABLE,
     Taint,
-    Toleration,
-    count_untolerated_soft_taints,
     has_untolerated_taint,
 )
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
@@ -33,7 +28,7 @@ class TaintToleration(Filter):
         return len(snapshot.taint_sets) > 1
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
-        verdicts = np.array([has_untolerated_taint(taints, shape.tolerations) for taints in nodes.snapshot.taint_sets])
+        verdicts = nodes.snapshot.taints.count_untolerated(shape.tolerations, HARD) > 0
         return [Block(verdicts[nodes.cut(nodes.snapshot.taint_ids)], REASON, False)]
 
     def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
@@ -54,16 +49,9 @@ class TaintScore(Score):
     def score(self, shape: Shape, nodes: Nodes) -> Ints:
         if len(nodes.snapshot.taint_sets) == 1:
             return np.zeros(len(nodes), np.int64)
-        soft = _select_soft_tolerations(shape.tolerations)
-        counts = np.array(
-            [count_untolerated_soft_taints(taints, soft) for taints in nodes.snapshot.taint_sets], np.int64
-        )
+        counts = nodes.snapshot.taints.count_untolerated(shape.tolerations, SOFT)
         scores: Ints = counts[nodes.cut(nodes.snapshot.taint_ids)]
         return scores
-
-
-def _select_soft_tolerations(tolerations: Sequence[Toleration]) -> list[Toleration]:
-    return [toleration for toleration in tolerations if toleration.effect in ("", PREFER_NO_SCHEDULE)]
 
 
 def _explain_taint(taint: Taint, node_names: Sequence[str]) -> Reason:

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import numpy as np
 
 from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.constraints.node_selector import format_node_terms
 from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Score
-from orchestrator.scheduler.plugins.node_affinity import match_any_term
+from orchestrator.scheduler.plugins.node_affinity import match_any_term, match_names
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 from orchestrator.scheduler.volumes.info import ClaimInfo, StorageClassInfo, VolumeInfo
@@ -20,6 +19,9 @@ REASON_NODE = "node(s) didn't match PersistentVolume's node affinity"
 REASON_UNBOUND = "node(s) didn't find available persistent volumes to bind"
 REASON_FULL = "node(s) did not have enough free storage"
 REASON_LOST = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
+NO_STORAGE = -1
+"""The size on a node that has no volume for a claim, or no reported capacity."""
+MAX_SIZE = 2**63 - 1
 
 
 class VolumeBinding(Filter):
@@ -81,35 +83,35 @@ class StorageCapacityScore(Score):
         claims = volumes.pod_claims(shape)
         assert isinstance(claims, PodClaims), "a pod whose claims are not ready is rejected before nodes are scored"
         undecided, _ = _split_by_selected_node(claims.delayed)
-        usable = _nodes_by_candidate_volume(undecided, nodes)
-        reported = {claim.storage_class: _find_reported_capacity(claim, nodes) for claim in undecided}
-        scores = np.zeros(len(nodes.none()), np.int64)
-        for index in np.flatnonzero(np.any([nodes.none(), *usable.values(), *reported.values()], axis=0)).tolist():
-            matched, unmatched = match_volumes(undecided, volumes, {name: mask[index] for name, mask in usable.items()})
-            requested: Counter[str] = Counter()
-            capacity: Counter[str] = Counter()
-            for volume, claim in matched:
-                requested[claim.storage_class] += claim.size
-                capacity[claim.storage_class] += volume.size
-            for claim in () if matched else unmatched:  # Free volumes take precedence over new volumes.
-                requested[claim.storage_class] += claim.size
-                capacity[claim.storage_class] = int(reported[claim.storage_class][index])
-            free = [max(0, MAX_SCORE - requested[name] * MAX_SCORE // size) for name, size in capacity.items() if size]
-            scores[index] = int(sum(free) / len(free) + 0.5) if free else 0
+        sizes = _match_volume_sizes(undecided, nodes)
+        has_volume = (sizes != NO_STORAGE).any(axis=0)  # Free volumes take precedence over new volumes.
+        total, class_count = np.zeros(len(nodes)), np.zeros(len(nodes))
+        for storage_class in {claim.storage_class for claim in undecided}:
+            requested = np.zeros(len(nodes))
+            capacity = np.where(has_volume, 0.0, _find_reported_capacity(storage_class, nodes))
+            for claim, size in zip(undecided, sizes, strict=True):
+                if claim.storage_class == storage_class:
+                    requested += float(claim.size) * ((size != NO_STORAGE) | ~has_volume)
+                    capacity += np.maximum(size, 0)
+            total += (capacity > 0) * np.maximum(0, MAX_SCORE - requested * MAX_SCORE // np.maximum(capacity, 1))
+            class_count += capacity > 0
+        scores: Ints = (total / np.maximum(class_count, 1) + 0.5).astype(np.int64)
         return scores
 
 
-def _find_reported_capacity(claim: ClaimInfo, nodes: Nodes) -> Ints:
-    """For each node, the most free storage that the driver of the claim's class reports; 0 without a report."""
-    volumes = nodes.snapshot.volumes
-    storage_class = volumes.classes.get(claim.storage_class)
-    sizes = np.zeros(len(nodes.none()), np.int64)
-    if storage_class is not None and storage_class.provisioner in volumes.reporting:
-        for capacity in volumes.capacities.values():
-            if capacity.storage_class == claim.storage_class:
-                reached = nodes.every() if capacity.terms is None else match_any_term(capacity.terms, nodes)
-                sizes[reached] = np.maximum(sizes[reached], min(capacity.size, np.iinfo(np.int64).max))
-    return sizes
+def _find_reported_capacity(class_name: str, nodes: Nodes) -> Ints:
+    """For each node, the most free storage that the driver of the class reports."""
+    snapshot, volumes = nodes.snapshot, nodes.snapshot.volumes
+    if class_name not in volumes.classes or volumes.classes[class_name].provisioner not in volumes.reporting:
+        return np.full(len(nodes), NO_STORAGE, np.int64)
+
+    def find_largest_sizes(columns: list[int]) -> Iterator[int]:
+        for column in columns:
+            node = snapshot.facts[column]
+            reports = list(volumes.reported_storage.iter_reachable(class_name, 0, node)) if node else []
+            yield min(reports[-1][0], MAX_SIZE) if reports else NO_STORAGE
+
+    return snapshot.node_results.compute_results(("capacity", class_name), np.int64, nodes.columns, find_largest_sizes)
 
 
 def plan_volumes(shape: Shape, snapshot: Snapshot, column: int) -> VolumePlan:
@@ -117,10 +119,10 @@ def plan_volumes(shape: Shape, snapshot: Snapshot, column: int) -> VolumePlan:
     claims = snapshot.volumes.pod_claims(shape)
     if isinstance(claims, str) or not claims.delayed:
         return VolumePlan()
-    nodes = Nodes(snapshot, shape, np.array([column], np.int64))
+    node = snapshot.facts[column]
+    assert node is not None
     undecided, decided = _split_by_selected_node(claims.delayed)
-    usable = {name: bool(mask[0]) for name, mask in _nodes_by_candidate_volume(undecided, nodes).items()}
-    matched, unmatched = match_volumes(undecided, snapshot.volumes, usable)
+    matched, unmatched = match_volumes(undecided, snapshot.volumes, node)
     return VolumePlan(tuple(matched), (*decided, *unmatched))
 
 
@@ -147,11 +149,24 @@ def _nodes_reaching_volume(volume: VolumeInfo, nodes: Nodes) -> Mask:
     return nodes.every() if volume.terms is None else match_any_term(volume.terms, nodes)
 
 
-def _nodes_by_candidate_volume(claims: Sequence[ClaimInfo], nodes: Nodes) -> dict[str, Mask]:
-    volumes = nodes.snapshot.volumes
-    return {
-        volume.name: _nodes_reaching_volume(volume, nodes) for claim in claims for volume in volumes.candidates(claim)
-    }
+def _match_volume_sizes(claims: Sequence[ClaimInfo], nodes: Nodes) -> Ints:
+    """The size of the existing volume that a claim would get on each node, in one row for each claim."""
+    snapshot, volumes = nodes.snapshot, nodes.snapshot.volumes
+    if not any(volumes.free_volumes.has_class(c.storage_class) or volumes.find_reserved_volume(c) for c in claims):
+        return np.full((len(claims), len(nodes)), NO_STORAGE, np.int64)
+
+    def match_on_nodes(columns: list[int]) -> Iterator[list[int]]:
+        for column in columns:
+            node = snapshot.facts[column]
+            sizes = [NO_STORAGE] * len(claims)
+            unmatched: list[ClaimInfo | None] = list(claims)  # A pod can name one claim twice.
+            for volume, claim in match_volumes(claims, volumes, node)[0] if node else ():
+                row = unmatched.index(claim)
+                sizes[row], unmatched[row] = min(volume.size, MAX_SIZE), None
+            yield sizes
+
+    key = ("volume sizes", *(volumes.describe_claim(claim.key) for claim in claims))
+    return snapshot.node_results.compute_results(key, (np.int64, (len(claims),)), nodes.columns, match_on_nodes).T
 
 
 def _find_bindable_nodes(
@@ -164,18 +179,10 @@ def _find_bindable_nodes(
     undecided, decided = _split_by_selected_node(claims)
     allowed = nodes.every()
     for claim in decided:
-        allowed &= np.array([name == claim.selected_node for name in nodes.names()], np.bool_)
+        allowed &= match_names([claim.selected_node], nodes)
         allowed &= provisionable(claim, nodes)
-    usable = _nodes_by_candidate_volume(undecided, nodes)
-    if not usable:
-        for claim in undecided:
-            allowed &= provisionable(claim, nodes)
-        return allowed
-    provisionable_nodes = {claim.key: provisionable(claim, nodes) for claim in undecided}
-    for index in np.flatnonzero(allowed).tolist():
-        usable_on_node = {name: bool(mask[index]) for name, mask in usable.items()}
-        _, unmatched = match_volumes(undecided, nodes.snapshot.volumes, usable_on_node)
-        allowed[index] = all(provisionable_nodes[claim.key][index] for claim in unmatched)
+    for claim, sizes in zip(undecided, _match_volume_sizes(undecided, nodes), strict=True):
+        allowed &= (sizes != NO_STORAGE) | provisionable(claim, nodes)
     return allowed
 
 
@@ -192,10 +199,7 @@ def _find_nodes_with_capacity(claim: ClaimInfo, nodes: Nodes) -> Mask:
     storage_class = volumes.classes.get(claim.storage_class)
     if storage_class is None or storage_class.provisioner not in volumes.reporting or claim.selected_node:
         return _find_provisionable_nodes(claim, nodes)
-    room = nodes.none()
-    for capacity in volumes.capacities.values():
-        if capacity.storage_class == claim.storage_class and capacity.size >= claim.size:
-            room |= nodes.every() if capacity.terms is None else match_any_term(capacity.terms, nodes)
+    room = _find_reported_capacity(claim.storage_class, nodes) >= min(claim.size, MAX_SIZE)
     return room & _find_provisionable_nodes(claim, nodes)
 
 
@@ -238,6 +242,6 @@ def _explain_delayed_claim(claim: ClaimInfo, nodes: Nodes) -> Reason | None:
         return Reason(text, "spec.resources.requests.storage", title, "Free storage, or ask for less in a new claim.")
     if volumes.classes[claim.storage_class].can_provision:
         return Reason(f"{title} cannot be provisioned there", "allowedTopologies", owner, remedy)
-    if candidates := format_names((f"persistentvolume/{volume.name}" for volume in volumes.candidates(claim)), ""):
+    if candidates := format_names((f"persistentvolume/{volume.name}" for volume in volumes.iter_candidates(claim)), ""):
         return Reason(f"the volumes that fit {title} are on other nodes", "spec.nodeAffinity", candidates, remedy)
     return Reason(f"no free volume fits {title}", remedy="Create a volume that fits.", awaited=title)

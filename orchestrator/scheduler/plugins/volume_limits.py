@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+
+import numpy as np
 
 from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.framework import Block, Filter, Nodes
@@ -13,6 +15,7 @@ from orchestrator.scheduler.snapshot import Snapshot
 REASON = "node(s) exceed max volume count"
 REASON_MISSING_DRIVER = " CSI driver is not installed on the node"
 """The reason that follows the name of the driver."""
+USAGE_DTYPE = np.dtype([("installed", np.bool_), ("free", np.float64), ("attached", object)])
 
 
 class NodeVolumeLimits(Filter):
@@ -23,17 +26,17 @@ class NodeVolumeLimits(Filter):
 
     def blocks(self, shape: Shape, nodes: Nodes) -> Sequence[Block]:
         requested = dict(_iter_attachable_volumes(shape, nodes.snapshot))
-        volumes, blocks, rejected = nodes.snapshot.volumes, [], nodes.none()
-        for driver in sorted(volumes.required_drivers.intersection(requested.values())):
-            lacking = nodes.none()
-            lacking[:] = [driver not in volumes.installed_drivers.get(name, ()) for name in nodes.names()]
-            blocks.append(Block(lacking & ~rejected, driver + REASON_MISSING_DRIVER))
-            rejected |= lacking
-        full = nodes.none()
-        for index, name in enumerate(nodes.names()):
-            limits = volumes.limits.get(name)
-            if limits:
-                full[index] = _exceeds_volume_limit(requested, limits, nodes.snapshot, nodes.snapshot.columns[name])
+        snapshot, blocks, rejected, full = nodes.snapshot, [], nodes.none(), nodes.none()
+        for driver in sorted(set(requested.values())):
+            measure = partial(_measure_driver_usage, driver, snapshot)
+            usage = snapshot.node_results.compute_results((self.name, driver), USAGE_DTYPE, nodes.columns, measure)
+            if driver in snapshot.volumes.required_drivers:
+                blocks.append(Block(~usage["installed"] & ~rejected, driver + REASON_MISSING_DRIVER))
+                rejected |= ~usage["installed"]
+            names = {name for name, volume_driver in requested.items() if volume_driver == driver}
+            tight = usage["free"] < len(names)
+            new_counts = np.fromiter(map(len, map(names.difference, usage["attached"][tight])), np.int64)
+            full[tight] |= new_counts > usage["free"][tight]
         return [*blocks, Block(full & ~rejected, REASON)]
 
     def explain(self, shape: Shape, nodes: Nodes, reason: str) -> Sequence[Reason]:
@@ -46,19 +49,20 @@ class NodeVolumeLimits(Filter):
         return [Reason(text, "spec.drivers.allocatable.count", owner, remedy)]
 
 
-def _exceeds_volume_limit(requested: dict[str, str], limits: dict[str, int], snapshot: Snapshot, column: int) -> bool:
-    pods = snapshot.on_node[column].values()
-    attached = {
-        volume: driver
-        for pod in pods
-        if pod.shape.claims
-        for volume, driver in _iter_attachable_volumes(pod.shape, snapshot)
-    }
-    attached_counts = Counter(attached.values())
-    new_counts = Counter(driver for volume, driver in requested.items() if volume not in attached)
-    return any(
-        driver in limits and attached_counts[driver] + count > limits[driver] for driver, count in new_counts.items()
-    )
+def _measure_driver_usage(
+    driver: str, snapshot: Snapshot, columns: list[int]
+) -> Iterator[tuple[bool, float, set[str]]]:
+    """For each node: whether it has the driver, how many more volumes fit, and the volumes that count to the limit."""
+    for column in columns:
+        node = snapshot.names[column]
+        limit = snapshot.volumes.limits.get(node, {}).get(driver, np.inf)
+        attached = {
+            name
+            for pod in snapshot.pods_of([column] if limit < np.inf else [])
+            for name, volume_driver in _iter_attachable_volumes(pod.shape, snapshot)
+            if volume_driver == driver
+        }
+        yield driver in snapshot.volumes.installed_drivers.get(node, ()), max(limit - len(attached), 0), attached
 
 
 def _iter_attachable_volumes(shape: Shape, snapshot: Snapshot) -> Iterable[tuple[str, str]]:

@@ -5,6 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+import numpy as np
+
 from orchestrator.api.reason import Reason, format_names
 from orchestrator.scheduler.framework import Block, Filter, Nodes
 from orchestrator.scheduler.shape import Shape
@@ -65,10 +67,9 @@ def _is_exclusive_claim_in_use(shape: Shape, snapshot: Snapshot) -> bool:
 
 
 def _find_disk_conflicts(shape: Shape, nodes: Nodes) -> Mask:
-    clashing = nodes.none()
-    if not shape.disks:
-        return clashing
-    for index, column in enumerate(nodes.indexes()):
-        node_disks = [disk for pod in nodes.snapshot.on_node[column].values() for disk in pod.shape.disks]
-        clashing[index] = any(requested.clashes(existing) for requested in shape.disks for existing in node_disks)
-    return clashing
+    snapshot = nodes.snapshot
+    clashing = np.zeros(snapshot.size, np.bool_)
+    for disk in shape.disks:
+        for pod in snapshot.disk_users.iter_items([disk.identity]):
+            clashing[snapshot.columns[pod.node]] |= any(map(disk.clashes, pod.shape.disks))
+    return nodes.cut(clashing)

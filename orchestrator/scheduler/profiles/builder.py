@@ -7,7 +7,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from orchestrator.scheduler.configuration import ProfileConfiguration, SchedulerConfiguration, default_configuration
+from orchestrator.scheduler.configuration import ProfileConfiguration, SchedulerConfiguration
 from orchestrator.scheduler.constraints.node_selector import read_preferred_terms, read_required_terms
 from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING, DefaultSpreading
 from orchestrator.scheduler.errors import ConfigurationError
@@ -58,11 +58,6 @@ def build_profiles(configuration: SchedulerConfiguration) -> list[Profile]:
         _ProfileBuilder(profile_configuration, configuration.offers).build()
         for profile_configuration in configuration.profiles
     ]
-
-
-def default_profile() -> Profile:
-    """The profile with only the default plugins."""
-    return build_profiles(default_configuration({}))[0]
 
 
 class _ProfileBuilder:

@@ -5,10 +5,14 @@ Pure state, like the arrays of ``snapshot``. The plugins (``plugins/volume_*.py`
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.scheduler.constraints.label_index import AnchorIndex
+from orchestrator.scheduler.constraints.node_selector import matches_node
+from orchestrator.scheduler.node_info import NodeInfo
+from orchestrator.scheduler.node_results import NodeResults
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.volumes.info import (
     ClaimInfo,
@@ -20,6 +24,7 @@ from orchestrator.scheduler.volumes.info import (
     read_volume_limits,
     reports_capacity,
 )
+from orchestrator.scheduler.volumes.node_storage import NodeStorage
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +54,7 @@ class VolumeState:
     ``users`` maps a claim's key to the placed pods that use it, each as its uid and its node's snapshot column.
     """
 
+    node_results: NodeResults
     claims: dict[str, ClaimInfo] = field(default_factory=dict)
     volumes: dict[str, VolumeInfo] = field(default_factory=dict)
     classes: dict[str, StorageClassInfo] = field(default_factory=dict)
@@ -62,40 +68,76 @@ class VolumeState:
     """The drivers that report how much storage they have left."""
     capacities: dict[str, StorageCapacityInfo] = field(default_factory=dict)
     users: dict[str, dict[str, int]] = field(default_factory=dict)
-    by_class_and_claim: dict[tuple[str, str], dict[str, None]] = field(default_factory=dict)
-    """The names of the volumes by storage class and by the claim for which they are reserved, which is "" if free."""
+    free_volumes: NodeStorage = field(init=False)
+    reported_storage: NodeStorage = field(init=False)
+    reservations: AnchorIndex[str] = field(default_factory=AnchorIndex)
+    """The names of the volumes by the key of the claim for which they are reserved or assumed."""
+    claims_by_volume: AnchorIndex[str] = field(default_factory=AnchorIndex)
+    """The keys of the claims by the volume that they name."""
     assumed_volumes: dict[str, ClaimInfo] = field(default_factory=dict)
     """Volumes that were assigned to a claim, until the watch confirms it."""
     assumed_nodes: dict[str, str] = field(default_factory=dict)
     """The node that was selected for a claim, until the watch confirms it."""
 
+    def __post_init__(self) -> None:
+        self.free_volumes, self.reported_storage = NodeStorage(self.node_results), NodeStorage(self.node_results)
+
     # updates from the watch
 
     def set_claim(self, key: str, claim: ClaimInfo | None) -> None:
+        self._invalidate_users(key)
+        if key in self.claims:
+            self.claims_by_volume.remove(key, [self.claims[key].volume])
         if claim is None:
             self.claims.pop(key, None)
             self.assumed_nodes.pop(key, None)
             return
         self.claims[key] = claim
+        self.claims_by_volume.add(key, [claim.volume])
         if claim.selected_node or claim.volume:
             self.assumed_nodes.pop(key, None)
 
     def set_volume(self, name: str, volume: VolumeInfo | None) -> None:
-        before = self.volumes.pop(name, None)
+        for claim_key in self.claims_by_volume.iter_items([name]):
+            self._invalidate_users(claim_key)
+        self._replace_volume(name, volume, self.assumed_volumes.get(name))
+
+    def _replace_volume(self, name: str, volume: VolumeInfo | None, assumed: ClaimInfo | None) -> None:
+        before, assumed_before = self.volumes.pop(name, None), self.assumed_volumes.pop(name, None)
         if before is not None:
-            names = self.by_class_and_claim[before.storage_class, before.claim]
-            del names[name]
-            if not names:
-                del self.by_class_and_claim[before.storage_class, before.claim]
+            if claim_key := assumed_before.key if assumed_before else before.claim:
+                self.reservations.remove(name, [claim_key])
+            else:
+                self.free_volumes.remove(name, before)
         if volume is None:
-            self.assumed_volumes.pop(name, None)
             return
         self.volumes[name] = volume
-        self.by_class_and_claim.setdefault((volume.storage_class, volume.claim), {})[name] = None
-        if volume.claim:
-            self.assumed_volumes.pop(name, None)
+        if assumed is not None and not volume.claim:
+            self.assumed_volumes[name] = assumed
+        if claim_key := volume.claim or (assumed.key if assumed else ""):
+            self.reservations.add(name, [claim_key])
+        else:
+            self.free_volumes.add(name, volume)
+
+    def _invalidate_users(self, claim_key: str) -> None:
+        if claim_key in self.users:
+            self.node_results.invalidate_columns(list(self.users[claim_key].values()))
+
+    def set_class(self, name: str, storage_class: StorageClassInfo | None) -> None:
+        self.node_results.invalidate_nodes()
+        self.classes.pop(name, None)
+        if storage_class is not None:
+            self.classes[name] = storage_class
+
+    def set_capacity(self, key: str, capacity: StorageCapacityInfo | None) -> None:
+        if key in self.capacities:
+            self.reported_storage.remove(key, self.capacities.pop(key))
+        if capacity is not None:
+            self.capacities[key] = capacity
+            self.reported_storage.add(key, capacity)
 
     def set_csi_node(self, node: str, csi_node: Object | None) -> None:
+        self.node_results.invalidate_nodes([(None, node)])
         self.limits.pop(node, None)
         self.installed_drivers.pop(node, None)
         if csi_node is not None:
@@ -111,13 +153,13 @@ class VolumeState:
 
     def assume(self, plan: VolumePlan, node: str) -> None:
         for volume, claim in plan.static_bindings:
-            self.assumed_volumes[volume.name] = claim
+            self._replace_volume(volume.name, self.volumes.get(volume.name), claim)
         for claim in plan.to_provision:
             self.assumed_nodes[claim.key] = node
 
     def forget(self, plan: VolumePlan) -> None:
         for volume, _ in plan.static_bindings:
-            self.assumed_volumes.pop(volume.name, None)
+            self._replace_volume(volume.name, self.volumes.get(volume.name), None)
         for claim in plan.to_provision:
             self.assumed_nodes.pop(claim.key, None)
 
@@ -166,22 +208,31 @@ class VolumeState:
         storage_class = self.classes.get(claim.storage_class)
         return storage_class is not None and storage_class.waits_for_consumer
 
-    def candidates(self, claim: ClaimInfo) -> Sequence[VolumeInfo]:
-        """The volumes that the claim could use: the one reserved for it, or else all free ones, smallest first."""
-        free: list[VolumeInfo] = []
-        index, storage_class = self.by_class_and_claim, claim.storage_class
-        for name in (*index.get((storage_class, claim.key), ()), *index.get((storage_class, ""), ())):
+    def find_reserved_volume(self, claim: ClaimInfo) -> VolumeInfo | None:
+        for name in self.reservations.iter_items([claim.key]):
             volume = self.volumes[name]
-            assumed = self.assumed_volumes.get(name)
-            if assumed is not None:
-                if assumed.key == claim.key:
-                    return [volume]
-            elif volume.claim:
-                if volume.is_reserved_for(claim) and volume.size >= claim.size:
-                    return [volume]
-            elif volume.satisfies(claim):
-                free.append(volume)
-        return sorted(free, key=lambda volume: (volume.size, volume.name))
+            fits = name in self.assumed_volumes or (volume.is_reserved_for(claim) and volume.size >= claim.size)
+            if fits and volume.storage_class == claim.storage_class:
+                return volume
+        return None
+
+    def iter_candidates(self, claim: ClaimInfo, node: NodeInfo | None = None) -> Iterator[VolumeInfo]:
+        """The volumes that the claim could use on the node: its reserved volume, or else the free volumes by size."""
+        reserved = self.find_reserved_volume(claim)
+        if reserved is None:
+            free = self.free_volumes.iter_reachable(claim.storage_class, claim.size, node)
+            yield from (self.volumes[name] for _, name in free if self.volumes[name].satisfies(claim))
+        elif node is None or matches_node({}, reserved.terms, node.name, node.labels):
+            yield reserved
+
+    def describe_claim(self, key: str) -> Hashable:
+        """Claims with equal descriptions can get the same volumes."""
+        claim = self.claim(key)
+        if claim is None or claim.volume or claim.selected_node:
+            return key
+        if (reserved := self.find_reserved_volume(claim)) is not None:
+            return reserved.name, reserved.size, reserved.terms
+        return claim.storage_class, claim.attributes_class, claim.volume_mode, claim.modes, claim.size, claim.selector
 
     # claims in use
 
@@ -209,17 +260,14 @@ def _check_claim_usable(claim: ClaimInfo, pod: str | bool) -> str:
 
 
 def match_volumes(
-    claims: Iterable[ClaimInfo], volumes: VolumeState, usable: dict[str, bool]
+    claims: Iterable[ClaimInfo], volumes: VolumeState, node: NodeInfo
 ) -> tuple[list[tuple[VolumeInfo, ClaimInfo]], list[ClaimInfo]]:
-    """Assigns volumes to claims, the smallest claims first. Returns the assigned pairs and the remaining claims.
-
-    ``usable`` says for each volume name whether the node in question can use that volume.
-    """
+    """Assigns volumes on the node to claims, the smallest claims first. Returns the pairs and the remaining claims."""
     matched: list[tuple[VolumeInfo, ClaimInfo]] = []
     unmatched: list[ClaimInfo] = []
     used: set[str] = set()
     for claim in sorted(claims, key=lambda claim: claim.size):
-        fitting = (v for v in volumes.candidates(claim) if v.name not in used and usable[v.name])
+        fitting = (v for v in volumes.iter_candidates(claim, node) if v.name not in used)
         volume = next(fitting, None)
         if volume is None:
             unmatched.append(claim)

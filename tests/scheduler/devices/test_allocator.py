@@ -12,6 +12,7 @@ import pytest
 from orchestrator.api.groups.devices.allocation import allocation_results
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.devices.extended import build_extended_requests
+from orchestrator.scheduler.devices.inventory import DeviceInventory
 from orchestrator.scheduler.devices.state import FAILED, INVALID_POOLS, NO_DEVICES, TIMED_OUT, DeviceState
 from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import DeviceClaims, shape_of
@@ -35,7 +36,7 @@ class AllocatorHarness:
     """The node ``n`` in the rack ``a``. Allocations stay assumed."""
 
     def __init__(self, *slices: Object, **class_spec: Any) -> None:
-        self.devices = DeviceState()
+        self.devices = DeviceState({}, DeviceInventory(lambda nodes: None))
         self.ids = random.Random(1)
         self.allocation: Object = {}
         self.devices.inventory.set_class("gpu", device_class(**class_spec))
