@@ -7,5 +7,5 @@ back what other programs remove from the kernel. The components use the API serv
 
 ``port_forwarder`` leads fixed ports of the machine to its nodes.
 ``classes`` creates the IngressClass and the GatewayClass of the routers. ``partial_update`` finds the objects that
-make an update fail, and applies the rest.
+make an update fail, and applies the rest. ``changes`` finds what an update must compute again.
 """

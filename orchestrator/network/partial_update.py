@@ -6,12 +6,13 @@ an update fails, trial runs without effect find the objects at fault, and a fall
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from itertools import groupby
 from typing import Generic, NamedTuple, TypeVar
 
 from orchestrator.client.boundary import ObjectBoundary
 from orchestrator.client.recorder import InvolvedObject
+from orchestrator.network.changes import replace_entries
 from orchestrator.network.proxy.errors import RulesError
 
 STEP = "update"
@@ -22,10 +23,14 @@ Part = TypeVar("Part")
 
 
 class UpdateTarget(NamedTuple, Generic[Part]):
-    apply: Callable[[Mapping[str, Part]], Awaitable[object]]
-    """Makes these parts, by the keys of their objects, the whole content of the target."""
+    apply: Callable[[Mapping[str, Part], Collection[str] | None], Awaitable[object]]
+    """Replaces the parts with the given keys, and removes those that the mapping lacks.
+
+    If the keys are None, the mapping is the whole content of the target. That is so in the first call and after a call
+    that has raised, so the target need not repair what a failed call has left behind.
+    """
     check: Callable[[Mapping[str, Part]], Awaitable[object]]
-    """Raises what ``apply`` would raise because of the parts, and changes nothing."""
+    """Raises what ``apply`` would raise because of this whole content, and changes nothing."""
     describe: Callable[[str], InvolvedObject | None]
     """The object with a key; None if the object has been deleted."""
     list_fallbacks: Callable[[Part], Sequence[Part | None]] | None = None
@@ -44,40 +49,49 @@ class PartialUpdater(Generic[Part]):
     def __init__(self, target: UpdateTarget[Part], boundary: ObjectBoundary) -> None:
         self._target = target
         self._boundary = boundary
-        self.applied: Mapping[str, Part] = {}
+        self.applied: dict[str, Part] = {}
         """The content of the target, including the fallbacks."""
         self._failed: dict[str, tuple[Part, Part | None]] = {}
         """Each part that has failed, with the fallback that replaces it."""
+        self._retried: list[str] = []
+        self._is_intact = False
+        """Whether the last call of ``apply`` has succeeded."""
 
     def allow_retry(self, key: str) -> None:
-        self._failed.pop(key, None)
+        if self._failed.pop(key, None) is not None:
+            self._retried.append(key)
 
-    async def update(self, wanted: Mapping[str, Part]) -> None:
+    async def update(self, wanted: Mapping[str, Part], changed: Collection[str] | None = None) -> None:
         """Apply ``wanted``. Raises the exception of a failure that belongs to no object.
 
-        If two parts fail only together, the later part is at fault.
+        ``changed`` has all keys whose parts may differ from the last update; None stands for all keys. If two parts
+        fail only together, the later part is at fault.
         """
         self._failed = {key: entry for key, entry in self._failed.items() if wanted.get(key) == entry[0]}
+        keys = dict.fromkeys([*changed, *self._retried]) if changed is not None and self._is_intact else None
+        self._retried = []
         try:
-            await self._apply(wanted)
+            await self._apply(wanted, keys)
         except Exception:
             if not await self._replace_failing_parts(wanted):
                 raise
-            await self._apply(wanted)
-        for key in self._boundary.suspended.keys() - self._failed.keys():
+            await self._apply(wanted, None)
+        for key in self._boundary.suspended.keys() - {*self._failed, *self._retried}:
             self._boundary.report_success(key, STEP)
 
-    def _select_parts(self, wanted: Mapping[str, Part]) -> dict[str, Part | None]:
-        return {**wanted, **{key: fallback for key, (_, fallback) in self._failed.items()}}
+    def _select_parts(self, wanted: Mapping[str, Part], keys: Collection[str]) -> dict[str, Part | None]:
+        return {key: self._failed[key][1] if key in self._failed else wanted.get(key) for key in keys}
 
-    async def _apply(self, wanted: Mapping[str, Part]) -> None:
-        parts = _omit_missing(self._select_parts(wanted))
-        await self._target.apply(parts)
-        self.applied = parts
+    async def _apply(self, wanted: Mapping[str, Part], keys: Collection[str] | None) -> None:
+        parts = _omit_missing(self._select_parts(wanted, wanted if keys is None else keys))
+        self._is_intact = False
+        await self._target.apply(parts, keys)
+        self._is_intact = True
+        replace_entries(self.applied, parts, keys)
 
     async def _replace_failing_parts(self, wanted: Mapping[str, Part]) -> bool:
         """Returns whether any part is at fault."""
-        selected = self._select_parts(wanted)
+        selected = self._select_parts(wanted, wanted)
         accepted = {key: self._list_fallbacks(key, part)[-1] for key, part in wanted.items()}
         if await self._find_error(selected) is None or await self._find_error(accepted) is not None:
             return False

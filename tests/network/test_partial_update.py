@@ -23,7 +23,7 @@ class Table:
         if self.is_broken or any(part < 0 for part in parts.values()) or len(set(parts.values())) < len(parts):
             raise RulesError("refused")
 
-    async def apply(self, parts):
+    async def apply(self, parts, keys):
         await self.check(parts)
         self.contents.append(parts)
 

@@ -73,10 +73,10 @@ def _iter_service_targets(service: ZoneService, subdomain: Sequence[str], zone: 
         for port in _select_ports(service.ports, subdomain):
             yield from (Target(address, name, port.number) for address in service.addresses)
     else:
-        for endpoint in zone.list_endpoints(service):
-            if len(subdomain) != 1 or subdomain[0] == endpoint.label:
-                for port in _select_ports(endpoint.ports, subdomain):
-                    yield Target(endpoint.address, f"{endpoint.label}.{name}", port.number, endpoint.is_alias)
+        endpoints = zone.find_endpoints(service, subdomain[0]) if len(subdomain) == 1 else zone.list_endpoints(service)
+        for endpoint in endpoints:
+            for port in _select_ports(endpoint.ports, subdomain):
+                yield Target(endpoint.address, f"{endpoint.label}.{name}", port.number, endpoint.is_alias)
 
 
 def _select_ports(ports: Sequence[ZonePort], subdomain: Sequence[str]) -> Sequence[ZonePort]:

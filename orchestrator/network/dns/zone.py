@@ -73,6 +73,8 @@ class Zone:
         self._services_by_address: dict[str, dict[tuple[str, str], None]] = {}
         self._endpoints_by_address: dict[str, dict[str, list[ZoneEndpoint]]] = {}
         """For each address, its endpoints by the key of their slice."""
+        self._endpoints_by_label: dict[str, dict[str, list[ZoneEndpoint]]] = {}
+        """For each slice, its endpoints by the first part of their names."""
         self._service_counts: dict[str, int] = {}
         self.namespaces: set[str] = set()
 
@@ -86,6 +88,11 @@ class Zone:
         """The ready endpoints. Those of a Service with ``publishNotReadyAddresses`` are all marked as ready."""
         slice_keys = self._slice_keys_by_service.get((service.namespace, service.name), ())
         return [endpoint for key in slice_keys for endpoint in self._slices[key][1]]
+
+    def find_endpoints(self, service: ZoneService, label: str) -> list[ZoneEndpoint]:
+        """The ready endpoints whose names begin with this label."""
+        slice_keys = self._slice_keys_by_service.get((service.namespace, service.name), ())
+        return [endpoint for key in slice_keys for endpoint in self._endpoints_by_label[key].get(label, ())]
 
     def list_endpoint_names(self, address: str) -> list[str]:
         """The names of the ready endpoints with this address, without the cluster's domain."""
@@ -135,13 +142,16 @@ class Zone:
     def put_slice(self, key: str, service: tuple[str, str], endpoints: tuple[ZoneEndpoint, ...]) -> None:
         self.drop_slice(key)
         self._slices[key] = (service, endpoints)
+        self._endpoints_by_label[key] = {}
         for endpoint in endpoints:
+            self._endpoints_by_label[key].setdefault(endpoint.label, []).append(endpoint)
             self._endpoints_by_address.setdefault(endpoint.address, {}).setdefault(key, []).append(endpoint)
         self._slice_keys_by_service.setdefault(service, {})[key] = None
 
     def drop_slice(self, key: str) -> None:
         entry = self._slices.pop(key, None)
         if entry is not None:
+            del self._endpoints_by_label[key]
             for address in {endpoint.address for endpoint in entry[1]}:
                 del self._endpoints_by_address[address][key]
                 if not self._endpoints_by_address[address]:

@@ -27,12 +27,10 @@ def parse_reference(source: Object, namespace: str, kind: str) -> ObjectReferenc
 
 
 class ReferenceGrants:
-    """The ReferenceGrants of the cluster."""
+    """The ReferenceGrants of the cluster. ``list_specs`` returns the specs of the grants in a namespace."""
 
-    def __init__(self, grants: Iterable[Object]) -> None:
-        self._granted: dict[str, list[Object]] = {}
-        for grant in grants:
-            self._granted.setdefault(grant["metadata"]["namespace"], []).append(grant.get("spec") or {})
+    def __init__(self, list_specs: Callable[[str], Iterable[Object]]) -> None:
+        self._list_specs = list_specs
 
     def allows(self, kind: str, namespace: str, to: ObjectReference) -> bool:
         """Whether a Gateway or route (``kind``) of ``namespace`` may refer to ``to``."""
@@ -48,7 +46,7 @@ class ReferenceGrants:
                 and target.get("name") in (None, "", to.name)
                 for target in spec.get("to") or ()
             )
-            for spec in self._granted.get(to.namespace, ())
+            for spec in self._list_specs(to.namespace)
         )
 
 

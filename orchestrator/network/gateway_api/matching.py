@@ -8,11 +8,13 @@ from typing import Any, NamedTuple
 
 from orchestrator.apimachinery.durations import parse_go_duration
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.network.gateway_api.attachment import check_backend, hostname_covers
+from orchestrator.network.gateway_api.attachment import check_backend
 from orchestrator.network.gateway_api.cluster_info import ClusterInfo, parse_reference
+from orchestrator.network.ingress.path_index import PathIndex
 from orchestrator.network.ingress.table import ServiceBackend
 
 GRPC = "GRPCRoute"
+MAX_HOSTNAME_LENGTH = 253
 ANY_NAME = "[^/]+"
 ANY_PATH: Object = {"type": "PathPrefix", "value": "/"}
 GATEWAY_DURATION = re.compile(r"([0-9]+(h|ms|m|s))+")
@@ -65,7 +67,7 @@ RequestPredicate = Callable[[RequestAttributes], bool]
 
 
 class RouteEntry(NamedTuple):
-    """One match of a rule for one hostname. If two entries have the same ``order``, the first one wins."""
+    """One match of a rule for one hostname. Among the entries of a hostname, the lowest ``order`` wins."""
 
     order: tuple[Any, ...]
     hostname: str
@@ -73,24 +75,61 @@ class RouteEntry(NamedTuple):
     prefix: str
     """The path prefix that matched, for rewriting it; "" for other kinds of matches."""
     rule: RouteRule
+    path: str
+    """Every matching path is this path or lies below it."""
 
     def matches(self, request: RequestAttributes) -> bool:
-        return hostname_covers(self.hostname, request.host) and all(predicate(request) for predicate in self.predicates)
+        return all(predicate(request) for predicate in self.predicates)
+
+
+class ListenerTable:
+    """The entries of one listener, by hostname and path."""
+
+    def __init__(self) -> None:
+        self.route_count = 0
+        self._hosts: dict[str, PathIndex[RouteEntry]] = {}
+
+    def add_route(self, entries: Iterable[RouteEntry]) -> None:
+        self.route_count += 1
+        for entry in entries:
+            self._hosts.setdefault(entry.hostname, PathIndex()).add(entry.path, entry)
+
+    def remove_route(self, entries: Iterable[RouteEntry]) -> None:
+        self.route_count -= 1
+        for entry in entries:
+            self._hosts[entry.hostname].remove(entry.path, entry)
+            if not self._hosts[entry.hostname]:
+                del self._hosts[entry.hostname]
+
+    def find(self, request: RequestAttributes) -> RouteEntry | None:
+        for hostname in _list_covering_hostnames(request.host):
+            if hostname in self._hosts:
+                for entry in sorted(self._hosts[hostname].list_candidates(request.path), key=lambda entry: entry.order):
+                    if entry.matches(request):
+                        return entry
+        return None
 
 
 class RouteTable:
-    """The routing table of one Gateway port: the route matches, grouped by the hostname of their listener."""
+    """The routing table of one Gateway port: the tables of its listeners, by their hostnames."""
 
-    def __init__(self, listeners: Mapping[str, Iterable[RouteEntry]]) -> None:
-        ordered = sorted(listeners, key=_hostname_sort_key)
-        self._listeners = [(name, sorted(listeners[name], key=lambda entry: entry.order)) for name in ordered]
+    def __init__(self, listeners: Mapping[str, ListenerTable]) -> None:
+        self._listeners = listeners
 
     def find(self, request: RequestAttributes) -> RouteEntry | None:
         """The first matching entry. Only the matching listener with the most specific hostname is searched."""
-        for hostname, entries in self._listeners:
-            if hostname_covers(hostname, request.host):
-                return next((entry for entry in entries if entry.matches(request)), None)
+        for hostname in _list_covering_hostnames(request.host):
+            if hostname in self._listeners:
+                return self._listeners[hostname].find(request)
         return None
+
+
+def _list_covering_hostnames(host: str) -> list[str]:
+    """The hostnames of listeners and routes that match a host, most specific first."""
+    hostnames, rest = [host], host[1:][-MAX_HOSTNAME_LENGTH:]
+    while rest := rest.partition(".")[2]:
+        hostnames.append(f"*.{rest}")
+    return [*hostnames, ""]
 
 
 def build_route_entries(route: Object, hostnames: Sequence[str], info: ClusterInfo) -> list[RouteEntry]:
@@ -108,15 +147,11 @@ def build_route_entries(route: Object, hostnames: Sequence[str], info: ClusterIn
             rank = (kind != "Exact", -len(value), "method" not in match, -len(headers), -len(query))
             predicates = tuple(_build_predicates(kind, value, match, headers, query))
             prefix = value if kind == "PathPrefix" else ""
+            base_path = "" if kind == "RegularExpression" else value
+            order = (*rank, *age, number, position)
             for hostname in hostnames:
-                order = (*_hostname_sort_key(hostname), *rank, *age, number, position)
-                route_entries.append(RouteEntry(order, hostname, predicates, prefix, route_rule))
+                route_entries.append(RouteEntry(order, hostname, predicates, prefix, route_rule, base_path))
     return route_entries
-
-
-def _hostname_sort_key(hostname: str) -> tuple[bool, int]:
-    """Sorts the most specific hostname first."""
-    return hostname.startswith("*") or not hostname, -len(hostname)
 
 
 def _parse_rule(rule: Object, kind: str, namespace: str, info: ClusterInfo) -> RouteRule:

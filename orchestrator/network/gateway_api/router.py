@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import ssl
-from collections import Counter
-from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from functools import partial
 from itertools import count
 from typing import Any
@@ -15,6 +15,7 @@ from actors import Actor, Exit
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.boundary import Guard, ObjectBoundary
+from orchestrator.client.cache import Cache
 from orchestrator.client.client import Client
 from orchestrator.client.definitions import get_definition_summary
 from orchestrator.client.errors import TransportError
@@ -23,9 +24,11 @@ from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, ENDPOINTSLICES,
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import EventRecorder, build_involved_object
 from orchestrator.client.served_kinds import list_custom_kinds
+from orchestrator.client.subscription import Keys
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
+from orchestrator.network.changes import ChangeLog, Relation
 from orchestrator.network.classes import ensure_class
 from orchestrator.network.gateway_api.cluster_info import GROUP, ClusterInfo, ReferenceGrants
 from orchestrator.network.gateway_api.filters import build_redirect, change_headers, rewrite_url
@@ -38,10 +41,8 @@ from orchestrator.network.gateway_api.matching import (
     WeightedBackend,
 )
 from orchestrator.network.gateway_api.routes import (
-    ListenerRoutes,
+    AttachedRoutes,
     ValidatedGateway,
-    build_port_tables,
-    count_routes,
     read_route,
 )
 from orchestrator.network.gateway_api.servers import (
@@ -69,7 +70,7 @@ from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges,
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.ingress.table import parse_host_header
-from orchestrator.network.ingress.write_queue import Write, WriteQueue, guard_write, request_update
+from orchestrator.network.ingress.write_queue import WriteQueue, Writes, guard_write, request_update
 from orchestrator.network.proxy.service_ports import Endpoint
 
 GATEWAY_CLASS = "podium"
@@ -78,7 +79,7 @@ REQUIRED_RESOURCES = ("gatewayclasses", "gateways", "httproutes", "referencegran
 OPTIONAL_ROUTE_RESOURCES = ("grpcroutes", "tcproutes", "tlsroutes")
 """Optional resources, which are served as soon as they are defined."""
 UPDATE_ALL = ("all",)
-"""The single work queue key for every change, because all routes are computed together."""
+"""The single work queue key for every change. The ``ChangeLog`` says what has changed."""
 GATEWAY_OBJECTS = BackgroundWork(
     "gateway-objects",
     "the Service or the status of a Gateway or a route is not current",
@@ -122,31 +123,38 @@ class GatewayRouter(Actor):
         self._tables: dict[str, dict[int, RouteTable]] = {}
         """The routing table of each port, by the Gateway's key."""
         self._validated: dict[str, ValidatedGateway] = {}
-        self._attached: dict[str, list[ListenerRoutes]] = {}
+        self._attached = AttachedRoutes()
         """The entries of each route. As in ``_validated``, a suspended object keeps its last result."""
+        self._changes = ChangeLog()
+        self._subjects: dict[str, None] = {}
+        """The classes, Gateways and routes that this router has read, each as ``resource/key``."""
+        self._dependencies = Relation[str, str]()
+        """What was looked up for each subject. ``listeners/KEY`` stands for the validated listeners of a Gateway."""
+        self._lookups: list[str] = []
         self._applied: dict[str, tuple[Object, list[Object]]] = {}
-        self._contexts: dict[tuple[str, int], ssl.SSLContext | ValueError] = {}
-        """The TLS context of each certificate, by the Secret's key and revision."""
+        self._contexts: dict[str, tuple[int, ssl.SSLContext | ValueError]] = {}
+        """The revision and the TLS context of each Secret."""
         self._round_robin = count()
         self._writes = WriteQueue(GATEWAY_OBJECTS)
 
     async def start(self) -> None:
-        subscribe, ref = self._informers.subscribe, self.context.ref
         self._forwarder = Forwarder()
-        self._boundary = ObjectBoundary(
-            self.context, self._recorder, "the Gateway router", lambda _: request_update(self.context)
-        )
+        self._boundary = ObjectBoundary(self.context, self._recorder, "the Gateway router", self._retry_subject)
         self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
         await self.context.blocking(self._default_pair)  # The first call is slow.
-        await subscribe(SERVICES, ref, _keys_on_service_change, "services")
-        self._secrets = await subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
-        self._namespaces = await subscribe(NAMESPACES, ref, _keys_on_label_change, "namespaces")
-        self._grants = await subscribe(self._kinds["referencegrants"], ref, _keys_on_spec_change, "grants")
-        self._routes = {"httproutes": await subscribe(self._kinds["httproutes"], ref, _keys_on_spec_change, "routes")}
-        self._definitions = await subscribe(CUSTOMRESOURCEDEFINITIONS, ref, _keys_on_crd_established, "definitions")
-        self._classes = await subscribe(self._kinds["gatewayclasses"], ref, _keys_on_spec_change, "classes")
-        self._gateways = await subscribe(self._kinds["gateways"], ref, _keys_on_spec_change, "gateways")
+        await self._subscribe(SERVICES, _keys_on_service_change)
+        self._secrets = await self._subscribe(SECRETS, _keys_on_tls_secret_change)
+        self._namespaces = await self._subscribe(NAMESPACES, _keys_on_label_change)
+        self._grants = await self._subscribe(self._kinds["referencegrants"], _keys_on_spec_change)
+        self._routes = {"httproutes": await self._subscribe(self._kinds["httproutes"], _keys_on_spec_change)}
+        self._definitions = await self._subscribe(CUSTOMRESOURCEDEFINITIONS, _keys_on_crd_established)
+        self._classes = await self._subscribe(self._kinds["gatewayclasses"], _keys_on_spec_change)
+        self._gateways = await self._subscribe(self._kinds["gateways"], _keys_on_spec_change)
         self.context.task(self._create_gateway_class(), "gateway class")
+
+    async def _subscribe(self, kind: Kind, keys: Keys) -> Cache:
+        logged_keys = self._changes.wrap_keys(keys, f"{kind.resource}/")
+        return await self._informers.subscribe(kind, self.context.ref, logged_keys, kind.resource)
 
     async def stop(self, exit: Exit) -> None:
         for servers in self._servers.values():
@@ -166,87 +174,139 @@ class GatewayRouter(Actor):
     async def _watch_new_route_kinds(self) -> None:
         """Start watching the optional route kinds that have been defined since the last call."""
         missing = [name for name in OPTIONAL_ROUTE_RESOURCES if name not in self._routes]
-        for kind in list_custom_kinds(self._definitions.list()) if missing else ():
-            if kind.group == GROUP and kind.resource in missing:
-                self._kinds[kind.resource] = kind
-                self._routes[kind.resource] = await self._informers.subscribe(
-                    kind, self.context.ref, _keys_on_spec_change, kind.resource
-                )
+        definitions = [view for name in missing if (view := self._definitions.get_key(f"{name}.{GROUP}")) is not None]
+        for kind in list_custom_kinds(definitions):
+            self._kinds[kind.resource] = kind
+            self._routes[kind.resource] = await self._subscribe(kind, _keys_on_spec_change)
+            self._changes.mark_all_changed()
 
-    async def _sync_gateways(self, writes: list[Write]) -> None:
-        """Update the servers, routing tables, Services and statuses to match the current objects."""
+    async def _sync_gateways(self, writes: Writes) -> None:
+        """Update the servers, routing tables, Services and statuses that depend on the changed objects."""
         await self._watch_new_route_kinds()
-        now = self.context.clock.time()
-        classes = [view for view in self._classes.list() if view.spec.get("controllerName") == CONTROLLER]
-        for view in classes:
-            write = partial(self._publish_class, view, now)
-            writes.append(guard_write(self._guard("gatewayclasses", view, "status"), write))
-        names = {view.name for view in classes}
-        gateways = {
-            view.key: view
-            for view in self._gateways.list()
-            if not view.deleting and view.spec.get("gatewayClassName") in names
-        }
-        for key in self._servers.keys() - gateways.keys():
-            await self._servers.pop(key).close()
-            self._applied.pop(key, None)
-            self._tables.pop(key, None)
-        info = self._build_cluster_info()
-        self._validate_gateways(gateways, info)
-        routes = self._attach_routes(info, now, writes)
-        for key, (view, listeners) in self._validated.items():
-            with self._guard("gateways", view, "ports"):
-                await self._sync_gateway(view, listeners, routes[key])
-                if not self._boundary.has_failed(f"gateways/{key}"):
-                    write = partial(self._publish_gateway, view, listeners, count_routes(routes[key]), now)
-                    writes.append(guard_write(self._guard("gateways", view, "status"), write))
-        subjects = {f"gatewayclasses/{name}" for name in names} | {f"gateways/{key}" for key in gateways}
-        self._boundary.retain(subjects | self._attached.keys())
+        now, info, changed = self.context.clock.time(), self._build_cluster_info(), self._take_changed_subjects()
+        for name in _select_keys(changed, "gatewayclasses"):
+            if view := self._visit_subject(f"gatewayclasses/{name}", self._find_own_class(name), writes):
+                write = partial(self._publish_class, view, now)
+                writes[f"gatewayclasses/{name}"] = guard_write(self._guard("gatewayclasses", view, "status"), write)
+        gateways = _select_keys(changed, "gateways")
+        for key in gateways:
+            if self._validate_gateway(key, info, writes):
+                changed += self._dependencies.get_keys(f"listeners/{key}")
+        for resource in self._routes:
+            for key in _select_keys(changed, resource):
+                gateways += self._attach_route(resource, key, info, writes)
+        # A closed Gateway comes last, because closing waits for its requests.
+        for key in sorted(dict.fromkeys(gateways), key=lambda key: key not in self._validated):
+            await self._serve_gateway(key, writes)
+
+    def _take_changed_subjects(self) -> list[str]:
+        """The objects that have changed, and the subjects that depend on them."""
+        changed = self._changes.take_keys()
+        if changed is None or _select_keys(changed, "gatewayclasses"):
+            caches = (self._classes, self._gateways, *self._routes.values())
+            changed = [
+                *(f"{cache.kind.resource}/{view.key}" for cache in caches for view in cache.list()),
+                *self._subjects,
+            ]
+        changed += [f"grants/{key.partition('/')[0]}" for key in _select_keys(changed, "referencegrants")]
+        dependents = (subject for key in dict.fromkeys(changed) for subject in self._dependencies.get_keys(key))
+        return [*changed, *dependents, *self._writes.failed_keys]
+
+    def _visit_subject(self, subject: str, view: View | None, writes: Writes) -> View | None:
+        """Cancel the subject's pending write, and forget the subject if ``view`` is None. Returns ``view``."""
+        writes[subject] = None
+        if view is None:
+            self._subjects.pop(subject, None)
+            self._dependencies.set_values(subject, ())
+            self._boundary.forget(subject)
+        else:
+            self._subjects[subject] = None
+        return view
+
+    def _retry_subject(self, subject: str) -> None:
+        self._changes.add_key(subject)
+        request_update(self.context)
 
     def _guard(self, resource: str, view: View, step: str = "") -> Guard:
         return self._boundary.guard(f"{resource}/{view.key}", build_involved_object(self._kinds[resource], view), step)
 
-    def _validate_gateways(self, gateways: Mapping[str, View], info: ClusterInfo) -> None:
-        self._validated = {key: gateway for key, gateway in self._validated.items() if key in gateways}
-        for key, view in gateways.items():
-            with self._guard("gateways", view):
-                listeners = [] if check_gateway(view.object) else validate_listeners(view.object, info)
-                self._validated[key] = ValidatedGateway(view, listeners)
+    @contextmanager
+    def _record_lookups(self, subject: str) -> Iterator[None]:
+        self._lookups = []
+        yield
+        self._dependencies.set_values(subject, self._lookups)
+
+    def _find_own_class(self, name: str) -> View | None:
+        view = self._classes.get_key(name)
+        return view if view is not None and view.spec.get("controllerName") == CONTROLLER else None
+
+    def _validate_gateway(self, key: str, info: ClusterInfo, writes: Writes) -> bool:
+        """Returns whether the listeners have changed."""
+        view, previous = self._gateways.get_key(key), self._validated.get(key)
+        if view is not None and (view.deleting or self._find_own_class(view.spec.get("gatewayClassName", "")) is None):
+            view = None
+        if (view := self._visit_subject(f"gateways/{key}", view, writes)) is None:
+            return self._validated.pop(key, None) is not None
+        with self._record_lookups(f"gateways/{key}"), self._guard("gateways", view):
+            self._lookups.append(f"services/{view.namespace}/{service_name(view.name)}")
+            listeners = [] if check_gateway(view.object) else validate_listeners(view.object, info)
+            self._validated[key] = ValidatedGateway(view, listeners)
+            return previous is None or previous.listeners != listeners
+        return False
 
     def _build_cluster_info(self) -> ClusterInfo:
         def find_service(namespace: str, name: str) -> Object | None:
+            self._lookups.append(f"services/{namespace}/{name}")
             view = self._backends.services.get_key(f"{namespace}/{name}")
             return None if view is None else view.object
 
         def namespace_labels(namespace: str) -> Mapping[str, str]:
+            self._lookups.append(f"namespaces/{namespace}")
             view = self._namespaces.get_key(namespace)
             return {} if view is None else view.labels
 
-        grants, kinds = (
-            ReferenceGrants(view.object for view in self._grants.list()),
-            [self._kinds[resource].kind for resource in self._routes],
+        def list_grant_specs(namespace: str) -> list[Object]:
+            self._lookups.append(f"grants/{namespace}")
+            return [view.spec for view in self._grants.list(namespace)]
+
+        kinds = [self._kinds[resource].kind for resource in self._routes]
+        return ClusterInfo(
+            ReferenceGrants(list_grant_specs), find_service, self._check_tls_secret, namespace_labels, kinds
         )
-        return ClusterInfo(grants, find_service, self._check_tls_secret, namespace_labels, kinds)
 
-    def _attach_routes(self, info: ClusterInfo, now: float, writes: list[Write]) -> dict[str, list[ListenerRoutes]]:
-        """Attach the routes to Gateways and add their statuses to ``writes``. Returns the routes of each Gateway."""
-        previous, self._attached = self._attached, {}
-        routes_by_gateway: dict[str, list[ListenerRoutes]] = {key: [] for key in self._validated}
-        for resource, view in [(name, view) for name, cache in self._routes.items() for view in cache.list()]:
-            key = f"{resource}/{view.key}"
-            self._attached[key] = previous.get(key, [])
-            with self._guard(resource, view):
-                route: Object = {"kind": self._kinds[resource].kind, **view.object}
-                self._attached[key], status = read_route(route, self._validated, info, now)
-                write = partial(self._write_status, resource, view, status or {})
-                writes.append(guard_write(self._guard(resource, view, "status"), write))
-            for routes in self._attached[key]:
-                routes_by_gateway.get(routes.gateway, []).append(routes)
-        return routes_by_gateway
+    def _find_gateway(self, key: str) -> ValidatedGateway | None:
+        self._lookups.append(f"listeners/{key}")
+        return self._validated.get(key)
 
-    async def _sync_gateway(
-        self, view: View, listeners: Sequence[GatewayListener], routes: Sequence[ListenerRoutes]
-    ) -> None:
+    def _attach_route(self, resource: str, key: str, info: ClusterInfo, writes: Writes) -> list[str]:
+        """Attach a route to its Gateways and add its status to ``writes``. Returns the affected Gateways."""
+        subject = f"{resource}/{key}"
+        if (view := self._visit_subject(subject, self._routes[resource].get_key(key), writes)) is None:
+            return self._attached.replace_route(subject, ())
+        with self._record_lookups(subject), self._guard(resource, view):
+            route: Object = {"kind": self._kinds[resource].kind, **view.object}
+            attachments, status = read_route(route, self._find_gateway, info, self.context.clock.time())
+            write = partial(self._write_status, resource, view, status or {})
+            writes[subject] = guard_write(self._guard(resource, view, "status"), write)
+            return self._attached.replace_route(subject, attachments)
+        return []
+
+    async def _serve_gateway(self, key: str, writes: Writes) -> None:
+        if key not in self._validated:
+            self._applied.pop(key, None)
+            self._tables.pop(key, None)
+            if key in self._servers:
+                await self._servers.pop(key).close()
+            return
+        view, listeners = self._validated[key]
+        with self._guard("gateways", view, "ports"):
+            await self._sync_gateway(view, listeners)
+            if not self._boundary.has_failed(f"gateways/{key}"):
+                counts = self._attached.count_routes(key, listeners)
+                write = partial(self._publish_gateway, view, listeners, counts, self.context.clock.time())
+                writes[f"gateways/{key}"] = guard_write(self._guard("gateways", view, "status"), write)
+
+    async def _sync_gateway(self, view: View, listeners: Sequence[GatewayListener]) -> None:
         """Open the ports of one Gateway."""
         ports: dict[int, PortConfig] = {}
         for listener in listeners:
@@ -258,7 +318,7 @@ class GatewayRouter(Actor):
                 ports[listener.port] = PortConfig(
                     listener.is_http, hosts if listener.is_secure else None, listener.is_tls_passthrough
                 )
-        self._tables[view.key] = build_port_tables(listeners, routes)
+        self._tables[view.key] = self._attached.build_port_tables(view.key, listeners)
         if view.key not in self._servers:
             handle, choose = partial(self._handle_request, view.key), partial(self._choose_stream_endpoints, view.key)
             self._servers[view.key] = GatewayServers(self._addresses, handle, choose, self._default_pair)
@@ -268,7 +328,7 @@ class GatewayRouter(Actor):
         await self._write_status("gatewayclasses", view, build_class_status(view.status, view.generation, now))
 
     async def _publish_gateway(
-        self, view: View, listeners: Sequence[GatewayListener], attached: Counter[str], now: float
+        self, view: View, listeners: Sequence[GatewayListener], attached: Mapping[str, int], now: float
     ) -> None:
         """Point the Gateway's Service at its open ports, and write the Gateway's status."""
         servers = self._servers.get(view.key)
@@ -325,6 +385,7 @@ class GatewayRouter(Actor):
         return tls_context
 
     def _check_tls_secret(self, namespace: str, name: str) -> str:
+        self._lookups.append(f"secrets/{namespace}/{name}")
         context_or_error = self._load_tls_context(f"{namespace}/{name}")
         return "" if isinstance(context_or_error, ssl.SSLContext) else str(context_or_error)
 
@@ -332,16 +393,12 @@ class GatewayRouter(Actor):
         secret = self._secrets.get_key(key)
         if secret is None:
             return ValueError("it does not exist")
-        version = key, secret.revision
-        if version not in self._contexts:
-            self._contexts = {
-                cached_version: cached for cached_version, cached in self._contexts.items() if cached_version[0] != key
-            }
+        if key not in self._contexts or self._contexts[key][0] != secret.revision:
             try:
-                self._contexts[version] = context_from_secret(secret.object)
+                self._contexts[key] = secret.revision, context_from_secret(secret.object)
             except ValueError as error:
-                self._contexts[version] = error
-        return self._contexts[version]
+                self._contexts[key] = secret.revision, error
+        return self._contexts[key][1]
 
     # Connections and requests
 
@@ -407,6 +464,11 @@ class GatewayRouter(Actor):
             if endpoints and self.context.random.random() < rule.fraction:
                 endpoint = endpoints[next(self._round_robin) % len(endpoints)]
                 yield MirrorTarget(endpoint, self._backends.speaks_http2(rule.backend, request))
+
+
+def _select_keys(subjects: Iterable[str], resource: str) -> list[str]:
+    """The distinct keys of the subjects of one resource."""
+    return list(dict.fromkeys(subject.partition("/")[2] for subject in subjects if subject.startswith(f"{resource}/")))
 
 
 def _keys_on_spec_change(old: View | None, new: View | None) -> Iterable[str]:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
@@ -11,7 +10,7 @@ from orchestrator.client.view import View
 from orchestrator.network.gateway_api.attachment import attach_route, find_unresolved_backend, parent_gateway_key
 from orchestrator.network.gateway_api.cluster_info import ClusterInfo
 from orchestrator.network.gateway_api.listeners import GatewayListener
-from orchestrator.network.gateway_api.matching import RouteEntry, RouteTable, build_route_entries
+from orchestrator.network.gateway_api.matching import ListenerTable, RouteEntry, RouteTable, build_route_entries
 from orchestrator.network.gateway_api.status import CONTROLLER, build_route_status
 
 
@@ -29,13 +28,13 @@ class ListenerRoutes(NamedTuple):
 
 
 def read_route(
-    route: Object, gateways: Mapping[str, ValidatedGateway], info: ClusterInfo, now: float
+    route: Object, find_gateway: Callable[[str], ValidatedGateway | None], info: ClusterInfo, now: float
 ) -> tuple[list[ListenerRoutes], Object | None]:
     """Attach a route to its Gateways. Returns its entries, and its status unless the route concerns only others."""
     attachments, routes = [], list[ListenerRoutes]()
     for parent in (route.get("spec") or {}).get("parentRefs") or ():
         key = "/".join(parent_gateway_key(parent, route["metadata"]["namespace"]) or ())
-        if (gateway := gateways.get(key)) is not None:
+        if (gateway := find_gateway(key)) is not None:
             attachment = attach_route(route, parent, gateway.view.object, gateway.listeners, info)
             attachments.append(attachment)
             routes += (
@@ -50,18 +49,37 @@ def read_route(
     return routes, None
 
 
-def build_port_tables(listeners: Sequence[GatewayListener], routes: Iterable[ListenerRoutes]) -> dict[int, RouteTable]:
-    """The routing table of each port of a Gateway that has a served listener."""
-    entries: dict[str, list[RouteEntry]] = {listener.name: [] for listener in listeners}
-    for route in routes:
-        entries.get(route.listener, []).extend(route.entries)
-    hosts_by_port: dict[int, dict[str, list[RouteEntry]]] = {}
-    for listener in listeners:
-        if listener.is_served:
-            hosts_by_port.setdefault(listener.port, {})[listener.hostname] = entries[listener.name]
-    return {port: RouteTable(hosts) for port, hosts in hosts_by_port.items()}
+class AttachedRoutes:
+    """The entries of each route, and the tables of the listeners to which they belong."""
 
+    def __init__(self) -> None:
+        self._routes: dict[str, Sequence[ListenerRoutes]] = {}
+        self._tables: dict[tuple[str, str], ListenerTable] = {}
 
-def count_routes(routes: Iterable[ListenerRoutes]) -> Counter[str]:
-    """The number of routes of each listener."""
-    return Counter(route.listener for route in routes)
+    def replace_route(self, key: str, attachments: Sequence[ListenerRoutes]) -> list[str]:
+        """Returns the keys of the Gateways that had or have the route."""
+        previous = self._routes.pop(key, ())
+        if attachments:
+            self._routes[key] = attachments
+        for gateway, listener, entries in attachments:
+            self._tables.setdefault((gateway, listener), ListenerTable()).add_route(entries)
+        for gateway, listener, entries in previous:
+            self._tables[gateway, listener].remove_route(entries)
+            if not self._tables[gateway, listener].route_count:
+                del self._tables[gateway, listener]
+        return [attachment.gateway for attachment in (*previous, *attachments)]
+
+    def build_port_tables(self, gateway: str, listeners: Iterable[GatewayListener]) -> dict[int, RouteTable]:
+        """The routing table of each port of a Gateway that has a served listener."""
+        hosts_by_port: dict[int, dict[str, ListenerTable]] = {}
+        for listener in listeners:
+            if listener.is_served:
+                hosts_by_port.setdefault(listener.port, {})[listener.hostname] = self._get_table(gateway, listener)
+        return {port: RouteTable(hosts) for port, hosts in hosts_by_port.items()}
+
+    def count_routes(self, gateway: str, listeners: Iterable[GatewayListener]) -> dict[str, int]:
+        """The number of routes of each listener."""
+        return {listener.name: self._get_table(gateway, listener).route_count for listener in listeners}
+
+    def _get_table(self, gateway: str, listener: GatewayListener) -> ListenerTable:
+        return self._tables.get((gateway, listener.name)) or ListenerTable()

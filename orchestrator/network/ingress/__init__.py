@@ -5,9 +5,11 @@ controller of another class, such as ingress-nginx, can run beside it.
 
 | module, in reading order | contents |
 |---|---|
+| ``path_index`` | pure: the rules that may match a path, for Gateway API too |
 | ``table`` | pure: which backend serves a host and path |
 | ``host_options`` | pure: the annotations that the Ingresses of a host share |
-| ``routing`` | pure: the table and the warnings of all Ingresses |
+| ``routing`` | pure: the table and the warnings of a set of Ingresses |
+| ``table_update`` | pure: computes only the routes that a change affects |
 | ``certificates`` | the certificate for each host |
 | ``backends`` | the endpoints of a Service, for Gateway API too |
 | ``guard`` | keeps the routers from the machine's loopback and link-local addresses |

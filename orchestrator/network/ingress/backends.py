@@ -24,6 +24,7 @@ HTTP2_APP_PROTOCOLS = frozenset(("kubernetes.io/h2c", "h2c", "http2", "grpc"))
 TLS_PROTOCOLS = frozenset(("https", "grpcs", "kubernetes.io/wss"))
 """Values of ``appProtocol`` and of the annotation ``backend-protocol`` that mean TLS."""
 MAX_ALIASES = 8
+MAX_CACHED_BACKENDS = 1024
 
 
 class ClusterNames(NamedTuple):
@@ -41,6 +42,10 @@ class BackendResolver:
         self._guard = guard
         self.services = services
         self._slices = slices
+        self._endpoints: dict[tuple[str, str], tuple[Sequence[View], tuple[Endpoint, ...]]] = {}
+        """The endpoints of each Service and port name, with the Service and the slices from which they were read."""
+        self._unguarded: dict[ServiceBackend, tuple[Endpoint, ...]] = {}
+        """The last endpoints of each backend that had no guarded address."""
 
     @classmethod
     async def from_informers(
@@ -74,7 +79,14 @@ class BackendResolver:
 
     async def resolve_endpoints(self, backend: ServiceBackend) -> tuple[Endpoint, ...]:
         """The endpoints to which a router may connect. All have IP addresses."""
-        return await self._guard.select_endpoints(backend.namespace, self._list_endpoints(backend))
+        if max(len(self._endpoints), len(self._unguarded)) >= MAX_CACHED_BACKENDS:
+            self._endpoints, self._unguarded = {}, {}
+        endpoints = self._list_endpoints(backend)
+        if endpoints is not self._unguarded.get(backend):
+            if self._guard.guards_any(endpoints):
+                return await self._guard.select_endpoints(backend.namespace, endpoints)
+            self._unguarded[backend] = endpoints
+        return endpoints
 
     def describe_missing_endpoints(self, backend: ServiceBackend) -> str:
         text = f"service/{backend.service} in {backend.namespace} has no endpoint for port {backend.port}"
@@ -93,8 +105,13 @@ class BackendResolver:
             return self._follow_name(service.spec["externalName"], number, aliases) if isinstance(number, int) else ()
         if not ports:
             return ()
-        slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
-        return endpoints_of_first_family(service.spec.get("ipFamilies") or (), slices, ports[0].get("name", ""))
+        port_name, slices = ports[0].get("name", ""), self._slices.by_index(BY_SERVICE, key)
+        sources, endpoints = self._endpoints.get((key, port_name), ((), ()))
+        if sources != [service, *slices]:
+            families = service.spec.get("ipFamilies") or ()
+            endpoints = endpoints_of_first_family(families, [view.object for view in slices], port_name)
+            self._endpoints[key, port_name] = [service, *slices], endpoints
+        return endpoints
 
     def _follow_name(self, name: str, port: int, aliases: int) -> tuple[Endpoint, ...]:
         """Resolve the names of the cluster. Other names are left to the machine's resolver."""

@@ -58,13 +58,14 @@ class BackendGuard:
         self._names: dict[str, tuple[float, list[str]]] = {}
         """For each resolved name, the time at which the entry expires and the addresses."""
 
+    def guards_any(self, endpoints: Iterable[Endpoint]) -> bool:
+        return any(is_guarded(endpoint.address, self._allowed) for endpoint in endpoints)
+
     async def select_endpoints(self, namespace: str, endpoints: tuple[Endpoint, ...]) -> tuple[Endpoint, ...]:
         """The permitted endpoints of a Service in ``namespace``.
 
         Names are replaced with their addresses, so that a second DNS response cannot lead the connection elsewhere.
         """
-        if not any(is_guarded(endpoint.address, self._allowed) for endpoint in endpoints):
-            return endpoints
         return tuple(
             [
                 Endpoint(address, endpoint.port, endpoint.pod)

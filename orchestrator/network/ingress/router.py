@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from ipaddress import ip_address
 from itertools import count
 from typing import Any
 from urllib.parse import quote
+from weakref import WeakValueDictionary
 
 from aiohttp import web
 from multidict import CIMultiDict
@@ -34,6 +35,7 @@ from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, Involve
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.http.grpc import error_response
+from orchestrator.network.changes import ChangeLog, Relation, replace_entries
 from orchestrator.network.classes import ensure_class
 from orchestrator.network.ingress.actions import build_cors_headers, find_redirect, rewrite_target
 from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
@@ -50,14 +52,17 @@ from orchestrator.network.ingress.table import (
     normalize_path,
     parse_host_header,
 )
-from orchestrator.network.ingress.write_queue import Write, WriteQueue, guard_write, request_update
+from orchestrator.network.ingress.table_update import TablePlanner
+from orchestrator.network.ingress.write_queue import WriteQueue, Writes, guard_write, request_update
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 
 DEFAULT_CLASS_ANNOTATION = "ingressclass.kubernetes.io/is-default-class"
 MAX_INLINE_STEPS = 200_000
 """If the regular expressions may need more steps for a request, they run in a thread instead of the event loop."""
 UPDATE_ALL = ("all",)
-"""The single work queue key for every change, because the table is built as a whole."""
+"""The single work queue key for every change. The ``ChangeLog`` says what has changed."""
+CLASS_PREFIX, SECRET_PREFIX = "class:", "secret:"
+"""Distinguish the keys of IngressClasses and Secrets from the keys of Ingresses."""
 
 KeyPairFactory = Callable[[], tuple[bytes, bytes]]
 INGRESS_STATUS = BackgroundWork(
@@ -111,30 +116,41 @@ class IngressRouter(Actor):
         self._addresses = addresses
         self._default_pair = default_pair
         self._table = IngressTable()
+        self._planner = TablePlanner()
+        self._changes = ChangeLog()
+        self._dependencies = Relation[str, str]()
+        """The Secrets that each Ingress names."""
+        self._served: dict[str, Object] = {}
+        self._positions: dict[str, int] = {}
+        """The order in which the Ingresses were first seen. The last Ingress decides the certificate of a host."""
+        self._next_position = count()
+        self._access_problems: dict[str, str] = {}
         self._listener: IngressListener | None = None
         self._forwarder: Forwarder | None = None
         self._certificates: CertificateSelector | None = None
-        self._contexts: dict[tuple[str, int], ssl.SSLContext] = {}
+        self._contexts = WeakValueDictionary[tuple[str, int], ssl.SSLContext]()
         """The TLS context of each certificate, by the Secret's key and revision."""
         self._host_certificates: dict[str, dict[str, ssl.SSLContext]] = {}
         """The TLS context of each host, by the key of its Ingress."""
-        self._reported: set[tuple[str, str]] = set()
-        """The uid of the Ingress and the text of each warning that has already been recorded."""
+        self._tls_hosts = Relation[str, str]()
+        self._context_by_host: dict[str, ssl.SSLContext] = {}
+        self._reported: dict[str, set[tuple[str, str]]] = {}
+        """For each Ingress, its uid and the text of each warning that has already been recorded."""
         self._round_robin = count()
         self._matching_lock = asyncio.Lock()
         """Keeps costly requests from occupying more than one thread of the shared pool."""
         self._writes = WriteQueue(INGRESS_STATUS)
 
     async def start(self) -> None:
-        ref = self.context.ref
+        ref, subscribe, wrap_keys = self.context.ref, self._informers.subscribe, self._changes.wrap_keys
         self._boundary = ObjectBoundary(self.context, self._recorder, "the Ingress router", self._retry_ingress)
         self._routes = PartialUpdater[Object](
             UpdateTarget(self._apply_routing, self._compute_routing, self._describe_ingress), self._boundary
         )
         self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
-        self._classes = await self._informers.subscribe(INGRESSCLASSES, ref, _keys_on_spec_change, "classes")
-        self._secrets = await self._informers.subscribe(SECRETS, ref, _keys_on_tls_secret_change, "secrets")
-        self._ingresses = await self._informers.subscribe(INGRESSES, ref, _keys_on_spec_change, "ingresses")
+        self._classes = await subscribe(INGRESSCLASSES, ref, wrap_keys(_keys_on_spec_change, CLASS_PREFIX), "classes")
+        self._secrets = await subscribe(SECRETS, ref, wrap_keys(_keys_on_tls_secret_change, SECRET_PREFIX), "secrets")
+        self._ingresses = await subscribe(INGRESSES, ref, wrap_keys(_keys_on_spec_change), "ingresses")
         self.context.task(self._create_ingress_class(), "ingress class")
 
     async def stop(self, exit: Exit) -> None:
@@ -165,24 +181,49 @@ class IngressRouter(Actor):
 
     # The objects
 
-    async def _sync_ingresses(self, writes: list[Write]) -> None:
+    async def _sync_ingresses(self, writes: Writes) -> None:
         """Update the routing table, certificates, listener and statuses to match the current objects."""
-        views = {view.key: view for view in self._ingresses.list() if not view.deleting and self._is_served(view)}
-        self._boundary.retain([key for key in self._boundary.suspended if key in views or self._has_unknown_class(key)])
-        await self._routes.update({key: view.object for key, view in views.items()})
-        ingresses = [view for key, view in views.items() if key in self._routes.applied]
-        if not ingresses:
-            return  # An open listener stays open, because clients already know its ports.
-        if self._listener is None:
-            await self._start_listener(_find_published_ports(ingresses) if self._keeps_ports else ())
-        assert self._certificates is not None
-        assert self._listener is not None
-        self._certificates.hosts = self._load_certificates(ingresses)
-        self._listener.drain_stale_tls_connections(self._certificates.list_current_contexts())
-        writes.extend(guard_write(self._guard(view, "status"), partial(self._write_status, view)) for view in ingresses)
+        keys = self._take_changed_keys()
+        views = {key: view for key in keys if (view := self._read_ingress(key)) is not None}
+        self._boundary.retain(
+            {key for key in self._boundary.suspended if key in self._served or self._has_unknown_class(key)}
+        )
+        await self._routes.update(self._served, keys)
+        ingresses = {key: view for key, view in views.items() if key in self._routes.applied}
+        # An open listener stays open, because clients already know its ports.
+        if ingresses and self._listener is None:
+            await self._start_listener(_find_published_ports(ingresses.values()) if self._keeps_ports else ())
+        self._update_certificates({key: ingresses.get(key) for key in keys})
+        writes.update(dict.fromkeys(keys))
+        for key, view in ingresses.items():
+            writes[key] = guard_write(self._guard(view, "status"), partial(self._write_status, view))
+
+    def _take_changed_keys(self) -> Collection[str]:
+        changed = self._changes.take_keys()
+        if changed is None or any(key.startswith(CLASS_PREFIX) for key in changed):
+            changed = [*self._ingresses.keys(), *self._positions]
+        keys = [*self._writes.failed_keys]
+        for key in changed:
+            keys += self._dependencies.get_keys(key) if key.startswith(SECRET_PREFIX) else (key,)
+        return dict.fromkeys(keys)
+
+    def _read_ingress(self, key: str) -> View | None:
+        """Returns the Ingress if this router serves it."""
+        view = self._ingresses.get_key(key)
+        if view is None:
+            self._positions.pop(key, None)
+        else:
+            self._positions.setdefault(key, next(self._next_position))
+        if view is None or view.deleting or not self._is_served(view):
+            self._served.pop(key, None)
+            self._reported.pop(key, None)
+            return None
+        self._served[key] = view.object
+        return view
 
     def _retry_ingress(self, key: str) -> None:
         self._routes.allow_retry(key)
+        self._changes.add_key(key)
         request_update(self.context)
 
     def _describe_ingress(self, key: str) -> InvolvedObject | None:
@@ -206,15 +247,21 @@ class IngressRouter(Actor):
         # Compiling many regular expressions would stall the event loop.
         return await self.context.blocking(compute_routing, ingresses) if ingresses else compute_routing({})
 
-    async def _apply_routing(self, ingresses: Mapping[str, Object]) -> None:
-        routing = await self._compute_routing(ingresses)
-        self._table, uids = routing.table, {ingress["metadata"]["uid"] for ingress in ingresses.values()}
-        self._reported = {entry for entry in self._reported if entry[0] in uids}
-        for key, reason, text in routing.warnings:
+    async def _apply_routing(self, ingresses: Mapping[str, Object], keys: Collection[str] | None) -> None:
+        if keys is None:
+            self._planner = TablePlanner()
+        changes = {key: ingresses.get(key) for key in keys or ingresses}
+        plan = self._planner.plan_update
+        update = await self.context.blocking(plan, changes) if changes else plan({})
+        if keys is None:
+            self._table = IngressTable()
+        update.apply_to(self._table)
+        replace_entries(self._access_problems, update.routing.access_problems, keys)
+        for key, reason, text in update.routing.warnings:
             if (view := self._ingresses.get_key(key)) is not None:
                 self._warn_once(view, reason, text)
-        if routing.access_problems:
-            ACCESS_CONTROL.report_failure("; ".join(routing.access_problems))
+        if self._access_problems:
+            ACCESS_CONTROL.report_failure("; ".join(self._access_problems.values()))
         else:
             ACCESS_CONTROL.report_success()
 
@@ -222,6 +269,7 @@ class IngressRouter(Actor):
         self._forwarder = Forwarder()
         pair = await self.context.blocking(self._default_pair)
         self._certificates = CertificateSelector(make_server_context(*pair), self._default_pair)
+        self._certificates.hosts = self._context_by_host
         self._listener = IngressListener(self._handle_request, self._addresses, self._certificates.default_context)
         await self._listener.open(self._ports, published_ports)
         for wanted, port in zip(self._ports, (self._listener.http, self._listener.https), strict=True):
@@ -229,18 +277,30 @@ class IngressRouter(Actor):
                 CONFIGURED_PORTS.report_failure(f"cannot be opened, so {port} is used", subject=f"port {wanted}")
         self.context.log.info("serving Ingresses", http=self._listener.http, https=self._listener.https)
 
-    def _load_certificates(self, ingresses: Sequence[View]) -> dict[str, ssl.SSLContext]:
-        """The TLS context of each host. After an exception, an Ingress keeps its certificates."""
-        cached, self._contexts = self._contexts, {}
-        self._host_certificates = {view.key: self._host_certificates.get(view.key, {}) for view in ingresses}
-        for view in ingresses:
-            with self._guard(view, "certificates"):
-                self._host_certificates[view.key] = dict(self._load_host_certificates(view, cached))
-        return {host: context for hosts in self._host_certificates.values() for host, context in hosts.items()}
+    def _update_certificates(self, ingresses: Mapping[str, View | None]) -> None:
+        hosts = {host for key, view in ingresses.items() for host in self._load_certificates(key, view)}
+        previous = {host: self._context_by_host.pop(host) for host in hosts if host in self._context_by_host}
+        for host in hosts:
+            if keys := self._tls_hosts.get_keys(host):
+                self._context_by_host[host] = self._host_certificates[max(keys, key=self._positions.__getitem__)][host]
+        if not previous.items() <= self._context_by_host.items():
+            assert self._certificates is not None
+            assert self._listener is not None
+            self._listener.drain_stale_tls_connections(self._certificates.list_current_contexts())
 
-    def _load_host_certificates(
-        self, view: View, cached: Mapping[tuple[str, int], ssl.SSLContext]
-    ) -> Iterator[tuple[str, ssl.SSLContext]]:
+    def _load_certificates(self, key: str, view: View | None) -> Iterable[str]:
+        """Returns the old and new hosts of an Ingress. After an exception, the Ingress keeps its certificates."""
+        if view is None:
+            self._dependencies.set_values(key, ())
+            self._host_certificates.pop(key, None)
+        else:
+            with self._guard(view, "certificates"):
+                names = (tls.get("secretName") for tls in view.spec.get("tls") or ())
+                self._dependencies.set_values(key, (f"{SECRET_PREFIX}{view.namespace}/{name}" for name in names))
+                self._host_certificates[key] = dict(self._load_host_certificates(view))
+        return self._tls_hosts.set_values(key, self._host_certificates.get(key, ()))
+
+    def _load_host_certificates(self, view: View) -> Iterator[tuple[str, ssl.SSLContext]]:
         for tls in view.spec.get("tls") or ():
             if not (name := tls.get("secretName")):
                 continue
@@ -251,7 +311,7 @@ class IngressRouter(Actor):
                 continue
             key = secret.key, secret.revision
             try:
-                context = cached.get(key) or context_from_secret(secret.object)
+                context = self._contexts.get(key) or context_from_secret(secret.object)
             except ValueError as error:
                 self._warn_once(view, "BadCertificate", f"secret/{name} cannot be used: {error}", secret.revision)
                 continue
@@ -261,8 +321,9 @@ class IngressRouter(Actor):
 
     def _warn_once(self, view: View, reason: str, text: str, revision: int = 0) -> None:
         """Repeat the Event for each ``revision`` of its cause, so that ``podium why`` sees that the cause lasts."""
-        if (key := (view.uid, f"{revision} {text}")) not in self._reported:
-            self._reported.add(key)
+        reported = self._reported.setdefault(view.key, set())
+        if (key := (view.uid, f"{revision} {text}")) not in reported:
+            reported.add(key)
             self._recorder.event(build_involved_object(INGRESSES, view), WARNING, reason, text, action="Serving")
 
     async def _write_status(self, view: View) -> None:
@@ -294,11 +355,12 @@ class IngressRouter(Actor):
         elif host in table.redirected_hosts:
             port = "".join(request.host.partition(":")[1:])
             return _redirect(308, f"{request.scheme}://{table.redirected_hosts[host]}{port}{request.raw_path}")
-        if len(path) * table.pattern_size > MAX_INLINE_STEPS:
+        rules = table.select_rules(host, path)
+        if rules.count_steps() > MAX_INLINE_STEPS:
             async with self._matching_lock:
-                match = await self.context.blocking(table.find, host, path)
+                match = await self.context.blocking(rules.find_match)
         else:
-            match = table.find(host, path)
+            match = rules.find_match()
         if match is None:
             return error_response(request, 404, "No Ingress serves this host and path.")
         if (response := self._answer_without_backend(request, match, host, path)) is not None:
@@ -358,7 +420,7 @@ def _build_changes(request: web.BaseRequest, match: PathMatch, path: str) -> For
     return ForwardingChanges(target, lambda headers: None, add_cors_headers)
 
 
-def _find_published_ports(ingresses: Sequence[View]) -> Sequence[int]:
+def _find_published_ports(ingresses: Iterable[View]) -> Sequence[int]:
     """The HTTP port and the HTTPS port in the status of an Ingress; empty if the usual ports were in use."""
     entries = (entry for view in ingresses for entry in (view.status.get("loadBalancer") or {}).get("ingress") or ())
     port_lists = ([port.get("port", 0) for port in entry.get("ports") or ()] for entry in entries)

@@ -1,4 +1,4 @@
-"""Everything that the router computes from all its Ingresses together: the table and the warnings. Pure."""
+"""Everything that the router computes from a set of Ingresses together: the table and the warnings. Pure."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ class IngressRouting(NamedTuple):
     table: IngressTable
     warnings: list[tuple[str, str, str]]
     """The key of an Ingress, with the reason and the text of an Event."""
-    access_problems: list[str]
-    """Describes each Ingress that asks for access control."""
+    access_problems: dict[str, str]
+    """Describes each Ingress that asks for access control, by its key."""
 
 
 def compute_routing(ingresses: Mapping[str, Object]) -> IngressRouting:
     """``ingresses`` has the Ingresses by their keys."""
-    problems = [
-        f"{key} has {options.access_control[0]} and {'answers 403' if options.is_denied else 'serves everybody'}"
+    problems = {
+        key: f"{key} has {options.access_control[0]} and {'answers 403' if options.is_denied else 'serves everybody'}"
         for key, ingress in ingresses.items()
         if (options := read_options(ingress)).access_control
-    ]
+    }
     warnings = [
         (f"{ingress['metadata']['namespace']}/{ingress['metadata']['name']}", reason, text)
         for ingress, reason, text in _iter_warnings(list(ingresses.values()))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any, NamedTuple
 
@@ -18,6 +18,7 @@ from orchestrator.network.ingress.host_options import (
     list_rules,
     list_tls_hosts,
 )
+from orchestrator.network.ingress.path_index import PathIndex
 
 EXACT = "Exact"
 ACME_PREFIX = "/.well-known/acme-challenge/"
@@ -50,6 +51,8 @@ class PathRule:
     """Set for a denied ImplementationSpecific path, because ``/admin`` protects ``/admin.php`` in other controllers."""
     matches_literally: bool = True
     """Unset if the rule's own Ingress makes the path a regular expression. Another Ingress only adds matches."""
+    order: tuple[Any, ...] = ()
+    """Of two matching rules of a host, the rule with the lower order wins."""
 
     def match(self, path: str) -> tuple[str, ...] | None:
         """The groups of the match, if there is one. A prefix matches whole elements: ``/a`` matches ``/a/b`` and not
@@ -76,37 +79,49 @@ class PathMatch(NamedTuple):
     groups: tuple[str, ...] = ()
 
 
+class CandidateRules(NamedTuple):
+    """The rules that may serve a path, best match first. A later change of the table does not affect them."""
+
+    path: str
+    rules: Sequence[PathRule]
+    fallback: PathRule | None
+
+    def count_steps(self) -> int:
+        """The most steps that the regular expressions need: one for each instruction and character."""
+        return len(self.path) * sum(int(rule.pattern.programsize) for rule in self.rules if rule.pattern is not None)
+
+    def find_match(self) -> PathMatch | None:
+        for rule in self.rules:
+            if (groups := rule.match(self.path)) is not None:
+                return PathMatch(rule, groups)
+        return None if self.fallback is None else PathMatch(self.fallback)
+
+
 @dataclass(slots=True)
 class IngressTable:
-    """The paths of each host, best match first.
+    """The paths of each host. A key of ``hosts`` is a host, a wildcard (``*.domain``), or "" for any."""
 
-    A key of ``hosts`` is a host, a wildcard (``*.domain``), or "" for any.
-    """
-
-    hosts: dict[str, list[PathRule]] = field(default_factory=dict)
+    hosts: dict[str, PathIndex[PathRule]] = field(default_factory=dict)
     default: PathRule | None = None
     redirected_hosts: dict[str, str] = field(default_factory=dict)
     """The hosts that redirect to the same name with or without ``www.``."""
-    pattern_size: int = 0
-    """The instructions of all regular expressions. Matching takes at most this many steps for each character."""
+    root_redirects: dict[str, PathRule] = field(default_factory=dict)
+    """For each host with ``app-root``, the rule that answers ``/`` if no rule matches."""
 
-    def find(self, host: str, path: str) -> PathMatch | None:
-        """Find the rule for a request.
-
-        The most specific host wins, then the longest path, then exact before prefix.
-        """
-        rules = next((self.hosts[key] for key in list_host_keys(host) if key in self.hosts), [])
-        for rule in rules:
-            if (groups := rule.match(path)) is not None:
-                return PathMatch(rule, groups)
-        if path == "/" and (redirecting := [rule for rule in rules if rule.options.values.get("app-root", "/") != "/"]):
-            return PathMatch(min(redirecting, key=lambda rule: rule.options.is_denied))
-        return None if self.default is None else PathMatch(self.default)
+    def select_rules(self, host: str, path: str) -> CandidateRules:
+        """The most specific host wins, then the longest path, then exact before prefix."""
+        for key in list_host_keys(host):
+            if key in self.hosts:
+                rules = sorted(self.hosts[key].list_candidates(path), key=lambda rule: rule.order)
+                return CandidateRules(
+                    path, rules, self.root_redirects.get(key, self.default) if path == "/" else self.default
+                )
+        return CandidateRules(path, (), self.default)
 
 
 def build_table(ingresses: Iterable[Object]) -> IngressTable:
     """The table of these Ingresses. Of two rules for the same host and path, ``rank_ingress`` chooses one."""
-    table, denied_hosts = IngressTable(), {}
+    table, denied_hosts, rules_by_host = IngressTable(), {}, dict[str, list[PathRule]]()
     ranked = sorted(ingresses, key=rank_ingress)
     shared = collect_host_options(ranked)
     for ingress in ranked:
@@ -117,22 +132,33 @@ def build_table(ingresses: Iterable[Object]) -> IngressTable:
             or any(has_unusable_path(rule, hosts[host].extend_options(options)) for host, rule in list_rules(ingress))
         )
         for host in hosts:
-            table.hosts.setdefault(host, [])
+            rules_by_host.setdefault(host, [])
             if host and options.is_on("from-to-www-redirect"):
-                table.redirected_hosts[host[4:] if host.startswith("www.") else f"www.{host}"] = host
-        for key, rule in _parse_rules(ingress, options, hosts):
+                table.redirected_hosts[toggle_www(host)] = host
+        for position, (key, rule) in enumerate(_parse_rules(ingress, options, hosts)):
             if key is None:
                 table.default = table.default or rule
             elif denies_hosts:
                 denied_hosts[key] = [replace(rule, path="/", exact=False, pattern=None, matches_literally=True)]
             else:
-                table.hosts[key].append(rule)
-                table.pattern_size += 0 if rule.pattern is None else rule.pattern.programsize
-    table.hosts |= denied_hosts
-    for host, paths in table.hosts.items():
-        paths.sort(key=lambda path_rule: (-len(path_rule.path.rstrip("/")), not path_rule.exact))
-        table.redirected_hosts.pop(host, None)
+                order = (-len(rule.path.rstrip("/")), not rule.exact, rank_ingress(ingress), position)
+                rules_by_host[key].append(replace(rule, order=order))
+    for host, rules in (rules_by_host | denied_hosts).items():
+        _add_host(table, host, rules)
     return table
+
+
+def _add_host(table: IngressTable, host: str, rules: Sequence[PathRule]) -> None:
+    table.redirected_hosts.pop(host, None)
+    table.hosts[host] = PathIndex()
+    for rule in rules:
+        table.hosts[host].add(rule.path, rule, is_literal=rule.pattern is None and not rule.matches_any_suffix)
+    if redirecting := [rule for rule in rules if rule.options.values.get("app-root", "/") != "/"]:
+        table.root_redirects[host] = min(redirecting, key=lambda rule: (rule.options.is_denied, rule.order))
+
+
+def toggle_www(host: str) -> str:
+    return host[4:] if host.startswith("www.") else f"www.{host}"
 
 
 def _parse_rules(

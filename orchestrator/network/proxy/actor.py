@@ -1,14 +1,15 @@
 """The proxy actor: watches Services and EndpointSlices, and has the dataplane open the service ports that they need.
 
 A service port is an address and port of a Service, with the endpoints behind it. The desired service ports are the
-actor's only state. Every start of the actor creates a new dataplane.
+actor's only state. Every start of the actor creates a new dataplane. A sync visits only its *scope*: the frontends and
+addresses that a change affects. The first sync and the retries have no scope, and visit everything.
 """
 
 from __future__ import annotations
 
 import errno
 import random
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import cache
 from ipaddress import IPv4Address, IPv4Network
@@ -26,6 +27,7 @@ from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject, build_involved_object
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
+from orchestrator.network.changes import Relation, select_entries
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 from orchestrator.network.proxy.addresses import (
     LoopbackAddresses,
@@ -36,6 +38,7 @@ from orchestrator.network.proxy.addresses import (
 from orchestrator.network.proxy.balancer_addresses import BalancerRole, choose_balancer_role
 from orchestrator.network.proxy.candidates import describe_invalid_ports
 from orchestrator.network.proxy.dataplane import Dataplane, DataplaneStatistics, ListenFailure
+from orchestrator.network.proxy.entry_rules import PlanScope
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.health import HealthCheck, HealthCheckServer, ListenAddress, build_health_checks
 from orchestrator.network.proxy.listen_failures import (
@@ -47,7 +50,7 @@ from orchestrator.network.proxy.listen_failures import (
 from orchestrator.network.proxy.nftables.bridges import find_interface, read_routes
 from orchestrator.network.proxy.plan import DataplanePlan, plan_dataplane
 from orchestrator.network.proxy.policy.pod import TERMINAL_PHASES
-from orchestrator.network.proxy.precedence import merge_service_ports
+from orchestrator.network.proxy.precedence import PortIndex, merge_service_ports
 from orchestrator.network.proxy.service_ports import (
     FORWARDED_PROTOCOLS,
     HEADLESS,
@@ -145,7 +148,7 @@ class ServiceProxy(Actor):
         self._addresses = addresses or LoopbackAddresses()
         self._dual_stack = "," in self._addresses.cidr
         self._pool = pool
-        self._cluster_ips: dict[str, list[str]] = {}
+        self._cluster_ips = Relation[str, str]()
         """The ClusterIPs of each Service that this machine makes local."""
         self._balancer_ports: dict[str, dict[str, list[ServicePort]]] = {}
         """For each Service, the service ports at each address that Podium's load balancer has given to it."""
@@ -156,7 +159,19 @@ class ServiceProxy(Actor):
         """Each Service and external address for which an Event has said that the address belongs to another Service."""
         self._route_deadlines: dict[str, float] = {}
         """When this machine stops waiting for routes and takes the address, by address of a load balancer."""
+        self._fixed_addresses = list_fixed_addresses(self._addresses.cidr)
+        self._balancer_addresses: set[str] = set()
+        self._local_addresses = set(self._fixed_addresses)
+        """The ClusterIPs, the chosen addresses of load balancers, and the fixed addresses."""
+        self._changed_addresses: set[str] = set()
         self._routed_addresses: set[str] = set()
+        self._has_outdated_routes = False
+        self._port_index = PortIndex()
+        self._scope: Collection[Frontend] | None = None
+        """The frontends of the current sync."""
+        self._refused_frontends: list[Frontend] = []
+        self._failed_frontends: list[Frontend] = []
+        self._guards_policies = False
         self._last_rules_error = ""
         """The last error from installing the DNAT rules, kept so that it is logged only once."""
         self._desired_ports: dict[str, dict[Frontend, ServicePort]] = {}
@@ -202,10 +217,10 @@ class ServiceProxy(Actor):
             case Enqueue():
                 # The first rules replace those of the previous daemon, so they must cover all Services.
                 keys = message.keys if self._has_synced else [view.key for view in self._services.list()]
-                self._has_synced = True
+                changed, self._has_synced = keys if self._has_synced else None, True
                 for key in keys:
                     await self._update_service_ports(key)
-                await self._sync_dataplane()
+                await self._sync_dataplane(changed)
             case RetryListeners():
                 self._retrying = False
                 await self._sync_dataplane()
@@ -253,8 +268,9 @@ class ServiceProxy(Actor):
             await self._read_service(key, service.object, about)
 
     def _forget_service(self, key: str) -> None:
-        for state in (self._health_checks, self._cluster_ips, self._balancer_ports, self._desired_ports):
+        for state in (self._health_checks, self._balancer_ports, self._desired_ports):
             state.pop(key, None)
+        self._changed_addresses.update(self._cluster_ips.set_values(key, ()))
 
     async def _read_service(self, key: str, service: Object, about: InvolvedObject) -> None:
         """Compute what a Service needs. After an exception, the Service keeps what it had."""
@@ -278,7 +294,7 @@ class ServiceProxy(Actor):
             if (ports := [port for frontend, port in answered_ports.items() if frontend.address == address])
         }
         self._forget_service(key)
-        self._cluster_ips[key] = cluster_ips
+        self._changed_addresses.update(self._cluster_ips.set_values(key, cluster_ips))
         if health_checks:
             self._health_checks[key] = health_checks
         if served_ports:
@@ -306,36 +322,40 @@ class ServiceProxy(Actor):
         return replace(service_port, uses_dnat=True) if use_dnat else service_port
 
     async def _read_node_zones(self, slices: Iterable[Object]) -> dict[str, str]:
-        """The zone of each node; empty unless some endpoint has ``forZones`` hints."""
+        """The zone of each node of this machine; empty unless some endpoint has ``forZones`` hints."""
         endpoints = (endpoint for endpoint_slice in slices for endpoint in endpoint_slice.get("endpoints") or ())
         if not any((endpoint.get("hints") or {}).get("forZones") for endpoint in endpoints):
             return {}
         nodes = await self._informers.cache(NODES)
-        return {view.name: view.labels.get(ZONE_LABEL, "") for view in nodes.list()}
+        views = map(nodes.get_key, (self._location.node, *dict(self._location.nodes)))
+        return {view.name: view.labels.get(ZONE_LABEL, "") for view in views if view is not None}
 
-    async def _sync_dataplane(self) -> None:
+    async def _sync_dataplane(self, keys: Collection[str] | None = None) -> None:
+        """``keys`` are the Services that have changed; None stands for all Services."""
         if self._status is not None:
             self._status.begin_sync()
-        addresses = {address for addresses in self._cluster_ips.values() for address in addresses}
-        addresses |= self._choose_balancer_addresses()
+        self._update_local_addresses()
         if self._forwarding is None:
-            desired = self._merge_ports(self._desired_ports)
+            desired = self._merge_changed_ports(select_entries(self._desired_ports, keys), keys)
         else:
-            desired = await self._sync_dnat_rules(self._forwarding, addresses)
+            desired = await self._sync_dnat_rules(self._forwarding, keys)
+        self._changed_addresses = set()
         await self._sync_health_checks()
-        await self._route_addresses(addresses)
+        await self._route_addresses()
         forwarded = {
             frontend: service_port
             for frontend, service_port in desired.items()
             if frontend.protocol in FORWARDED_PROTOCOLS
             and (frontend.address, frontend.port) != self._location.dns_listener
         }
-        await self._apply_plan(plan_dataplane(forwarded, self._dataplane.list_open_ports()))
+        open_ports = select_entries(self._dataplane.list_open_ports(), self._scope)
+        await self._apply_plan(plan_dataplane(forwarded, open_ports))
         if self._status is not None:
             self._status.finish_sync(uses_nftables=self._forwarding is not None and not self._last_rules_error)
 
     async def _apply_plan(self, change: DataplanePlan) -> None:
         failures = await self._dataplane.apply(change) if change else []
+        self._failed_frontends = [failure.service_port.frontend for failure in failures]
         failures += self._forwarding.list_failures() if self._forwarding else ()
         for failure in failures:
             self._record_failure(failure)
@@ -345,15 +365,29 @@ class ServiceProxy(Actor):
             self._schedule_retry()
         report_blocked_ports(failures)
 
-    async def _route_addresses(self, desired: set[str]) -> None:
+    def _update_local_addresses(self) -> None:
+        previous, self._balancer_addresses = self._balancer_addresses, self._choose_balancer_addresses()
+        self._changed_addresses |= previous ^ self._balancer_addresses
+        for address in self._changed_addresses:
+            is_used = address in self._cluster_ips.values or address in self._balancer_addresses
+            self._has_outdated_routes |= is_used != (address in self._routed_addresses)
+            if is_used:
+                self._local_addresses.add(address)
+            elif address not in self._fixed_addresses:
+                self._local_addresses.discard(address)
+
+    async def _route_addresses(self) -> None:
+        if not self._has_outdated_routes:
+            SERVICE_ROUTES.report_success()
+            return
+        desired = self._balancer_addresses.union(self._cluster_ips.values)
         try:
-            if desired != self._routed_addresses:
-                await self._addresses.set_addresses(desired)
+            await self._addresses.set_addresses(desired)
         except OSError as error:
             SERVICE_ROUTES.report_failure(error)
             self._schedule_retry()
         else:
-            self._routed_addresses = desired
+            self._routed_addresses, self._has_outdated_routes = desired, False
             SERVICE_ROUTES.report_success()
 
     def _choose_balancer_addresses(self) -> set[str]:
@@ -404,14 +438,22 @@ class ServiceProxy(Actor):
         else:
             HEALTH_CHECKS.report_success()
 
-    def _merge_ports(self, ports: PortsByService) -> dict[Frontend, ServicePort]:
-        """The service ports of all Services. The outdated ports of a suspended Service yield to those of others."""
-        keys = sorted(ports, key=lambda key: key not in self._boundary.suspended) if self._boundary.suspended else ports
+    def _merge_changed_ports(self, ports: PortsByService, keys: Collection[str] | None) -> dict[Frontend, ServicePort]:
+        """Set the scope for a change of the Services with ``keys``. Returns the service ports in the scope."""
+        frontends = self._port_index.replace_ports(ports, keys)
+        frontends += self._port_index.list_frontends(self._changed_addresses)
+        frontends += (*self._dns_ports, *self._refused_frontends, *self._failed_frontends)
+        frontends += self._forwarding.list_recurring_frontends() if self._forwarding else ()
+        self._scope = None if keys is None else dict.fromkeys(frontends)
+        return self._merge_ports(self._port_index.list_ports(self._scope))
+
+    def _merge_ports(self, ports: Iterable[ServicePort]) -> dict[Frontend, ServicePort]:
+        """Choose one port for each frontend. The outdated ports of a suspended Service yield to those of others."""
+        ordered = sorted(ports, key=lambda port: port.service not in self._boundary.suspended)
         merged = merge_service_ports(
-            chain(self._dns_ports.values(), *(ports[key].values() for key in keys)),
-            set(chain.from_iterable(self._cluster_ips.values())),
-            self._balancer_ports,
+            chain(self._dns_ports.values(), ordered), self._cluster_ips.values, self._balancer_ports
         )
+        self._refused_frontends = [port.frontend for port in merged.refused]
         refusals = {(port.service, port.frontend.address) for port in merged.refused}
         for key, address in refusals - self._reported_refusals:
             if (about := self._describe_service(key)) is not None:
@@ -420,25 +462,29 @@ class ServiceProxy(Actor):
         self._reported_refusals = refusals
         return merged.served
 
-    async def _sync_dnat_rules(self, forwarding: KernelForwarding, addresses: set[str]) -> dict[Frontend, ServicePort]:
+    async def _sync_dnat_rules(
+        self, forwarding: KernelForwarding, keys: Collection[str] | None
+    ) -> dict[Frontend, ServicePort]:
         """Have the kernel forward the traffic where it can. Returns the service ports for the listeners."""
-        routed_addresses = {*addresses, *list_fixed_addresses(self._addresses.cidr)}
-        forwarding.begin_sync(routed_addresses, self._dataplane.list_open_ports())
+        self._changed_addresses |= forwarding.begin_sync(self._local_addresses, self._dataplane.list_open_ports())
         try:
-            await self._rules.update(self._desired_ports)
+            await self._rules.update(self._desired_ports, keys)
         except RulesError as error:
             if self._last_rules_error != str(error):
                 self._last_rules_error = str(error)
                 log.error("the kernel refuses the rules of Services", reason=self._last_rules_error)
             SERVICE_RULES.report_failure(error)
-            desired = await forwarding.fall_back(self._merge_ports(self._desired_ports))
+            desired = await forwarding.fall_back(self._merge_changed_ports(self._desired_ports, None))
         else:
             self._last_rules_error = ""
             SERVICE_RULES.report_success()
-            desired = forwarding.list_sockets()
+            if self._guards_policies != self._may_have_policies():
+                self._scope = None
+            desired = forwarding.list_sockets(self._scope)
         if self._last_rules_error or forwarding.awaits_addresses:
             self._schedule_retry()
-        if self._policies is None or (self._policies.synced and not len(self._policies)):
+        self._guards_policies = self._may_have_policies()
+        if not self._guards_policies:
             return desired
         dns_endpoints = {port.endpoints for port in self._dns_ports.values()}
         return {
@@ -446,14 +492,18 @@ class ServiceProxy(Actor):
             for frontend, port in desired.items()
         }
 
-    async def _install_rules(self, ports: PortsByService) -> None:
+    def _may_have_policies(self) -> bool:
+        return self._policies is not None and (not self._policies.synced or len(self._policies) > 0)
+
+    async def _install_rules(self, ports: PortsByService, keys: Collection[str] | None) -> None:
         assert self._forwarding is not None
-        merged = self._merge_ports(ports)
-        await self._forwarding.install_rules(merged, await self._list_pod_ips_by_node(merged.values()))
+        merged = self._merge_changed_ports(ports, keys)
+        scope = None if self._scope is None else PlanScope(self._scope, self._changed_addresses)
+        await self._forwarding.install_rules(merged, await self._list_pod_ips_by_node(merged.values()), scope)
 
     async def _check_rules(self, ports: PortsByService) -> None:
         assert self._forwarding is not None
-        merged = self._merge_ports(ports)
+        merged = self._merge_ports(port for service_ports in ports.values() for port in service_ports.values())
         await self._forwarding.check_rules(merged, await self._list_pod_ips_by_node(merged.values()))
 
     async def _list_pod_ips_by_node(self, service_ports: Iterable[ServicePort]) -> dict[str, list[str]]:

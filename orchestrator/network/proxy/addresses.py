@@ -77,6 +77,8 @@ class RoutedAddresses:
         self.cidr = cidr
         self._metric = derive_owner_number(owner)
         self._addresses: set[str] = set()
+        self._has_exact_routes = False
+        """Whether the last ``set_addresses`` has succeeded, so that the next call need not read the routes."""
         self._lock = asyncio.Lock()
 
     async def prepare(self) -> None:
@@ -84,8 +86,14 @@ class RoutedAddresses:
 
     async def set_addresses(self, addresses: Collection[str]) -> None:
         async with self._lock:
-            await self._replace_routes(addresses, keep_others=False)
-            added, self._addresses = set(addresses) - self._addresses, set(addresses)
+            wanted = set(addresses)
+            added, removed = wanted - self._addresses, self._addresses - wanted
+            had_exact_routes, self._has_exact_routes = self._has_exact_routes, False
+            if had_exact_routes:
+                await asyncio.to_thread(self._change_routes, added, removed.difference(list_fixed_addresses(self.cidr)))
+            else:
+                await self._replace_routes(wanted, keep_others=False)
+            self._addresses, self._has_exact_routes = wanted, True
             if external := [address for address in added if is_outside_range(address, self.cidr)]:
                 from orchestrator.network.proxy.announcer import announce_addresses
 
@@ -97,7 +105,14 @@ class RoutedAddresses:
             await self._replace_routes(self._addresses, keep_others=True)
 
     async def release(self) -> None:
+        self._has_exact_routes = False
         await asyncio.to_thread(replace_routes, SERVICES_PROTOCOL, self._metric, ())
+
+    def _change_routes(self, added: Iterable[str], removed: Iterable[str]) -> None:
+        loopback = socket.if_nametoindex("lo")
+        changes = [("add", _format_host_route(address), RTN_LOCAL, loopback) for address in added]
+        changes += [("del", _format_host_route(address), RTN_LOCAL, loopback) for address in removed]
+        _send_route_changes(SERVICES_PROTOCOL, self._metric, changes)
 
     async def _replace_routes(self, addresses: Collection[str], *, keep_others: bool) -> None:
         destinations = map(_format_host_route, (*list_fixed_addresses(self.cidr), *addresses))
@@ -130,9 +145,6 @@ def replace_routes(
     Routes to ``lo`` make their destinations local. Call it in a thread, because pyroute2 runs its own event loop.
     Raises ``OSError``.
     """
-    from pyroute2 import IPRoute
-    from pyroute2.netlink.exceptions import NetlinkError
-
     wanted, existing = set(destinations), read_marked_routes(protocol, metric)
     kind = RTN_LOCAL if interface == "lo" else RTN_UNICAST
     # Additions come first, so that an address stays local while a route for its whole range is replaced.
@@ -141,6 +153,14 @@ def replace_routes(
         changes += [
             ("del", text, existing[text].type, existing[text].interface_index) for text in existing.keys() - wanted
         ]
+    _send_route_changes(protocol, metric, changes)
+
+
+def _send_route_changes(protocol: int, metric: int, changes: Collection[tuple[str, str, int, int]]) -> None:
+    """Each change has a verb, a destination, the type of the route and the index of an interface."""
+    from pyroute2 import IPRoute
+    from pyroute2.netlink.exceptions import NetlinkError
+
     if not changes:
         return
     with IPRoute() as netlink:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Protocol
 
@@ -33,7 +34,7 @@ class Dataplane(Protocol):
         """Execute the plan. Service ports that failed are missing from ``list_open_ports``."""
         ...
 
-    def list_open_ports(self) -> dict[Frontend, ServicePort]: ...
+    def list_open_ports(self) -> Mapping[Frontend, ServicePort]: ...
 
     async def close(self) -> None: ...
 

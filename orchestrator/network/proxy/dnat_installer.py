@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping
 from dataclasses import replace
 
 from orchestrator.health import BackgroundWork
-from orchestrator.network.proxy.entry_rules import DnatPlan, PodOrigin, build_service_ruleset
+from orchestrator.network.changes import replace_entries
+from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
+from orchestrator.network.proxy.entry_rules import DnatPlan, PodOrigin, build_address_fragment, build_service_ruleset
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.flows import AllowedDestinations, end_stale_flows, find_allowed_destinations
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.proxy.nftables.ruleset import Ruleset
+from orchestrator.network.proxy.nftables.union import RulesUpdate
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
 
 FLOW_REMOVAL = BackgroundWork(
@@ -37,10 +41,13 @@ class NftablesDnatInstaller:
         self._bridges = bridges
         self._end_flows = end_flows
         self._allowed: dict[Frontend, AllowedDestinations] = {}
-        """The destinations of each UDP frontend when its flows were last checked."""
+        """The destinations of each UDP frontend in the installed rules."""
+        self._unchecked: set[Frontend] = set()
+        """The UDP frontends that may have stale flows."""
+        self._fragments: dict[Frontend, tuple[ServicePort, Ruleset]] = {}
 
     async def install_rules(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
-        """Install the rules of exactly this plan.
+        """Install the rules of this plan.
 
         ``pods``: the addresses of each node's pods, for ``ServicePort.endpoints_by_node``.
 
@@ -51,31 +58,51 @@ class NftablesDnatInstaller:
         self._bridges.enable_for_pods(
             endpoint.address for port in plan.service_ports for endpoint in port.endpoints if endpoint.pod
         )
-        await self._table.set_rules(build_service_ruleset(plan, pods, self._origin))
-        await self._end_stale_flows(plan.service_ports, pods)
+        await self._table.update_rules(self._build_update(plan, pods))
+        await self._end_stale_flows(plan, pods)
+
+    def _build_update(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> RulesUpdate:
+        """Each virtual address has a fragment, and so has each service port that does not depend on ``pods``."""
+        scope = plan.scope
+        built = {
+            port.frontend: (port, self._build_fragment(port))
+            for port in plan.service_ports
+            if not port.endpoints_by_node
+        }
+        replace_entries(self._fragments, built, scope.frontends if scope else None)
+        fragments: dict[Hashable, Ruleset | None] = dict.fromkeys((*scope.frontends, *scope.addresses) if scope else ())
+        fragments.update((frontend, fragment) for frontend, (_, fragment) in built.items())
+        fragments.update((address, build_address_fragment(address)) for address in plan.virtual_addresses)
+        other_ports = [port for port in plan.service_ports if port.endpoints_by_node]
+        base_plan = replace(plan, service_ports=other_ports, virtual_addresses=())
+        fragments["base"] = build_service_ruleset(base_plan, pods, self._origin)
+        return RulesUpdate(fragments, is_complete=scope is None)
+
+    def _build_fragment(self, port: ServicePort) -> Ruleset:
+        known = self._fragments.get(port.frontend)
+        return known[1] if known and known[0] == port else build_dnat_ruleset([port], pod_ranges=self._origin.ranges)
 
     async def check_rules(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
         """Raises ``RulesError`` if the kernel would refuse the rules. Changes nothing."""
         plan = replace(plan, service_ports=plan.service_ports or [SAMPLE_PORT])
         await self._table.check_rules(build_service_ruleset(plan, pods, self._origin))
 
-    async def _end_stale_flows(self, service_ports: Sequence[ServicePort], pods: Mapping[str, Collection[str]]) -> None:
+    async def _end_stale_flows(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
         """Check the flows of each UDP frontend that is new, has changed or is gone."""
         allowed = {
             service_port.frontend: find_allowed_destinations(service_port, pods, self._origin.ranges)
-            for service_port in service_ports
+            for service_port in plan.service_ports
             if service_port.frontend.protocol == "UDP"
         }
-        changed = {
-            frontend: allowed.get(frontend, AllowedDestinations())
-            for frontend in self._allowed.keys() | allowed.keys()
-            if self._allowed.get(frontend) != allowed.get(frontend)
-        }
+        scope = plan.scope.frontends if plan.scope else self._allowed.keys() | allowed.keys()
+        self._unchecked.update(frontend for frontend in scope if self._allowed.get(frontend) != allowed.get(frontend))
+        replace_entries(self._allowed, allowed, scope)
+        changed = {frontend: self._allowed.get(frontend, AllowedDestinations()) for frontend in self._unchecked}
         try:
             if changed:
                 await self._end_flows(changed)
         except OSError as error:
             FLOW_REMOVAL.report_failure(error)
         else:
-            self._allowed = allowed
+            self._unchecked.clear()
             FLOW_REMOVAL.report_success()

@@ -166,7 +166,6 @@ def format_key(frontend: Frontend) -> str:
     return f"{frontend.address} . {frontend.protocol.lower()} . {frontend.port}"
 
 
-@lru_cache(CACHE_SIZE)
 def _build_map_elements(service_port: ServicePort) -> tuple[str, EndpointElements]:
     """The service port's map key, and for each endpoint its target and its key in ``own/I``."""
     key = format_key(service_port.frontend)

@@ -20,6 +20,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from orchestrator.apimachinery.addresses import MASQUERADE_MARK
 from orchestrator.network.proxy.dnat_rules import IPV4, IPV6, IpFamily, build_dnat_ruleset, find_family, format_key
@@ -47,6 +48,13 @@ MASQUERADE_RULES = (
 )
 
 
+class PlanScope(NamedTuple):
+    """The frontends and the addresses that an update replaces."""
+
+    frontends: Collection[Frontend]
+    addresses: Collection[str]
+
+
 @dataclass(frozen=True, slots=True)
 class DnatPlan:
     """What the kernel does with the traffic of Services."""
@@ -58,6 +66,9 @@ class DnatPlan:
     """Where the daemon listens for the programs of this machine, by shared frontend."""
     private: Collection[Frontend] = ()
     """The frontends that only this machine and its pods may use."""
+    scope: PlanScope | None = None
+    """If set, the service ports and virtual addresses outside the scope stay as they are. The other fields are always
+    complete, and so are the service ports with ``endpoints_by_node``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -73,10 +84,10 @@ class PodOrigin:
 def build_service_ruleset(plan: DnatPlan, pods: Mapping[str, Collection[str]], origin: PodOrigin) -> Ruleset:
     """The whole table. ``pods`` holds the addresses of each node's pods."""
     forwarding = build_dnat_ruleset(plan.service_ports, pods, origin.ranges)
-    lookups = {**forwarding.lookups, **_build_lookups(plan, IPV4), **_build_lookups(plan, IPV6)}
+    lookups = {**_build_lookups(plan, IPV4), **_build_lookups(plan, IPV6), **forwarding.lookups}
     families = (IPV4, IPV6)
     dispatch = (
-        *(f"{family.key} vmap @{name}" for family in families if (name := f"{family.prefix}fronts") in lookups),
+        *(f"{family.key} vmap @{family.prefix}fronts" for family in families),
         # Translating an address to itself keeps the rules of other programs from translating it.
         *(f"{keyword} daddr @{prefix}virtual dnat {keyword} to {keyword} daddr" for keyword, _, prefix in families),
     )
@@ -98,6 +109,12 @@ def build_service_ruleset(plan: DnatPlan, pods: Mapping[str, Collection[str]], o
     return Ruleset(HOOKS | RELAY_HOOKS, chains | _build_relay_chains(plan.local_relays), lookups)
 
 
+def build_address_fragment(address: str) -> Ruleset:
+    """What one virtual address adds to the table."""
+    family = find_family(address)
+    return Ruleset(lookups={f"{family.prefix}virtual": NftLookup(family.address, {address: ""})})
+
+
 def _build_lookups(plan: DnatPlan, family: IpFamily) -> dict[str, NftLookup]:
     def build_frontend_set(frontends: Iterable[Frontend]) -> NftLookup:
         keys = (format_key(frontend) for frontend in frontends if find_family(frontend.address) is family)
@@ -105,6 +122,7 @@ def _build_lookups(plan: DnatPlan, family: IpFamily) -> dict[str, NftLookup]:
 
     addresses = (address for address in plan.virtual_addresses if find_family(address) is family)
     return {
+        f"{family.prefix}fronts": NftLookup(f"{family.frontend_type} : verdict"),
         f"{family.prefix}virtual": NftLookup(family.address, dict.fromkeys(addresses, "")),
         f"{family.prefix}shared": build_frontend_set(plan.shared),
         f"{family.prefix}private": build_frontend_set(plan.private),

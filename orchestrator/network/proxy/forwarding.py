@@ -20,8 +20,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Protocol
 
+from orchestrator.network.changes import replace_entries, select_entries
 from orchestrator.network.proxy.dataplane import ListenFailure
-from orchestrator.network.proxy.entry_rules import DnatPlan
+from orchestrator.network.proxy.entry_rules import DnatPlan, PlanScope
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.node_ports import PortReservations
 from orchestrator.network.proxy.service_ports import (
@@ -51,13 +52,17 @@ class _Division:
 
     rules: dict[Frontend, ServicePort] = field(default_factory=dict)
     sockets: dict[Frontend, ServicePort] = field(default_factory=dict)
+    relays: dict[Frontend, ServicePort] = field(default_factory=dict)
     shared: list[Frontend] = field(default_factory=list)
     private: list[Frontend] = field(default_factory=list)
     local_relays: dict[Frontend, Frontend] = field(default_factory=dict)
     failures: list[ListenFailure] = field(default_factory=list)
+    dependent: list[Frontend] = field(default_factory=list)
+    """The frontends whose rules depend on a relay or on the addresses of pods."""
 
-    def build_plan(self, virtual_addresses: Collection[str]) -> DnatPlan:
-        return DnatPlan(list(self.rules.values()), virtual_addresses, self.shared, self.local_relays, self.private)
+    def build_plan(self, virtual_addresses: Collection[str], scope: PlanScope | None = None) -> DnatPlan:
+        ports = list(self.rules.values())
+        return DnatPlan(ports, virtual_addresses, self.shared, self.local_relays, self.private, scope)
 
 
 class KernelForwarding:
@@ -76,51 +81,69 @@ class KernelForwarding:
         self._read_machine_addresses = read_machine_addresses
         self._reservations = reservations
         self._machine_addresses: Collection[str] = ()
-        self._virtual_addresses: Collection[str] = ()
+        self._routed_addresses: Collection[str] = ()
         self._relays: dict[tuple[Frontend, Frontend], Frontend] = {}
         """The address and port of each relay, by the frontend that it serves and the frontend at the ClusterIP."""
-        self._installed: _Division | None = None
+        self._installed = _Division()
         self._installed_pods: PodsByNode = {}
 
-    def begin_sync(self, routed_addresses: Collection[str], open_sockets: Collection[Frontend]) -> None:
-        """``routed_addresses`` are the addresses that Podium makes local. A relay that is not open gets a new port."""
-        self._machine_addresses = self._read_machine_addresses()
-        self._virtual_addresses = set(filter(is_routable, routed_addresses)).difference(self._machine_addresses)
-        self._relays = {key: relay for key, relay in self._relays.items() if relay in open_sockets}
+    def begin_sync(self, routed_addresses: Collection[str], open_sockets: Collection[Frontend]) -> set[str]:
+        """``routed_addresses`` are the addresses that Podium makes local. A relay that is not open gets a new port.
 
-    async def install_rules(self, ports: ServicePorts, pods: PodsByNode) -> None:
-        """Raises ``RulesError``; the previous rules then stay."""
-        division = self._divide_ports(ports)
-        await self._installer.install_rules(division.build_plan(self._virtual_addresses), pods)
-        self._installed, self._installed_pods = division, pods
-        self._reservations.release_others(division.rules)
+        Returns the addresses that the machine has gained or lost.
+        """
+        previous, self._machine_addresses = self._machine_addresses, self._read_machine_addresses()
+        self._routed_addresses = routed_addresses
+        self._relays = {key: relay for key, relay in self._relays.items() if relay in open_sockets}
+        return set(previous).symmetric_difference(self._machine_addresses)
+
+    def list_recurring_frontends(self) -> list[Frontend]:
+        """The frontends that the next scope must include, even if their Services have not changed."""
+        failed = (failure.service_port.frontend for failure in self._installed.failures)
+        return [*self._installed.shared, *self._installed.dependent, *self._installed.relays, *failed]
+
+    async def install_rules(self, ports: ServicePorts, pods: PodsByNode, scope: PlanScope | None) -> None:
+        """``ports`` are the service ports in ``scope``. Raises ``RulesError``; the previous rules then stay."""
+        division, frontends = self._divide_ports(ports), scope.frontends if scope else None
+        await self._installer.install_rules(self._build_plan(division, scope), pods)
+        rules, sockets = self._installed.rules, self._installed.sockets
+        replace_entries(rules, division.rules, frontends)
+        replace_entries(sockets, division.sockets, frontends)
+        self._installed, self._installed_pods = replace(division, rules=rules, sockets=sockets), pods
+        self._reservations.release_others(rules, frontends)
 
     async def check_rules(self, ports: ServicePorts, pods: PodsByNode) -> None:
-        await self._installer.check_rules(self._divide_ports(ports).build_plan(self._virtual_addresses), pods)
+        await self._installer.check_rules(self._build_plan(self._divide_ports(ports), None), pods)
 
-    def list_sockets(self) -> dict[Frontend, ServicePort]:
-        """The service ports that the installed rules leave to the userspace dataplane, including the relays."""
-        return dict(self._installed.sockets) if self._installed else {}
+    def _build_plan(self, division: _Division, scope: PlanScope | None) -> DnatPlan:
+        addresses = scope.addresses if scope else self._routed_addresses
+        return division.build_plan(set(filter(self._is_virtual, addresses)), scope)
+
+    def _is_virtual(self, address: str) -> bool:
+        return address in self._routed_addresses and address not in self._machine_addresses and is_routable(address)
+
+    def list_sockets(self, scope: Collection[Frontend] | None = None) -> dict[Frontend, ServicePort]:
+        """The service ports in ``scope`` that the installed rules leave to the userspace dataplane, and all relays."""
+        return {**select_entries(self._installed.sockets, scope), **self._installed.relays}
 
     def list_failures(self) -> list[ListenFailure]:
         """The service ports that have no rules, because their ports could not be reserved."""
-        return self._installed.failures if self._installed else []
+        return self._installed.failures
 
     @property
     def awaits_addresses(self) -> bool:
         """Whether an external address belongs to another machine, from which it may move to this one."""
-        shared = self._installed.shared if self._installed else ()
-        return any(frontend.address not in self._machine_addresses for frontend in shared)
+        return any(frontend.address not in self._machine_addresses for frontend in self._installed.shared)
 
     async def fall_back(self, ports: ServicePorts) -> dict[Frontend, ServicePort]:
         """After the kernel has refused the rules for ``ports``: the sockets that serve what the previous rules lack."""
-        installed = self._installed or _Division()
+        installed = self._installed
         self._reservations.release_others(installed.rules)
         # The rules in the kernel refuse the clients of such sockets, and those of an earlier daemon lead to its relays.
         with suppress(RulesError):
             await self._installer.install_rules(installed.build_plan(()), self._installed_pods)
         missing = (port for frontend, port in ports.items() if frontend not in installed.rules)
-        return installed.sockets | {port.frontend: replace(port, uses_dnat=False) for port in missing}
+        return self.list_sockets() | {port.frontend: replace(port, uses_dnat=False) for port in missing}
 
     def close(self) -> None:
         """The rules stay, so that Services work without the daemon."""
@@ -129,7 +152,9 @@ class KernelForwarding:
     def _divide_ports(self, ports: ServicePorts) -> _Division:
         division = _Division()
         for frontend, port in ports.items():
-            if port.uses_dnat and port.external is None and frontend.address in self._virtual_addresses:
+            if port.endpoints_by_node:
+                division.dependent.append(frontend)
+            if port.uses_dnat and port.external is None and self._is_virtual(frontend.address):
                 division.rules[frontend] = port
             elif not is_routable(frontend.address) or not (port.uses_dnat or _can_have_relay(port)):
                 division.sockets[frontend] = port
@@ -146,7 +171,7 @@ class KernelForwarding:
         frontend = port.frontend
         if port.external is not None and port.external.is_node_port:
             self._reservations.reserve(frontend)
-        elif frontend.address not in self._virtual_addresses:
+        elif not self._is_virtual(frontend.address):
             division.shared.append(frontend)
             if frontend.address in self._machine_addresses and _can_have_relay(port):
                 division.local_relays[frontend] = self._add_relay(division, port)
@@ -164,7 +189,8 @@ class KernelForwarding:
             if candidate not in self._relays.values():
                 self._relays[key] = candidate
         relay = self._relays[key]
-        division.sockets[relay] = replace(port, frontend=relay)
+        division.relays[relay] = replace(port, frontend=relay)
+        division.dependent.append(port.frontend)
         return relay
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Collection
 
+from orchestrator.network.changes import select_entries
 from orchestrator.network.proxy.listening import bind_socket
 from orchestrator.network.proxy.service_ports import Frontend
 
@@ -28,6 +29,6 @@ class PortReservations:
             # With this option, another program could listen at the port.
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 0)
 
-    def release_others(self, kept: Collection[Frontend]) -> None:
-        for frontend in [frontend for frontend in self._sockets if frontend not in kept]:
+    def release_others(self, kept: Collection[Frontend], scope: Collection[Frontend] | None = None) -> None:
+        for frontend in [frontend for frontend in select_entries(self._sockets, scope) if frontend not in kept]:
             self._sockets.pop(frontend).close()

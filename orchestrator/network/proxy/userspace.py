@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 import socket
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from orchestrator.network.proxy.balancer import EndpointBalancer
@@ -33,12 +33,14 @@ class UserspaceDataplane:
         self._random = random_
         self._now = now
         self._forwarders: dict[Frontend, TcpForwarder | UdpForwarder] = {}
+        self._open_ports: dict[Frontend, ServicePort] = {}
         self._draining: list[TcpForwarder | UdpForwarder] = []
         """Closed forwarders that still have open connections."""
 
     async def apply(self, plan: DataplanePlan) -> list[ListenFailure]:
         for frontend in plan.close:
             self._drain_forwarder(self._forwarders.pop(frontend))
+            del self._open_ports[frontend]
         failures: list[ListenFailure] = []
         for service_port in plan.open:
             forwarder = _FORWARDERS[service_port.frontend.protocol](
@@ -50,8 +52,10 @@ class UserspaceDataplane:
                 failures.append(ListenFailure(service_port, error.strerror or str(error), error.errno or 0))
             else:
                 self._forwarders[service_port.frontend] = forwarder
+                self._open_ports[service_port.frontend] = service_port
         for service_port in plan.update:
             self._forwarders[service_port.frontend].update(service_port)
+            self._open_ports[service_port.frontend] = service_port
         return failures
 
     async def _bind_in_container(self, frontend: Frontend) -> socket.socket | None:
@@ -65,13 +69,14 @@ class UserspaceDataplane:
         forwarder.close()
         self._draining = [candidate for candidate in (*self._draining, forwarder) if candidate.connections]
 
-    def list_open_ports(self) -> dict[Frontend, ServicePort]:
-        return {frontend: forwarder.balancer.service_port for frontend, forwarder in self._forwarders.items()}
+    def list_open_ports(self) -> Mapping[Frontend, ServicePort]:
+        return self._open_ports
 
     async def close(self) -> None:
         for forwarder in (*self._forwarders.values(), *self._draining):
             await forwarder.abort()
         self._forwarders.clear()
+        self._open_ports.clear()
         self._draining.clear()
 
     def get_statistics(self) -> DataplaneStatistics:

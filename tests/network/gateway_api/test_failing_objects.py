@@ -78,6 +78,7 @@ async def test_a_gateway_that_raises_keeps_its_listeners(monkeypatch, contained_
         await harness.create_gateway("bad")
         port = await harness.serve_route("early", "bad")
         plant_exception(monkeypatch, router, "validate_listeners", lambda obj, info: obj["metadata"]["name"] == "bad")
+        await harness.client.patch(KINDS["gateways"], "bad", "default", {"spec": {"listeners": []}})
         await harness.create_gateway("later")
         await harness.serve_route("late", "later")
         await harness.wait_for_warnings("Gateway/bad")

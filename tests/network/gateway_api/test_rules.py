@@ -13,6 +13,7 @@ from orchestrator.network.gateway_api.cluster_info import ClusterInfo, Reference
 from orchestrator.network.gateway_api.filters import build_redirect, change_headers, rewrite_url
 from orchestrator.network.gateway_api.listeners import validate_listeners
 from orchestrator.network.gateway_api.matching import (
+    ListenerTable,
     RequestAttributes,
     RouteTable,
     build_route_entries,
@@ -34,7 +35,10 @@ def cluster_info(*grants: Object) -> ClusterInfo:
     def secret(_: str, name: str) -> str:
         return "" if name == "good" else "it does not exist"
 
-    return ClusterInfo(ReferenceGrants(grants), service, secret, lambda namespace: LABELS[namespace])
+    def list_grant_specs(namespace):
+        return [grant["spec"] for grant in grants if grant["metadata"]["namespace"] == namespace]
+
+    return ClusterInfo(ReferenceGrants(list_grant_specs), service, secret, lambda namespace: LABELS[namespace])
 
 
 def grant(kind: str, to: str) -> Object:
@@ -217,6 +221,13 @@ def test_a_route_says_which_backend_is_wrong(backend: Object, reason: str | None
     )
 
 
+def build_port_table(entries_by_hostname):
+    tables = {hostname: ListenerTable() for hostname in entries_by_hostname}
+    for hostname, entries in entries_by_hostname.items():
+        tables[hostname].add_route(entries)
+    return RouteTable(tables)
+
+
 def find_service(
     table: RouteTable, path: str = "/", host: str = "a.test", method: str = "GET", **headers: str
 ) -> str | None:
@@ -246,7 +257,7 @@ def test_the_most_specific_match_serves_a_request() -> None:
         rule_to("query", queryParams=[{"name": "q", "value": "1"}]),
         rule_to("pattern", **path_match("RegularExpression", "/x[0-9]+")),
     )
-    table = RouteTable({"": build_route_entries(http_route, ("",), cluster_info())})
+    table = build_port_table({"": build_route_entries(http_route, ("",), cluster_info())})
     assert find_service(table, "/a") == "exact"
     assert find_service(table, "/a/b/c") == "long"
     assert find_service(table, "/a/bc") == "web"
@@ -259,7 +270,7 @@ def test_the_most_specific_match_serves_a_request() -> None:
 
 def test_the_listener_with_the_most_specific_hostname_decides_alone() -> None:
     everywhere, special = route(rule_to("web")), route(rule_to("api", **path_match("Exact", "/only")), name="special")
-    table = RouteTable(
+    table = build_port_table(
         {
             "": build_route_entries(everywhere, ("",), cluster_info()),
             "*.test": build_route_entries(special, ("*.test",), cluster_info()),

@@ -23,7 +23,7 @@ from orchestrator.health import list_lasting_failures
 from orchestrator.network.ingress import listener
 from orchestrator.network.ingress.certificates import make_server_context
 from orchestrator.network.ingress.router import IngressRouter
-from orchestrator.network.ingress.table import IngressTable
+from orchestrator.network.ingress.table import CandidateRules
 from orchestrator.pki.certificates import make_ca
 from tests.apiserver.harness import ApiServerHarness
 from tests.http.test_http2 import make_certificate_and_key
@@ -208,8 +208,10 @@ async def test_annotations_that_restrict_nobody_do_not_deny():
 
 
 async def test_an_explosive_pattern_ends_and_costly_matching_leaves_the_event_loop(monkeypatch):
-    threads, find = [], IngressTable.find
-    monkeypatch.setattr(IngressTable, "find", lambda *args: threads.append(threading.current_thread()) or find(*args))
+    threads, find = [], CandidateRules.find_match
+    monkeypatch.setattr(
+        CandidateRules, "find_match", lambda *args: threads.append(threading.current_thread()) or find(*args)
+    )
     async with serve(build_ingress("web", {"use-regex": "true"}, "/(a+)+(b{100})?$")) as router:
         assert [(await router.ask(f"/{'a' * length}!"))[0] for length in (100, 8000)] == [404, 404]
     assert [thread is threading.current_thread() for thread in threads] == [True, False]

@@ -43,7 +43,9 @@ def rule(host: str, *paths: tuple[str, str, str]) -> dict[str, Any]:
     ],
 )
 def test_paths_match_as_the_documentation_of_ingress_says(type: str, path: str, asked: str, matches: bool) -> None:
-    backend = build_table([ingress(rules=[rule("", (path, type, "web"))])]).find("example.com", asked)
+    backend = (
+        build_table([ingress(rules=[rule("", (path, type, "web"))])]).select_rules("example.com", asked).find_match()
+    )
     assert (backend is not None) == matches
 
 
@@ -51,7 +53,7 @@ def test_the_longest_path_wins_and_an_exact_one_before_a_prefix() -> None:
     table = build_table(
         [ingress(rules=[rule("a.test", ("/", "Prefix", "all"), ("/v1", "Prefix", "v1"), ("/v1", "Exact", "x"))])]
     )
-    backends = [table.find("a.test", path) for path in ("/", "/v1", "/v1/pods")]
+    backends = [table.select_rules("a.test", path).find_match() for path in ("/", "/v1", "/v1/pods")]
     assert [backend.rule.backend.service for backend in backends if backend] == ["all", "x", "v1"]
 
 
@@ -63,7 +65,11 @@ def test_a_host_is_more_specific_than_a_wildcard() -> None:
     ]
     table = build_table([ingress(rules=hosts)])
     requested_hosts = ("b.a.test", "c.a.test", "d.c.a.test", "a.test")
-    assert [backend.rule.backend.service for host in requested_hosts if (backend := table.find(host, "/"))] == [
+    assert [
+        backend.rule.backend.service
+        for host in requested_hosts
+        if (backend := table.select_rules(host, "/").find_match())
+    ] == [
         "b",
         "some",
         "any",
@@ -75,15 +81,20 @@ def test_the_default_backend_serves_what_no_rule_does() -> None:
     table = build_table(
         [ingress(defaultBackend=service_backend("rest", "http"), rules=[rule("a.test", ("/api", "Prefix", "api"))])]
     )
-    assert table.find("a.test", "/other") == table.find("b.test", "/")
-    assert table.find("b.test", "/").rule.backend == ServiceBackend("shop", "rest", "http")
-    assert build_table([ingress(rules=[rule("a.test", ("/api", "Prefix", "api"))])]).find("b.test", "/api") is None
+    assert table.select_rules("a.test", "/other").find_match() == table.select_rules("b.test", "/").find_match()
+    assert table.select_rules("b.test", "/").find_match().rule.backend == ServiceBackend("shop", "rest", "http")
+    assert (
+        build_table([ingress(rules=[rule("a.test", ("/api", "Prefix", "api"))])])
+        .select_rules("b.test", "/api")
+        .find_match()
+        is None
+    )
 
 
 def test_of_two_equal_rules_the_older_ingress_wins() -> None:
     new = ingress("a", "2026-02-02T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "new"))])
     old = ingress("b", "2026-01-01T00:00:00Z", rules=[rule("a.test", ("/", "Prefix", "old"))])
-    backend = build_table([new, old]).find("a.test", "/")
+    backend = build_table([new, old]).select_rules("a.test", "/").find_match()
     assert backend is not None
     assert backend.rule.backend.service == "old"
 
@@ -98,7 +109,9 @@ def test_the_host_has_no_port(header: str, host: str) -> None:
 def test_the_annotation_of_ingress_nginx_names_backends_of_grpc() -> None:
     annotated = ingress(rules=[rule("a.test", ("/", "Prefix", "api"))])
     annotated["metadata"]["annotations"] = {"nginx.ingress.kubernetes.io/backend-protocol": "GRPC"}
-    assert build_table([annotated]).find("a.test", "/x").rule.backend == ServiceBackend("shop", "api", 80, http2=True)
+    assert build_table([annotated]).select_rules("a.test", "/x").find_match().rule.backend == ServiceBackend(
+        "shop", "api", 80, http2=True
+    )
 
 
 def test_a_backend_is_reached_by_the_first_ip_family_that_has_endpoints() -> None:

@@ -19,7 +19,7 @@ class Router(Actor):
     async def receive(self, message: Enqueue):
         with self.writes.track_update(self.context) as writes:
             self.updates += 1
-            writes.append(partial(self.write, self.updates))
+            writes["default/web"] = partial(self.write, self.updates)
 
     async def write(self, update):
         await asyncio.sleep(self.write_seconds)

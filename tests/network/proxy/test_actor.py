@@ -72,6 +72,10 @@ class FakeDnatInstaller:
 
     async def install_rules(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
         await self.check_rules(plan, pods)
+        if scope := plan.scope:
+            kept = [port for port in self.plan.service_ports if port.frontend not in scope.frontends]
+            addresses = set(self.plan.virtual_addresses).difference(scope.addresses) | plan.virtual_addresses
+            plan = replace(plan, service_ports=[*kept, *plan.service_ports], virtual_addresses=addresses)
         self.plan = plan
         self.pods = pods
         self.frontends = [service_port.frontend for service_port in plan.service_ports]

@@ -3,6 +3,7 @@
 | module, in reading order | contents |
 |---|---|
 | ``ruleset`` | pure: a table's chains, sets and maps, and the commands that turn one state into another |
+| ``union`` | pure: a table as the union of fragments, which can be replaced one by one |
 | ``kernel`` | loads commands with libnftables or the program ``nft``, one transaction each |
 | ``loader``, ``worker`` | the process that runs libnftables |
 | ``bridges`` | makes traffic inside a bridge visible to the rules |

@@ -14,6 +14,7 @@ from typing import NamedTuple
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.loader import COMMAND_SECONDS, NftWorkerClient
 from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
+from orchestrator.network.proxy.nftables.union import RulesetUnion, RulesUpdate
 from orchestrator.network.proxy.nftables.worker import DRY_RUN
 
 PROGRAM = "nft"
@@ -95,8 +96,9 @@ class NftablesTable:
         self.name = f"inet {name}"
         self._marker_file = data_dir / MARKER_DIR / name
         self._load = load
-        self._current: Ruleset | None = None
-        """The content of the table. None if unknown: an earlier daemon may have left content in it."""
+        self._current = RulesetUnion()
+        self._is_known = False
+        """Whether ``_current`` is the content of the table. At first, an earlier daemon may have left other content."""
         self._handle = ""
         """The kernel's number for the table, which changes if the table is created again. Empty if unknown."""
         self._lock = asyncio.Lock()
@@ -111,10 +113,10 @@ class NftablesTable:
                 return False
             with contextlib.suppress(RulesError):
                 found = await self._inspect(self.name)
-                if found == (self._handle or found.handle, sum(map(len, self._current.chains.values()))):
+                if found == (self._handle or found.handle, self._current.count_rules()):
                     self._handle = found.handle
                     return False
-            await self._replace_table(self._current)
+            await self._replace_table()
             return True
 
     async def check_rules(self, wanted: Ruleset) -> None:
@@ -124,31 +126,35 @@ class NftablesTable:
     async def set_rules(self, wanted: Ruleset) -> None:
         """Make ``wanted`` the content; an empty one removes the table. Raises ``RulesError``, and then the content is
         what it was before."""
-        async with self._lock:
-            await self._update_table(wanted)
+        await self.update_rules(RulesUpdate({"": wanted}))
 
-    async def _update_table(self, wanted: Ruleset) -> None:
-        if self._current is None and not wanted and not self._marker_file.exists():
-            self._current = wanted
-        if self._current is wanted or self._current == wanted:
-            return
-        if wanted:
+    async def update_rules(self, update: RulesUpdate) -> None:
+        """As ``set_rules``, but the work depends only on the fragments in ``update``."""
+        async with self._lock:
+            had_rules = bool(self._current)
+            before, after, reversal = self._current.apply_update(update)
+            try:
+                if before != after or (not self._is_known and self._marker_file.exists()):
+                    await self._load_change(before, after, had_rules=had_rules)
+            except BaseException:
+                self._current.apply_update(reversal)
+                raise
+            self._is_known = True
+
+    async def _load_change(self, before: Ruleset, after: Ruleset, *, had_rules: bool) -> None:
+        if self._current:
             self._marker_file.parent.mkdir(exist_ok=True)
             self._marker_file.touch()
-        await self._apply_ruleset(wanted)
-        self._current = wanted
-        if not wanted:
+        if self._current and had_rules:
+            with contextlib.suppress(RulesError):  # Somebody else may have changed the table, so it is replaced.
+                await self._load(build_diff_commands(self.name, before, after))
+                return
+        await self._replace_table()
+        if not self._current:
             self._marker_file.unlink(missing_ok=True)
 
-    async def _apply_ruleset(self, wanted: Ruleset) -> None:
-        if self._current and wanted:
-            with contextlib.suppress(RulesError):  # Somebody else may have changed the table, so it is replaced.
-                await self._load(build_diff_commands(self.name, self._current, wanted))
-                return
-        await self._replace_table(wanted)
-
-    async def _replace_table(self, wanted: Ruleset) -> None:
-        await self._load(build_replace_commands(self.name, wanted))
+    async def _replace_table(self) -> None:
+        await self._load(build_replace_commands(self.name, self._current.build_ruleset()))
         self._handle = ""
 
 

@@ -4,7 +4,8 @@
 |---|---|
 | ``pod`` | pure: what the rules need to know of a pod |
 | ``ports``, ``peers`` | pure: the matches of a policy rule's ports and peers |
-| ``rules`` | pure: the rule set for all policies, pods and namespaces |
+| ``rules`` | pure: the rules of one policy, and of one address |
+| ``compiler`` | pure: which of these rules a change of policies, pods and namespaces affects |
 | ``filter`` | loads the rule set into the kernel |
 | ``enforcer`` | the actor that watches them and keeps the kernel's rules up to date |
 

@@ -5,7 +5,8 @@ The modules that compute the rules are imported when the first policy appears.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections import ChainMap
+from collections.abc import Collection, Iterable, Mapping
 from typing import TYPE_CHECKING, Any, Protocol, assert_never
 
 from actors import Actor, Tell
@@ -19,11 +20,14 @@ from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject,
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
+from orchestrator.network.changes import ChangeLog
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 from orchestrator.network.proxy.errors import RulesError
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.nftables.ruleset import Ruleset
+    from orchestrator.network.proxy.nftables.union import RulesUpdate
+    from orchestrator.network.proxy.policy.compiler import PolicyCompiler
     from orchestrator.network.proxy.policy.pod import PolicyPod
     from orchestrator.network.proxy.policy.rules import NetworkPolicy
 
@@ -35,9 +39,9 @@ STARTING_SECONDS = 5.0
 MAX_LOOP_POLICY_BYTES = 32 * 1024
 """Policies of a larger total size are compiled in a thread, because the whole cluster shares the event loop."""
 CHANGED = ("changed",)
-"""The single work queue key for all changes, because each change may affect every rule."""
-POD_PREFIX = "pod:"
-"""Distinguishes the keys of pods from the keys of policies."""
+"""The single work queue key for all changes. The ``ChangeLog`` says what has changed."""
+POD_PREFIX, NAMESPACE_PREFIX = "pod:", "namespace:"
+"""Distinguish the keys of pods and namespaces from the keys of policies."""
 POLICY_RULES = BackgroundWork(
     "policy-rules",
     "NetworkPolicies are not enforced for all pods",
@@ -46,15 +50,15 @@ POLICY_RULES = BackgroundWork(
 
 
 class PacketFilter(Protocol):
-    """Executes a rule set, None for no rules. ``pods`` are the addresses of all pods.
+    """Executes an update of the rules, None for no rules. ``pods`` are the addresses of the pods in the update.
 
     Raises ``RulesError`` if that fails, for all pods or for some.
     """
 
-    async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None: ...
+    async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None: ...
 
     async def check_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
-        """As ``install_rules``, but without effect."""
+        """As ``install_rules``, but for a whole rule set and without effect."""
 
 
 class SyncRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Sync"):
@@ -79,6 +83,10 @@ class NetworkPolicyEnforcer(Actor):
         self._policies: Cache
         self._pods: Cache | None = None
         """None until pods and namespaces are watched."""
+        self._changes = ChangeLog()
+        self._policy_parts: dict[str, NetworkPolicy | PolicyPod] = {}
+        self._pod_parts: dict[str, NetworkPolicy | PolicyPod] = {}
+        self._compiler: PolicyCompiler | None = None
         self._sync_scheduled = self._retry_scheduled = False
         """Whether a ``SyncRules`` or ``RetryRules`` is on its way."""
         self._starting_pods: dict[str, tuple[PolicyPod, float]] = {}
@@ -92,7 +100,9 @@ class NetworkPolicyEnforcer(Actor):
             self._install_rules, self._check_rules, self._describe_object, _list_fallbacks
         )
         self._rules = PartialUpdater(target, self._boundary)
-        self._policies = await self._informers.subscribe(NETWORKPOLICIES, self.context.ref, _policy_change_keys)
+        self._policies = await self._informers.subscribe(
+            NETWORKPOLICIES, self.context.ref, self._changes.wrap_keys(_policy_change_keys)
+        )
 
     async def receive(self, message: Enqueue | SyncRules | RetryRules | IsolatePod) -> Any:
         match message:
@@ -117,6 +127,7 @@ class NetworkPolicyEnforcer(Actor):
 
     def _retry_object(self, key: str) -> None:
         self._rules.allow_retry(key)
+        self._changes.add_key(key)
         self._schedule_sync()
 
     def _describe_object(self, key: str) -> InvolvedObject | None:
@@ -134,14 +145,16 @@ class NetworkPolicyEnforcer(Actor):
 
     async def _sync_rules(self) -> None:
         await self._informers.synced(NETWORKPOLICIES)
-        policies = self._policies.list()
-        parts = await self._list_parts(policies) if policies else {}
-        self._boundary.retain([key for key in self._boundary.suspended if policies and self._describe_object(key)])
+        changed = await self._read_changes()
+        self._boundary.retain(
+            {key for key in self._boundary.suspended if self._policy_parts and self._describe_object(key)}
+        )
         try:
-            await self._rules.update(parts)
+            # The pods come first. If a pod and a policy fail only together, the policy then closes, and no pod opens.
+            await self._rules.update(ChainMap(self._policy_parts, self._pod_parts), changed)
         except RulesError as error:
             POLICY_RULES.report_failure(error)
-            self._report_not_enforced(policies, str(error))
+            self._report_not_enforced(self._policies.list(), str(error))
             if not self._retry_scheduled:
                 self._retry_scheduled = True
                 self.context.send_after(RETRY_SECONDS, RetryRules())
@@ -149,60 +162,102 @@ class NetworkPolicyEnforcer(Actor):
             POLICY_RULES.report_success()
             self._reported.clear()
 
-    async def _list_parts(self, policies: Iterable[View]) -> dict[str, NetworkPolicy | PolicyPod]:
-        """The pods come first. If a pod and a policy fail only together, the policy then closes, and no pod opens."""
+    async def _read_changes(self) -> list[str] | None:
+        """Bring the parts up to date. Returns the keys of the changed parts, or None for all parts."""
+        pods = await self._watch_pods() if len(self._policies) else None
+        if pods is None or not len(self._policies):
+            self._changes.mark_all_changed()
+            self._policy_parts, self._pod_parts = {}, {}
+            return None
+        changed = self._changes.take_keys()
+        if changed is None:
+            self._policy_parts, self._pod_parts = {}, {}
+        policy_keys, pod_keys = (list(self._policies.keys()), list(pods.keys())) if changed is None else ([], [])
+        for key in changed or ():
+            if key.startswith(NAMESPACE_PREFIX):
+                pod_keys += (view.key for view in pods.list(key.removeprefix(NAMESPACE_PREFIX)))
+            elif key.startswith(POD_PREFIX):
+                pod_keys.append(key.removeprefix(POD_PREFIX))
+            else:
+                policy_keys.append(key)
+        pod_keys += self._starting_pods
+        for key in policy_keys:
+            self._read_policy(key)
+        for key in pod_keys:
+            self._read_pod(key, pods.get_key(key))
+        return None if changed is None else [*policy_keys, *(POD_PREFIX + key for key in pod_keys)]
+
+    async def _watch_pods(self) -> Cache:
+        if self._pods is None:
+            for kind, keys in (
+                (PODS, self._changes.wrap_keys(_pod_change_keys, POD_PREFIX)),
+                (NAMESPACES, self._changes.wrap_keys(_namespace_change_keys, NAMESPACE_PREFIX)),
+            ):
+                await self._informers.subscribe(kind, self.context.ref, IdleFilteredKeys(self._is_idle, keys))
+        await self._informers.synced(NAMESPACES)
+        self._pods = await self._informers.synced(PODS)
+        return self._pods
+
+    def _is_idle(self) -> bool:
+        return not len(self._policies) and not self._changes.is_recording
+
+    def _read_policy(self, key: str) -> None:
         from orchestrator.network.proxy.policy.rules import NetworkPolicy
 
-        if self._pods is None:
-            for kind, keys in ((PODS, _pod_change_keys), (NAMESPACES, _namespace_change_keys)):
-                await self._informers.subscribe(kind, self.context.ref, IdleFilteredKeys(self._has_no_policies, keys))
-        self._pods = await self._informers.synced(PODS)
-        pods = {POD_PREFIX + key: pod for key, pod in self._list_running_pods(self._pods).items()}
-        return {**pods, **{view.key: NetworkPolicy(view.namespace, view.name, view.spec) for view in policies}}
+        if (view := self._policies.get_key(key)) is None:
+            self._policy_parts.pop(key, None)
+        else:
+            self._policy_parts[key] = NetworkPolicy(view.namespace, view.name, view.spec)
 
-    async def _install_rules(self, parts: Mapping[str, NetworkPolicy | PolicyPod]) -> None:
-        await self._filter.install_rules(*await self._build_rules(parts) if parts else (None, []))
+    def _read_pod(self, key: str, view: View | None) -> None:
+        """A pod has a part if it has addresses, or if it is starting and its status does not show them yet."""
+        pod = None if view is None else self._parse_pod(view)
+        if key in self._starting_pods:
+            starting_pod, announced_at = self._starting_pods[key]
+            if pod is None and (view is not None or announced_at > self.context.clock.monotonic() - STARTING_SECONDS):
+                pod = starting_pod
+            else:
+                del self._starting_pods[key]
+        if pod is None:
+            self._pod_parts.pop(POD_PREFIX + key, None)
+        else:
+            self._pod_parts[POD_PREFIX + key] = pod
 
-    async def _check_rules(self, parts: Mapping[str, NetworkPolicy | PolicyPod]) -> None:
-        await self._filter.check_rules(*await self._build_rules(parts) if parts else (None, []))
-
-    async def _build_rules(self, parts: Mapping[str, NetworkPolicy | PolicyPod]) -> tuple[Ruleset, list[str]]:
-        from orchestrator.network.proxy.policy.rules import NetworkPolicy, compile_rules
-
-        policies = [part for part in parts.values() if isinstance(part, NetworkPolicy)]
-        pods = [part for part in parts.values() if not isinstance(part, NetworkPolicy)]
-        namespaces = {view.name: view.labels for view in (await self._informers.synced(NAMESPACES)).list()}
-        addresses = [address for pod in pods for address in pod.addresses]
-        if sum(len(view.encoded.rest) for view in self._policies.list()) <= MAX_LOOP_POLICY_BYTES:
-            return compile_rules(policies, pods, namespaces), addresses
-        return await self.context.blocking(compile_rules, policies, pods, namespaces), addresses
-
-    def _list_running_pods(self, cache: Cache) -> dict[str, PolicyPod]:
-        """The pods with addresses, including starting pods whose status does not show the address yet."""
+    def _parse_pod(self, view: View) -> PolicyPod | None:
         from orchestrator.network.proxy.policy.pod import read_pod_without_ports, read_policy_pod
 
-        cached_pods = {}
-        for view in cache.list():
-            try:
-                pod = view.memoize(read_policy_pod)
-            except Exception as error:
-                self._boundary.report_exception(POD_PREFIX + view.key, build_involved_object(PODS, view), error)
-                pod = read_pod_without_ports(view)
-            else:
-                if self._boundary.suspended:
-                    self._boundary.report_success(POD_PREFIX + view.key)
-            if pod is not None:
-                cached_pods[view.key] = pod
-        cutoff = self.context.clock.monotonic() - STARTING_SECONDS
-        self._starting_pods = {
-            key: entry
-            for key, entry in self._starting_pods.items()
-            if key not in cached_pods and (key in cache or entry[1] > cutoff)
-        }
-        return cached_pods | {key: pod for key, (pod, _) in self._starting_pods.items()}
+        with self._boundary.guard(POD_PREFIX + view.key, build_involved_object(PODS, view)):
+            return view.memoize(read_policy_pod)
+        return read_pod_without_ports(view)
 
-    def _has_no_policies(self) -> bool:
-        return not len(self._policies)
+    async def _install_rules(
+        self, parts: Mapping[str, NetworkPolicy | PolicyPod], keys: Collection[str] | None
+    ) -> None:
+        if keys is None:
+            self._compiler = _create_compiler() if parts else None
+        if self._compiler is None:
+            await self._filter.install_rules(None, [])
+            return
+        update = await self._compile_parts(self._compiler, parts, keys or parts)
+        new_parts = (part for key, part in parts.items() if keys is None or part != self._rules.applied.get(key))
+        await self._filter.install_rules(update, _list_addresses(new_parts))
+
+    async def _check_rules(self, parts: Mapping[str, NetworkPolicy | PolicyPod]) -> None:
+        update = await self._compile_parts(_create_compiler(), parts, parts)
+        await self._filter.check_rules(update.build_ruleset() if parts else None, _list_addresses(parts.values()))
+
+    async def _compile_parts(
+        self, compiler: PolicyCompiler, parts: Mapping[str, NetworkPolicy | PolicyPod], keys: Collection[str]
+    ) -> RulesUpdate:
+        cache = await self._informers.cache(NAMESPACES)
+        views = filter(None, (cache.get_key(part.namespace) for part in parts.values()))
+        namespaces = {view.name: view.labels for view in views}
+        changes = {key: parts.get(key) for key in keys}
+        policy_keys = self._policy_parts if compiler.changes_ip_versions(changes) else parts
+        policies = filter(None, map(self._policies.get_key, policy_keys))
+        if sum(len(policy.encoded.rest) for policy in policies) <= MAX_LOOP_POLICY_BYTES:
+            return compiler.compile_changes(changes, namespaces)
+        return await self.context.blocking(compiler.compile_changes, changes, namespaces)
 
     def _report_not_enforced(self, policies: Iterable[View], reason: str) -> None:
         for view in policies:
@@ -212,6 +267,18 @@ class NetworkPolicyEnforcer(Actor):
                 self._recorder.event(
                     build_involved_object(NETWORKPOLICIES, view), WARNING, "NotEnforced", text, action="Enforcing"
                 )
+
+
+def _create_compiler() -> PolicyCompiler:
+    from orchestrator.network.proxy.policy.compiler import PolicyCompiler
+
+    return PolicyCompiler()
+
+
+def _list_addresses(parts: Iterable[NetworkPolicy | PolicyPod]) -> list[str]:
+    from orchestrator.network.proxy.policy.pod import PolicyPod
+
+    return [address for part in parts if isinstance(part, PolicyPod) for address in part.addresses]
 
 
 def _list_fallbacks(part: NetworkPolicy | PolicyPod) -> list[NetworkPolicy | PolicyPod | None]:

@@ -8,6 +8,7 @@ from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
+from orchestrator.network.proxy.nftables.union import RulesUpdate
 
 
 class PodFilter:
@@ -15,8 +16,8 @@ class PodFilter:
         self._table = table
         self._bridges = bridges
 
-    async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
-        await self._table.set_rules(rules or Ruleset())
+    async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
+        await self._table.update_rules(update or RulesUpdate({}))
         missing = self._bridges.enable_for_pods(pods)
         if missing:
             raise RulesError(f"no network of this machine has the pod at {missing[0]}")

@@ -1,45 +1,57 @@
-"""The addresses of a policy rule's peers. Pure."""
+"""The pods and addresses of a policy rule's peers. Pure."""
 
 from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable, Iterator, Mapping
+from copy import copy
+from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.selectors import Selector, from_label_selector
+from orchestrator.apimachinery.selectors import Requirement, Selector, from_label_selector
 from orchestrator.network.proxy.policy.pod import PolicyPod
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 AddressRange = tuple[int, int]
 """The first address of a range, and the address after its last."""
-Labels = tuple[tuple[str, str], ...]
+NAMESPACE_LABEL, PORT_LABEL = "namespace:", "port:"
+"""Prefixes that turn the labels of a pod's namespace, and its named ports, into labels. No real label has a colon."""
 
 
-class PodIndex:
-    """All pods, grouped by namespace and labels: a selector is compared with each group, not with each pod."""
+class PodSelection(NamedTuple):
+    """A selector for the result of ``combine_labels``, in one namespace or in all namespaces."""
 
-    def __init__(self, pods: Iterable[PolicyPod], namespaces: Mapping[str, Mapping[str, str]]) -> None:
-        self._namespaces = namespaces
-        self._groups: dict[str, dict[Labels, list[PolicyPod]]] = {}
-        for pod in pods:
-            self._groups.setdefault(pod.namespace, {}).setdefault(pod.labels, []).append(pod)
+    selector: Selector
+    namespace: str | None
 
-    def select_pods(self, namespace: str, selector: Selector) -> Iterator[PolicyPod]:
-        for labels, pods in self._groups.get(namespace, {}).items():
-            if selector.matches(dict(labels)):
-                yield from pods
 
-    def select_peer_pods(self, policy_namespace: str, peer: Object) -> Iterator[PolicyPod]:
-        """The pods that a peer of a policy in the namespace ``policy_namespace`` selects."""
-        pod_selector = peer.get("podSelector")
-        selector = from_label_selector(pod_selector if pod_selector is not None else {})
-        if peer.get("namespaceSelector") is None:
-            yield from self.select_pods(policy_namespace, selector)
-            return
-        namespace_selector = from_label_selector(peer["namespaceSelector"])
-        for namespace in self._groups:
-            if namespace_selector.matches(self._namespaces.get(namespace, {})):
-                yield from self.select_pods(namespace, selector)
+def combine_labels(pod: PolicyPod, namespace_labels: Mapping[str, str]) -> dict[str, str]:
+    """Everything by which a policy can select a pod, so that one index finds the pods of any peer."""
+    return {
+        **dict(pod.labels),
+        **{NAMESPACE_LABEL + key: value for key, value in namespace_labels.items()},
+        **{f"{PORT_LABEL}{port.protocol}/{port.name}": "" for port in pod.ports},
+    }
+
+
+def parse_peer(policy_namespace: str, peer: Object) -> PodSelection:
+    selector = from_label_selector(peer.get("podSelector") or {})
+    if peer.get("namespaceSelector") is None:
+        return PodSelection(selector, policy_namespace)
+    requirements = from_label_selector(peer["namespaceSelector"]).requirements
+    renamed = (_replace_key(requirement, NAMESPACE_LABEL + requirement.key) for requirement in requirements)
+    return PodSelection(Selector([*selector.requirements, *renamed]), None)
+
+
+def select_named_port(protocol: str, name: str) -> PodSelection:
+    return PodSelection(Selector([_replace_key(Requirement("port", "exists"), f"{PORT_LABEL}{protocol}/{name}")]), None)
+
+
+def _replace_key(requirement: Requirement, key: str) -> Requirement:
+    """The constructor would refuse a key with a colon."""
+    renamed = copy(requirement)
+    renamed.key = key
+    return renamed
 
 
 def expand_ip_block(block: Object) -> tuple[int, list[str]]:

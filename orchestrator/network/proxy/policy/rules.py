@@ -1,4 +1,4 @@
-"""The nftables rules for all NetworkPolicies of a cluster. Pure.
+"""The nftables rules of NetworkPolicies, in fragments: the base, each policy, and each address of a pod. Pure.
 
 Each direction has a base chain, which looks up the pod's address and jumps to the chain of the policies that isolate
 the pod. That chain tries the rules of each policy and drops what none of them has accepted. The kernel calls the base
@@ -11,8 +11,8 @@ back to the same pod.
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Iterable, Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any, NamedTuple
 
 import msgspec
 
@@ -20,7 +20,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.network.proxy.nftables.ruleset import ChainHook, NftLookup, Ruleset
 from orchestrator.network.proxy.policy import ports
-from orchestrator.network.proxy.policy.peers import PodIndex, expand_ip_block
+from orchestrator.network.proxy.policy.peers import PodSelection, expand_ip_block, parse_peer, select_named_port
 from orchestrator.network.proxy.policy.pod import PolicyPod
 
 MAX_NAME_LENGTH = 200
@@ -59,77 +59,88 @@ def list_fallbacks(part: NetworkPolicy | PolicyPod) -> list[NetworkPolicy | Poli
     ]
 
 
-def compile_rules(
-    policies: Iterable[NetworkPolicy], pods: Iterable[PolicyPod], namespaces: Mapping[str, Mapping[str, str]]
-) -> Ruleset:
-    """Compile NetworkPolicies to an nftables rule set; without policies it is empty.
+class PodGroup(NamedTuple):
+    """Pods that the rules treat alike: the members of a set, or the pods that the chain of a policy isolates."""
 
-    ``namespaces`` has the labels of each namespace.
-    """
-    ordered = sorted(policies, key=lambda policy: (policy.namespace, policy.name))
-    if not ordered:
-        return Ruleset()
-    compiler = _PolicyCompiler(list(pods), namespaces)
-    for policy in ordered:
-        compiler.add_policy(policy)
-    return compiler.build_ruleset()
+    name: str
+    """The name of the set or of the chain."""
+    version: int = 0
+    """The IP version of a set."""
+    port: tuple[str, str] | None = None
+    """The protocol and the name of a port, if the set has each pod's number for that port."""
+    direction: str = ""
+    """The direction of a chain."""
 
 
-class _PolicyCompiler:
-    def __init__(self, pods: list[PolicyPod], namespaces: Mapping[str, Mapping[str, str]]) -> None:
-        self._pods = pods
-        self._pod_index = PodIndex(pods, namespaces)
-        self._versions = sorted({4} | {_ip_version(address) for pod in pods for address in pod.addresses})
-        self._chains: dict[str, tuple[str, ...]] = {}
-        self._lookups: dict[str, NftLookup] = {}
-        self._policy_chains: dict[str, dict[str, list[str]]] = {"Egress": {}, "Ingress": {}}
-        """The chains of the policies that apply to a pod, by direction and by the pod's address."""
+def build_base_fragment(versions: Sequence[int]) -> Ruleset:
+    hooks, chains, lookups = {}, {}, dict[str, NftLookup]()
+    for direction, priority in PRIORITIES.items():
+        base, side = direction.lower(), "saddr" if direction == "Egress" else "daddr"
+        hooks[base] = ChainHook("filter", "forward", priority)
+        rules = [ACCEPT_ESTABLISHED, *(NEIGHBOUR_RULES if 6 in versions else ())]
+        for version in versions:
+            name, keyword = f"{base}{version}", KEYWORDS[version]
+            lookups |= _build_isolation_lookups(direction, version, {})
+            rules.append(f"ct status dnat {keyword} saddr . {keyword} daddr @{name}/self accept")
+            rules.append(f"{keyword} {side} vmap @{name}")
+        chains[base] = tuple(rules)
+    return Ruleset(hooks, chains, lookups)
 
-    def add_policy(self, policy: NetworkPolicy) -> None:
-        spec = policy.spec
-        selected = list(
-            self._pod_index.select_pods(policy.namespace, from_label_selector(spec.get("podSelector") or {}))
-        )
+
+def build_address_fragment(address: str, memberships: Sequence[tuple[PolicyPod, PodGroup]]) -> Ruleset:
+    """``memberships`` has the groups of each pod with this address. Two pods can have one address for a moment."""
+    version, chains, lookups = _ip_version(address), {}, dict[str, NftLookup]()
+    for direction in PRIORITIES:
+        if policies := sorted({group.name for _, group in memberships if group.direction == direction}):
+            name = f"isolated/{_short_hash(*policies)}"
+            chains[name] = (*(f"jump {policy}" for policy in policies), "drop")
+            lookups |= _build_isolation_lookups(direction, version, {address: f"jump {name}"})
+    elements: dict[PodGroup, list[str]] = {}
+    for pod, group in memberships:
+        if group.version == version:
+            elements.setdefault(group, []).extend(_list_set_elements(address, pod, group))
+    return Ruleset({}, chains, lookups | {group.name: _build_set(group, keys) for group, keys in elements.items()})
+
+
+def _build_isolation_lookups(direction: str, version: int, jumps: Mapping[str, str]) -> dict[str, NftLookup]:
+    name, address_type = f"{direction.lower()}{version}", ADDRESS_TYPES[version]
+    own_pairs = {f"{address} . {address}": "" for address in jumps}
+    return {
+        name: NftLookup(f"{address_type} : verdict", jumps),
+        f"{name}/self": NftLookup(f"{address_type} . {address_type}", own_pairs),
+    }
+
+
+def _list_set_elements(address: str, pod: PolicyPod, group: PodGroup) -> list[str]:
+    if group.port is None:
+        return [address]
+    named_ports = (port for port in pod.ports if (port.protocol, port.name) == group.port)
+    return [f"{address} . {port.protocol.lower()} . {port.number}" for port in named_ports]
+
+
+def _build_set(group: PodGroup, elements: Iterable[str]) -> NftLookup:
+    port_type = " . inet_proto . inet_service" if group.port else ""
+    return NftLookup(ADDRESS_TYPES[group.version] + port_type, dict.fromkeys(elements, ""))
+
+
+class CompiledPolicy:
+    """The ``fragment`` of one policy, whose sets are empty, and the ``groups`` of pods that its rules need."""
+
+    def __init__(self, policy: NetworkPolicy, versions: Sequence[int]) -> None:
+        self._versions = versions
+        self.groups: dict[PodGroup, PodSelection] = {}
+        spec, chains = policy.spec, {}
+        isolated = PodSelection(from_label_selector(spec.get("podSelector") or {}), policy.namespace)
         for direction in spec.get("policyTypes") or ():
             name = _chain_name(direction.lower(), policy.namespace, policy.name)
             rules = spec.get(direction.lower()) or ()
-            self._chains[name] = tuple(
+            chains[name] = tuple(
                 text for rule in rules for text in self._compile_rule(policy.namespace, direction, rule)
             )
-            for pod in selected:
-                for address in pod.addresses:
-                    self._policy_chains[direction].setdefault(address, []).append(name)
-
-    def build_ruleset(self) -> Ruleset:
-        hooks = {}
-        for direction, priority in PRIORITIES.items():
-            base = direction.lower()
-            hooks[base] = ChainHook("filter", "forward", priority)
-            dispatch_rules = []
-            for version in self._versions:
-                name, side = f"{base}{version}", "saddr" if direction == "Egress" else "daddr"
-                self._lookups[name] = NftLookup(
-                    f"{ADDRESS_TYPES[version]} : verdict", dict(self._build_isolation_jumps(direction, version))
-                )
-                own_pairs = {f"{address} . {address}": "" for address in self._lookups[name].elements}
-                self._lookups[f"{name}/self"] = NftLookup(" . ".join([ADDRESS_TYPES[version]] * 2), own_pairs)
-                pair = f"{KEYWORDS[version]} saddr . {KEYWORDS[version]} daddr"
-                dispatch_rules.append(f"ct status dnat {pair} @{name}/self accept")
-                dispatch_rules.append(f"{KEYWORDS[version]} {side} vmap @{name}")
-            self._chains[base] = (
-                ACCEPT_ESTABLISHED,
-                *(NEIGHBOUR_RULES if 6 in self._versions else ()),
-                *dispatch_rules,
-            )
-        return Ruleset(hooks, self._chains, self._lookups)
-
-    def _build_isolation_jumps(self, direction: str, version: int) -> Iterator[tuple[str, str]]:
-        """The pods' addresses, each with the jump to the chain of its policies."""
-        for address, policies in self._policy_chains[direction].items():
-            if _ip_version(address) == version:
-                name = f"isolated/{_short_hash(*policies)}"
-                self._chains[name] = (*(f"jump {policy}" for policy in policies), "drop")
-                yield address, f"jump {name}"
+            self.groups[PodGroup(name, direction=direction)] = isolated
+        self.fragment = Ruleset(
+            {}, chains, {group.name: _build_set(group, ()) for group in self.groups if group.version}
+        )
 
     def _compile_rule(self, namespace: str, direction: str, rule: Object) -> Iterator[str]:
         key, side = ("to", "daddr") if direction == "Egress" else ("from", "saddr")
@@ -150,11 +161,7 @@ class _PolicyCompiler:
             digest = _short_hash(scope, msgspec.json.encode(peer, order="deterministic").decode())
             for version in self._versions:
                 name = f"pods{version}/{digest}"
-                if name not in self._lookups:
-                    peer_pods = list(self._pod_index.select_peer_pods(namespace, peer))
-                    self._lookups[name] = NftLookup(
-                        ADDRESS_TYPES[version], dict.fromkeys(_iter_pod_addresses(peer_pods, version), "")
-                    )
+                self.groups[PodGroup(name, version)] = parse_peer(namespace, peer)
                 yield version, f"{KEYWORDS[version]} {side} @{name}"
 
     def _compile_ports(self, version: int, policy_ports: Iterable[Any]) -> Iterator[str]:
@@ -177,22 +184,8 @@ class _PolicyCompiler:
         The set holds each pod's address with that pod's number for the port, because the number differs between pods.
         """
         name = f"port{version}/{protocol.lower()}/{port}"
-        if name not in self._lookups:
-            elements = (
-                f"{address} . {protocol.lower()} . {named_port.number}"
-                for pod in self._pods
-                for named_port in pod.ports
-                if (named_port.name, named_port.protocol) == (port, protocol)
-                for address in _iter_pod_addresses([pod], version)
-            )
-            self._lookups[name] = NftLookup(
-                f"{ADDRESS_TYPES[version]} . inet_proto . inet_service", dict.fromkeys(elements, "")
-            )
+        self.groups[PodGroup(name, version, (protocol, port))] = select_named_port(protocol, port)
         return name
-
-
-def _iter_pod_addresses(pods: Iterable[PolicyPod], version: int) -> Iterator[str]:
-    return (address for pod in pods for address in pod.addresses if _ip_version(address) == version)
 
 
 def _ip_version(address: str) -> int:

@@ -16,14 +16,16 @@ from orchestrator.client.kinds import EVENTS, NAMESPACES, NETWORKPOLICIES, PODS
 from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
+from orchestrator.network.proxy.nftables.union import RulesetUnion, RulesUpdate
+from orchestrator.network.proxy.policy.compiler import PolicyCompiler
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
-from orchestrator.network.proxy.policy.rules import compile_rules
 from tests.harness import FakeApiHarness
 
 
 class RecordingFilter:
     def __init__(self) -> None:
         self.rulesets: list[Ruleset] = []
+        self.table = RulesetUnion()
         self.problem = ""
         self.has_rules = asyncio.Event()
 
@@ -31,9 +33,10 @@ class RecordingFilter:
         if self.problem:
             raise RulesError(self.problem)
 
-    async def install_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
-        self.rulesets.append(rules or Ruleset())
-        if rules:
+    async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
+        self.table.apply_update(update or RulesUpdate({}))
+        self.rulesets.append(self.table.build_ruleset())
+        if update:
             self.has_rules.set()
         if self.problem:
             raise RulesError(self.problem)
@@ -146,4 +149,4 @@ async def test_large_policies_are_compiled_outside_the_event_loop(peer_count: in
         finally:
             sys.setprofile(None)
         assert len(harness.filter.rulesets[-1].chains["ingress/default/many"]) == peer_count
-    assert (compile_rules.__code__ in calls_on_loop) == is_on_loop
+    assert (PolicyCompiler.compile_changes.__code__ in calls_on_loop) == is_on_loop

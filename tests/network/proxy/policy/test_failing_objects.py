@@ -37,6 +37,7 @@ async def test_a_policy_whose_rules_raise_denies_instead_of_keeping_what_it_allo
         await create_pods(harness)
         await allow_port(harness, "bad", "a", 80)
         plant_exception(monkeypatch, rules.ports, "split_policy_ports", lambda ports: ports[0]["port"] == 80)
+        await harness.client.patch(NETWORKPOLICIES, "bad", "default", {"spec": {"egress": []}})
         await allow_port(harness, "later", "b", 81)
         assert list_open_ports(harness) == {"a": [], "b": [81], "c": [80, 81]}
         assert await list_warned_objects(harness) == ["NetworkPolicy/bad"]

@@ -12,8 +12,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_replace_commands
+from orchestrator.network.proxy.policy.compiler import PolicyCompiler
 from orchestrator.network.proxy.policy.pod import NamedPort, PolicyPod, sort_labels
-from orchestrator.network.proxy.policy.rules import NetworkPolicy, compile_rules
+from orchestrator.network.proxy.policy.rules import NetworkPolicy
 from tests.e2e.binaries import needs_program
 from tests.network.proxy.nftables.evaluation import Packet, accepts
 from tests.network.proxy.policy.reference import Object, is_allowed
@@ -92,6 +93,11 @@ pods = st.lists(
     min_size=1,
     max_size=5,
 )
+
+
+def compile_rules(policies, pods, namespaces):
+    parts = {str(number): part for number, part in enumerate([*policies, *pods])}
+    return PolicyCompiler().compile_changes(parts, namespaces).build_ruleset() if policies else Ruleset()
 
 
 def compile_policies(policies: list[Object], pods: list[Object]) -> Ruleset:
