@@ -6,7 +6,7 @@ and is rejected only if it would not fit after their eviction either.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 
 from actors import Clock
 from actors.log import Log
@@ -85,11 +85,11 @@ class NodeFitChecker:
         if priority >= CRITICAL_PRIORITY:
             admitted = [other for other in admitted if (other.pod().spec.priority or 0) >= priority]
         node, is_fresh = await self._read_node()
-        verdict = None if node is None else check_fit(pod_state.pod().spec, node, _node_occupancy(admitted))
+        verdict = None if node is None else check_fit(pod_state.pod().spec, node, admitted)
         if verdict is not None and not is_fresh:
             self._node = None
             node, _ = await self._read_node()
-            verdict = None if node is None else check_fit(pod_state.pod().spec, node, _node_occupancy(admitted))
+            verdict = None if node is None else check_fit(pod_state.pod().spec, node, admitted)
         if verdict is not None and priority >= CRITICAL_PRIORITY and verdict.reason.startswith("OutOf"):
             message = f"{verdict.message}; preemption: no set of running pods found to reclaim resources"
             return TerminationVerdict("UnexpectedAdmissionError", message)
@@ -108,10 +108,6 @@ class NodeFitChecker:
         return self._node, True
 
 
-NodeOccupancy = tuple[int, list[tuple[PodSpec, ResourcesByContainer]]]
-"""The number of other pods, and what their containers were granted."""
-
-
 def holds_resources(pod_state: PodState) -> bool:
     return not (
         pod_state.finished
@@ -126,20 +122,27 @@ def get_granted_resources(pod_state: PodState) -> ResourcesByContainer:
     return spec_resources(pod_state.pod().spec) if resize is None else resize.allocated
 
 
-def _node_occupancy(pod_states: Iterable[PodState]) -> NodeOccupancy:
-    allocations = [(pod_state.pod().spec, get_granted_resources(pod_state)) for pod_state in pod_states]
-    return len(allocations), allocations
+def _compute_request(pod_state: PodState, item: str) -> int:
+    """What a pod was granted of one resource. Every new pod asks for it, so it is kept until the spec changes."""
+    if pod_state.observed.resize is not None:
+        return pod_requests(pod_state.pod().spec, pod_state.observed.resize.allocated, (item,))[item]
+    if pod_state.requests is None or pod_state.requests[0] != pod_state.rest:
+        pod_state.requests = pod_state.rest, {}
+    amounts = pod_state.requests[1]
+    if item not in amounts:
+        amounts |= pod_requests(pod_state.pod().spec, get_granted_resources(pod_state), (item,))
+    return amounts[item]
 
 
-def check_fit(spec: PodSpec, node: Object, used: NodeOccupancy) -> TerminationVerdict | None:
+def check_fit(spec: PodSpec, node: Object, others: Sequence[PodState]) -> TerminationVerdict | None:
     """Why a pod does not fit a node beside others; None if it does. Unknown extended resources are not checked."""
     allocatable = (node.get("status") or {}).get("allocatable") or {}
-    count, others = used
+    count = len(others)
     if "pods" in allocatable and count + 1 > to_base_units("pods", allocatable["pods"]):
         return _out_of_resource_verdict("pods", 1, count, to_base_units("pods", allocatable["pods"]))
     wanted = {item: amount for item, amount in pod_requests(spec, spec_resources(spec), allocatable).items() if amount}
     for item, amount in wanted.items():
-        taken = sum(pod_requests(*allocation, (item,))[item] for allocation in others)
+        taken = sum(_compute_request(other, item) for other in others)
         capacity = to_base_units(item, allocatable[item])
         if taken + amount > capacity:
             return _out_of_resource_verdict(item, amount, taken, capacity)

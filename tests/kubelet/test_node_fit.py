@@ -6,8 +6,9 @@ from typing import Any
 
 import pytest
 
+from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.node_fit import check_fit
-from orchestrator.kubelet.pods.resize import spec_resources
+from orchestrator.kubelet.pods.state import PodState
 from tests.kubelet.pod_builders import container, pod
 
 NODE = {
@@ -22,6 +23,14 @@ def container_requesting(**requests: str) -> dict[str, Any]:
             "requests": {name.replace("card", "example.com/card"): quantity for name, quantity in requests.items()}
         }
     )
+
+
+def build_neighbour(cpu):
+    metadata, rest = (
+        {"name": "other", "namespace": "default", "uid": "1"},
+        {"spec": {"containers": [container_requesting(cpu=cpu)]}},
+    )
+    return PodState(encode_part(metadata), encode_part({}), encode_part(rest), 1, 0.0)
 
 
 def affinity(zone: str) -> dict[str, Any]:
@@ -47,13 +56,20 @@ def affinity(zone: str) -> dict[str, Any]:
     ],
 )
 def test_a_pod_must_fit_beside_the_others(one: dict[str, Any], spec: dict[str, Any], expected: str) -> None:
-    other = pod(container_requesting(cpu="500m")).spec
-    verdict = check_fit(pod(one, **spec).spec, NODE, (1, [(other, spec_resources(other))]))
+    verdict = check_fit(pod(one, **spec).spec, NODE, [build_neighbour("500m")])
     assert (verdict.reason if verdict is not None else "") == expected
 
 
 def test_a_full_node_takes_no_pod() -> None:
-    verdict = check_fit(pod().spec, NODE, (3, []))
+    verdict = check_fit(pod().spec, NODE, [build_neighbour("0")] * 3)
     assert verdict is not None
     assert verdict.reason == "OutOfpods"
     assert verdict.message.endswith("enough resource: pods, requested: 1, used: 3, capacity: 3")
+
+
+def test_a_neighbour_counts_with_its_current_spec():
+    neighbour, spec = build_neighbour("2"), pod(container_requesting(cpu="1")).spec
+    assert check_fit(spec, NODE, [neighbour]) is not None
+    neighbour.rest = build_neighbour("1").rest
+    neighbour.drop_decoded_view()
+    assert check_fit(spec, NODE, [neighbour]) is None

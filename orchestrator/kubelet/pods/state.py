@@ -43,6 +43,7 @@ class PodState:
         "observed",
         "plan_at",
         "probed",
+        "requests",
         "rest",
         "revision",
         "status",
@@ -76,6 +77,8 @@ class PodState:
         """Whether the pod is gone from this node, so that only its API object remains to be deleted."""
         self.final_status: bytes | None = None
         """The last status of a pod that is being deleted."""
+        self.requests: tuple[bytes, dict[str, int]] | None = None
+        """A value of ``rest``, with the requests that the check of the node's room has computed from it."""
         self.wake_at: float | None = None
         self.plan_at: float | None = None
         """When the pod must be planned again. Earlier wake-ups are only for probes."""
