@@ -25,6 +25,7 @@ In reading order:
 - ``boundary``: keeps an exception within the object that caused it
 - ``replay``, ``rejections``: evaluate the plugins again to explain why a pod got its node, or why it gets none
 
-numpy is imported with the first pod to schedule (``engine``), not with this package.
+numpy is imported with the first pod to schedule (``engine``), not with this package. The modules for pods that must
+wait, such as ``preemption``, are imported with the first such pod.
 The next folder on the path of a pod is ``orchestrator/kubelet``.
 """

@@ -10,27 +10,24 @@ import random
 from collections import deque
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.configuration import SchedulerConfiguration, default_configuration
 from orchestrator.scheduler.constraints.siblings import OwnerSelector, SiblingIndex
 from orchestrator.scheduler.cycle import MAX_RUN, SchedulingRun
 from orchestrator.scheduler.decision import Diagnosis
-from orchestrator.scheduler.equivalence import build_equivalence_key
 from orchestrator.scheduler.framework import Profile
 from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
 from orchestrator.scheduler.node_info import NodeInfo
-from orchestrator.scheduler.nominations import Nominations
 from orchestrator.scheduler.outcome import Assignment, Attempt, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
 from orchestrator.scheduler.pod_info import PodInfo
-from orchestrator.scheduler.preemption import PreemptionResult, find_preemption
 from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.queue import QueuedPod, QueueStatistics, SchedulingQueue
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape, resource_shape
 from orchestrator.scheduler.shapes import ShapeCache
 from orchestrator.scheduler.snapshot import Placed, Snapshot
-from orchestrator.scheduler.victims import DisruptionBudgets
 from orchestrator.scheduler.volumes.bindings import VolumeBindings
 from orchestrator.scheduler.volumes.info import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
 from orchestrator.scheduler.volumes.state import VolumePlan
@@ -39,6 +36,9 @@ if TYPE_CHECKING:
     from orchestrator.apimachinery.encoded import Object
     from orchestrator.client.kinds import Kind
     from orchestrator.scheduler.devices.bindings import ClaimBindings
+    from orchestrator.scheduler.nominations import Nominations
+    from orchestrator.scheduler.preemption import PreemptionResult
+    from orchestrator.scheduler.victims import DisruptionBudgets
 
 MAX_BATCH = 512
 """The most pods that are scheduled in one call and bound in one batch. The actor handles messages in between."""
@@ -69,8 +69,6 @@ class SchedulingEngine:
         self._report_exception = report_exception
         configuration = configuration or default_configuration()
         self.snapshot = Snapshot()
-        self.budgets = DisruptionBudgets(self.snapshot)
-        self._nominations = Nominations(self.snapshot)
         self._random = random_
         self._queue = SchedulingQueue(configuration.backoff_seconds, configuration.backoff_max_seconds)
         self._siblings = SiblingIndex(owner_selector)
@@ -88,6 +86,18 @@ class SchedulingEngine:
         """The keys of the pending pods that were dropped after an exception."""
         self._shapes = ShapeCache(self._siblings, self._profiles)
 
+    @cached_property
+    def budgets(self) -> DisruptionBudgets:
+        from orchestrator.scheduler.victims import DisruptionBudgets
+
+        return DisruptionBudgets(self.snapshot)
+
+    @cached_property
+    def _nominations(self) -> Nominations:
+        from orchestrator.scheduler.nominations import Nominations
+
+        return Nominations(self.snapshot)
+
     # updates from the watch
 
     def update_node(self, name: str, info: NodeInfo | None, now: float) -> None:
@@ -102,7 +112,7 @@ class SchedulingEngine:
             self._requeue_on_event(ClusterEvent(ChangeKind.NODE_GONE, before=before), now)
         else:
             self.snapshot.set_node(info)
-            self._volume_bindings.waiting.report_change(name)
+            self._volume_bindings.report_change(name)
             self._requeue_on_event(ClusterEvent(ChangeKind.NODE, node=info, before=before), now)
 
     def _requeue_on_event(self, event: ClusterEvent, now: float) -> None:
@@ -117,7 +127,7 @@ class SchedulingEngine:
 
     def update_claim(self, key: str, info: ClaimInfo | None, now: float) -> None:
         self.snapshot.volumes.set_claim(key, info)
-        self._volume_bindings.waiting.report_change(key)
+        self._volume_bindings.report_change(key)
         self._requeue_on_event(ClusterEvent(ChangeKind.CLAIM, claim=key), now)
 
     def update_volume(self, name: str, info: VolumeInfo | None, now: float) -> None:
@@ -125,7 +135,7 @@ class SchedulingEngine:
         before = self.snapshot.volumes.volumes.get(name)
         self.snapshot.volumes.set_volume(name, info)
         for claim_key in self.snapshot.volumes.claims_by_volume.iter_items([name]):
-            self._volume_bindings.waiting.report_change(claim_key)
+            self._volume_bindings.report_change(claim_key)
         if before is not None and before.claim and (info is None or info.claim != before.claim):
             self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=before.claim), now)
         if info is not None:
@@ -186,7 +196,8 @@ class SchedulingEngine:
 
     def reserve_room(self, key: str, uid: str, node: str, spec: Object, now: float) -> None:
         """Counts the requests of a bound pod whose update has raised, unless the pod is on its node already."""
-        self._nominations.withdraw_pod(uid)
+        if uid in self.snapshot.nominated:
+            self._nominations.withdraw_pod(uid)
         if (placed := self.snapshot.placed.get(uid)) is not None and placed.node == node:
             return
         self.update_pod(key, None, now)
@@ -217,7 +228,8 @@ class SchedulingEngine:
         self._volume_bindings.forget_pod(uid)
         if self._claims is not None:
             self._claims.forget_pod(uid)
-        self._nominations.withdraw_pod(uid)
+        if uid in self.snapshot.nominated:
+            self._nominations.withdraw_pod(uid)
         if (placed := self.snapshot.remove(uid)) is not None:
             self._requeue_for_freed_room(placed, now)
 
@@ -231,7 +243,8 @@ class SchedulingEngine:
         self._volume_bindings.forget_pod(info.uid)
         if self._claims is not None:
             self._claims.forget_pod(info.uid)
-        self._nominations.withdraw_pod(info.uid)
+        if info.uid in self.snapshot.nominated:
+            self._nominations.withdraw_pod(info.uid)
         before = self.snapshot.placed.get(info.uid)
         shape = self._resolve_shape(info, assumed, before)
         known = self._known_pods.get(info.key)
@@ -294,7 +307,8 @@ class SchedulingEngine:
         self._known_pods[info.key] = (info.uid, shape, False)
         if not info.terminating and not (shape.gates and self._profiles[shape.scheduler].gates):
             queued_pod = QueuedPod(info.key, info.uid, shape, info.created)
-            self._nominations.nominate_node(queued_pod, info.nominated)
+            if info.nominated or info.uid in self.snapshot.nominated:
+                self._nominations.nominate_node(queued_pod, info.nominated)
             self._queue.add(queued_pod)
 
     # decisions
@@ -346,7 +360,8 @@ class SchedulingEngine:
                 else:
                     pods.rotate(-1)
         while pods:
-            self._nominations.reserve_room(pods[0])
+            if self.snapshot.nominated:
+                self._nominations.reserve_room(pods[0])
             run = SchedulingRun(self.snapshot, shape, profile, self._random)
             columns = self._try_nominated_node(run, pods[0]) or run.place(min(len(pods), MAX_RUN))
             if claims is not None and (error := claims.find_search_error(run.diagnosis)):
@@ -384,7 +399,8 @@ class SchedulingEngine:
 
     def _assume_pod(self, pod: QueuedPod, node: str, plan: VolumePlan, outcome: CycleOutcome, now: float) -> None:
         namespace, _, name = pod.key.partition("/")
-        self._nominations.withdraw_pod(pod.uid)
+        if pod.uid in self.snapshot.nominated:
+            self._nominations.withdraw_pod(pod.uid)
         self.snapshot.place(Placed(pod.uid, namespace, name, node, pod.shape))
         self._assumed[pod.uid] = pod
         self._known_pods[pod.key] = (pod.uid, pod.shape, True)
@@ -422,6 +438,8 @@ class SchedulingEngine:
         self, pods: deque[QueuedPod], diagnosis: Diagnosis, profile: Profile, outcome: CycleOutcome, now: float
     ) -> None:
         """Pods of one shape share the diagnosis. Preemption is tried for each of them until it finds no node."""
+        from orchestrator.scheduler.equivalence import build_equivalence_key
+
         message = diagnosis.message()
         equivalence_key = build_equivalence_key(pods[0].shape, diagnosis, self.snapshot)
         failed_preemption: PreemptionResult | None = None
@@ -459,6 +477,8 @@ class SchedulingEngine:
             pods.popleft()
 
     def _try_preemption(self, pod: QueuedPod, diagnosis: Diagnosis, profile: Profile) -> PreemptionResult:
+        from orchestrator.scheduler.preemption import PreemptionResult, find_preemption
+
         if diagnosis.resolvable is None or not diagnosis.nodes:
             return PreemptionResult("")
         self._nominations.reserve_room(pod)

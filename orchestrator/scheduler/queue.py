@@ -18,7 +18,6 @@ from operator import attrgetter
 
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
 from orchestrator.scheduler.constraints.terms import NamespaceLabels
-from orchestrator.scheduler.event_topics import Topic, collect_group_topics, collect_pod_topics, list_event_topics
 from orchestrator.scheduler.hints import ClusterEvent, event_may_help
 from orchestrator.scheduler.shape import Shape
 
@@ -51,6 +50,8 @@ class QueuedPod:
     """Whether the pod's ``nominatedNodeName`` announces a binding that waits for volumes or devices."""
     group: _PodGroup | None = None
     """The pod's group while the pod is unschedulable."""
+    topics: Iterable[Hashable] = ()
+    """The topics that the pod does not share with its group."""
     followers: _PodGroup | None = None
     """The group whose remaining pods wait for the result of this pod's next attempt."""
 
@@ -59,7 +60,7 @@ class QueuedPod:
 class _PodGroup:
     key: Hashable
     refused_by: frozenset[str]
-    topics: set[Topic]
+    topics: Iterable[Hashable]
     pods: list[QueuedPod] = field(default_factory=list)
     """In the order of scheduling."""
     attempts: int = 0
@@ -114,7 +115,7 @@ class SchedulingQueue:
         group, pod.group = pod.group, None
         assert group is not None
         del group.pods[bisect_left(group.pods, pod.order, key=_get_order)], self._unschedulable_by_age[pod.key]
-        self._pods_by_topic.remove(pod, collect_pod_topics(pod.shape, pod.nominated))
+        self._pods_by_topic.remove(pod, pod.topics)
         if not group.pods:
             del self._groups[group.key]
             self._groups_by_topic.remove(group, group.topics)
@@ -166,6 +167,8 @@ class SchedulingQueue:
 
     def add_unschedulable(self, pod: QueuedPod, plugins: Iterable[str], equivalence_key: Hashable, now: float) -> None:
         """Keeps a pod for which the filter ``plugins`` have rejected all nodes, until an event may help it."""
+        from orchestrator.scheduler.event_topics import collect_group_topics, collect_pod_topics
+
         refused_by = frozenset(plugins)
         key = (refused_by, equivalence_key, bool(pod.nominated))
         group = self._groups.get(key)
@@ -177,7 +180,8 @@ class SchedulingQueue:
         group.attempts, group.last_attempt = max(group.attempts, pod.attempts), now
         insort(group.pods, pod, key=_get_order)
         self._unschedulable_by_age[pod.key] = pod
-        self._pods_by_topic.add(pod, collect_pod_topics(pod.shape, pod.nominated))
+        pod.topics = collect_pod_topics(pod.shape, pod.nominated)
+        self._pods_by_topic.add(pod, pod.topics)
 
     def add_failed(self, pod: QueuedPod, now: float) -> None:
         """Puts a pod in backoff after another failure, such as a rejected binding."""
@@ -189,6 +193,8 @@ class SchedulingQueue:
         """Moves the pods that the event may help to backoff, or to active if their backoff is over."""
         if not self._groups:
             return
+        from orchestrator.scheduler.event_topics import list_event_topics
+
         topics = list_event_topics(event, self._groups_by_topic.count_items)
         is_long = len(self._unschedulable_by_age) > MAX_SHORT_QUEUE
         for pod in list(self._pods_by_topic.iter_items(topics)):

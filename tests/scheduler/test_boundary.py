@@ -3,7 +3,7 @@
 import pytest
 
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODDISRUPTIONBUDGETS, PODS
-from orchestrator.scheduler import actor, engine, queue, shapes
+from orchestrator.scheduler import actor, engine, preemption, queue, shapes
 from orchestrator.scheduler.volumes import info
 from tests.planting import Plant, read_suspended
 from tests.scheduler.test_actor import start_scheduler
@@ -30,7 +30,7 @@ def is_bad(*arguments):
         (shapes, "shape_of", "1"),
         (engine, "SchedulingRun", "1"),
         (engine.SchedulingEngine, "_assume_pod", "1"),
-        (engine, "find_preemption", "5"),
+        (preemption, "find_preemption", "5"),
         (actor, "build_unschedulable_status", "5"),
     ],
 )

@@ -15,7 +15,6 @@ from orchestrator.scheduler.framework import MAX_SCORE, Block, Filter, Nodes, Sc
 from orchestrator.scheduler.plugins.hard_groups import HardSpreadGroups, build_hard_groups
 from orchestrator.scheduler.plugins.spread_constraints import HardConstraint, SoftConstraint, labelled_nodes
 from orchestrator.scheduler.plugins.spread_groups import SoftSpreadGroups, build_soft_groups
-from orchestrator.scheduler.plugins.spread_reasons import explain_missing_label, explain_skew
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
 
@@ -81,6 +80,8 @@ class HardSpreadSession:
 
     def explain(self, shape: Shape, nodes: Nodes, *, unlabelled: bool) -> list[Reason]:
         """The reasons of the constraints that reject some of these nodes, for a missing label or for their skew."""
+        from orchestrator.scheduler.plugins.spread_reasons import explain_missing_label, explain_skew
+
         constraints = self._constraints
         if unlabelled:
             return [explain_missing_label(rule, nodes) for rule in constraints if not nodes.cut(rule.domains).all()]

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.constraints.node_selector import matches_node
 from orchestrator.scheduler.outcome import Assignment, VolumeWork
 from orchestrator.scheduler.snapshot import Snapshot
 from orchestrator.scheduler.volumes.state import VolumePlan
-from orchestrator.scheduler.waiting_pods import WaitingPods
+
+if TYPE_CHECKING:
+    from orchestrator.scheduler.waiting_pods import WaitingPods
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,13 +28,22 @@ class VolumeBindings:
         self._snapshot = snapshot
         self._volumes = snapshot.volumes
         self._bindings: dict[str, _PendingVolumeBinding] = {}
-        self.waiting = WaitingPods()
-        """The engine reports the keys of changed claims and the names of changed nodes here."""
+
+    @cached_property
+    def _waiting(self) -> WaitingPods:
+        from orchestrator.scheduler.waiting_pods import WaitingPods
+
+        return WaitingPods()
+
+    def report_change(self, key: str) -> None:
+        """``key`` names a changed node, or a claim that has changed or whose volume has changed."""
+        if self._bindings:
+            self._waiting.report_change(key)
 
     def start_binding(self, work: VolumeWork, deadline: float) -> None:
         self._volumes.assume(work.plan, work.assignment.node)
         self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline)
-        self.waiting.add_pod(work.assignment.uid, [work.assignment.node, *_list_claim_keys(work.plan)], deadline)
+        self._waiting.add_pod(work.assignment.uid, [work.assignment.node, *_list_claim_keys(work.plan)], deadline)
 
     def is_waiting(self, uid: str) -> bool:
         return uid in self._bindings
@@ -38,27 +51,27 @@ class VolumeBindings:
     def forget_pod(self, uid: str) -> None:
         """Forgets a pod that is bound or gone. Claims and volumes that were written stay as they are."""
         if self._bindings.pop(uid, None) is not None:
-            self.waiting.discard_pod(uid)
+            self._waiting.discard_pod(uid)
 
     def revert_binding(self, uid: str) -> bool:
         """Reverts the volume decisions for the pod. False: there were none."""
         binding = self._bindings.pop(uid, None)
         if binding is not None:
             self._volumes.forget(binding.work.plan)
-            self.waiting.discard_pod(uid)
+            self._waiting.discard_pod(uid)
             for key in _list_claim_keys(binding.work.plan):
-                self.waiting.report_change(key)
+                self._waiting.report_change(key)
         return binding is not None
 
     def next_deadline(self) -> float | None:
-        return self.waiting.find_next_deadline() if self._bindings else None
+        return self._waiting.find_next_deadline() if self._bindings else None
 
     def collect_finished(self, now: float) -> tuple[list[Assignment], list[Assignment]]:
         """Returns the pods whose volumes are bound, which are no longer tracked, and the pods whose volumes failed or
         timed out."""
         bound: list[Assignment] = []
         failed: list[Assignment] = []
-        for uid in self.waiting.take_due_pods(now) if self._bindings else ():
+        for uid in self._waiting.take_due_pods(now) if self._bindings else ():
             binding = self._bindings[uid]
             if self._has_distant_volume(binding.work):
                 failed.append(binding.work.assignment)

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import TYPE_CHECKING
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
@@ -24,7 +26,9 @@ from orchestrator.scheduler.volumes.info import (
     read_volume_limits,
     reports_capacity,
 )
-from orchestrator.scheduler.volumes.node_storage import NodeStorage
+
+if TYPE_CHECKING:
+    from orchestrator.scheduler.volumes.node_storage import NodeStorage
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +51,7 @@ class VolumePlan:
         return bool(self.static_bindings or self.to_provision)
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class VolumeState:
     """The claims, volumes and storage classes that the scheduler knows, by key or name.
 
@@ -68,8 +72,6 @@ class VolumeState:
     """The drivers that report how much storage they have left."""
     capacities: dict[str, StorageCapacityInfo] = field(default_factory=dict)
     users: dict[str, dict[str, int]] = field(default_factory=dict)
-    free_volumes: NodeStorage = field(init=False)
-    reported_storage: NodeStorage = field(init=False)
     reservations: AnchorIndex[str] = field(default_factory=AnchorIndex)
     """The names of the volumes by the key of the claim for which they are reserved or assumed."""
     claims_by_volume: AnchorIndex[str] = field(default_factory=AnchorIndex)
@@ -79,8 +81,17 @@ class VolumeState:
     assumed_nodes: dict[str, str] = field(default_factory=dict)
     """The node that was selected for a claim, until the watch confirms it."""
 
-    def __post_init__(self) -> None:
-        self.free_volumes, self.reported_storage = NodeStorage(self.node_results), NodeStorage(self.node_results)
+    @cached_property
+    def free_volumes(self) -> NodeStorage:
+        from orchestrator.scheduler.volumes.node_storage import NodeStorage
+
+        return NodeStorage(self.node_results)
+
+    @cached_property
+    def reported_storage(self) -> NodeStorage:
+        from orchestrator.scheduler.volumes.node_storage import NodeStorage
+
+        return NodeStorage(self.node_results)
 
     # updates from the watch
 
