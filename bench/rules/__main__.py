@@ -20,6 +20,7 @@ from orchestrator.bench.machine import describe_machine
 from orchestrator.cli.bench.options import parse_count
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.ruleset import build_diff_commands, build_replace_commands
+from orchestrator.network.proxy.nftables.union import RulesetUnion, RulesUpdate
 from orchestrator.network.proxy.service_ports import ProxyLocation, ServicePort, build_service_ports
 
 RESULT = Path(__file__).parents[1] / "results" / "rules.json"
@@ -50,20 +51,19 @@ def measure_rules(count: int) -> dict[str, float]:
             for service_port in build_service_ports(*manifests, ProxyLocation()).values()
         )
     )
-    ruleset = build_dnat_ruleset([])
+    table = RulesetUnion()
     commands: list[str] = []
 
     def build() -> None:
-        nonlocal ruleset
-        ruleset = build_dnat_ruleset(service_ports)
-        commands.append(build_replace_commands(TABLE, ruleset))
+        table.apply_update(RulesUpdate({port.frontend: build_dnat_ruleset([port]) for port in service_ports}))
+        commands.append(build_replace_commands(TABLE, table.build_ruleset()))
 
     def change() -> None:
-        index = count // 2
-        service_ports[index] = next(
-            iter(build_service_ports(*build_service_objects(index, ENDPOINTS - 1), ProxyLocation()).values())
+        [port] = build_service_ports(*build_service_objects(count // 2, ENDPOINTS - 1), ProxyLocation()).values()
+        before, after, _ = table.apply_update(
+            RulesUpdate({port.frontend: build_dnat_ruleset([port])}, is_complete=False)
         )
-        commands.append(build_diff_commands(TABLE, ruleset, build_dnat_ruleset(service_ports)))
+        commands.append(build_diff_commands(TABLE, before, after))
 
     build_seconds += measure_cpu_seconds(build)
     change_seconds = measure_cpu_seconds(change)

@@ -82,6 +82,6 @@ async def test_an_older_canary_leaves_the_route_to_the_stable_ingress_and_why_sa
         status = {"loadBalancer": {"ingress": [{"ip": "::1"}]}}
         await cluster.client.update_status(INGRESSES, ingresses[-1] | {"status": status})
         await cluster.advance(10)
-    assert build_table(ingresses).find("a.test", "/").rule.options.ignored == {}
+    assert build_table(ingresses).select_rules("a.test", "/").find_match().rule.options.ignored == {}
     assert await cluster.why("ingress/stable") == ""
     assert "gets no requests for a.test/, because ingress/stable in default" in await cluster.why("ingress/canary")
