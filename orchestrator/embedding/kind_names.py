@@ -10,7 +10,9 @@ from msgspec.structs import replace
 from orchestrator.api.features.apis import build_prerelease_resource
 from orchestrator.api.schema import PRERELEASE_APIS, load_schema
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.kinds import Kind
+from orchestrator.client.view import View
 
 
 class UnknownKind(LookupError):
@@ -73,6 +75,11 @@ def custom_kinds_by_name(definitions: Iterable[Object]) -> dict[str, Kind]:
                 for served in (entry["name"] for entry in spec["versions"] if entry.get("served")):
                     kinds.setdefault(f"{name}.{served}.{group}", replace(kind, version=served))
     return kinds
+
+
+@mark_spec_index
+def index_by_kind_names(definition: View) -> Iterable[str]:
+    return custom_kinds_by_name([definition.object])
 
 
 @cache

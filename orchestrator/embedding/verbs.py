@@ -6,6 +6,7 @@ import builtins
 import warnings
 from collections import Counter
 from collections.abc import Callable, Coroutine, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
 from types import TracebackType
@@ -75,6 +76,7 @@ ESTABLISH_SECONDS = 10.0
 """How long a verb waits for the CustomResourceDefinition of its kind to be established."""
 INSTANT_SECONDS = 1e-6
 """The extra time that ``advance`` adds, so that the work that is due at its last instant is done too."""
+_BY_KIND_NAME = "kind-name"
 NamespaceSelection = str | None
 
 
@@ -356,9 +358,10 @@ class ClusterVerbs(ReleasedMembers):
         return kind
 
     async def _find_custom_kind(self, word: str, api_version: str = "") -> Kind:
-        definitions = (await self.client.list(CUSTOMRESOURCEDEFINITIONS)).objects()
         group, _, version = api_version.partition("/")
-        kind = kind_names.custom_kinds_by_name(definitions).get(f"{word}.{group}" if group else word)
+        kind_name = f"{word}.{group}" if group else word
+        definitions = await self._fetch_definitions(kind_name)
+        kind = kind_names.custom_kinds_by_name(definitions).get(kind_name)
         if kind is None:
             raise UnknownKind(f"{word} of {api_version}" if api_version else word)
         name = f"{kind.resource}.{kind.group}"
@@ -366,6 +369,17 @@ class ClusterVerbs(ReleasedMembers):
         if not build_goal_predicate("Established")(definition):
             await self._wait_until_established(name)
         return msgspec.structs.replace(kind, version=version) if version else kind
+
+    async def _fetch_definitions(self, kind_name: str) -> builtins.list[Object]:
+        """Fetch the definition that has this name in the cache. If the cache is out of date, fetch all definitions."""
+        indexes = {_BY_KIND_NAME: kind_names.index_by_kind_names}
+        cache = await self._runtime.informers.cache(CUSTOMRESOURCEDEFINITIONS, indexes)
+        if keys := cache.index(_BY_KIND_NAME).get(kind_name):
+            with suppress(StatusError):
+                definitions = [await self.client.get(CUSTOMRESOURCEDEFINITIONS, min(keys))]
+                if kind_name in kind_names.custom_kinds_by_name(definitions):
+                    return definitions
+        return (await self.client.list(CUSTOMRESOURCEDEFINITIONS)).objects()
 
     async def _wait_until_established(self, definition_name: str) -> None:
         """Raises ``StatusError`` 404, with the cause in a note, if the definition is not established in time."""
