@@ -14,7 +14,6 @@ from dataclasses import dataclass
 VERSION = 3
 SYN_STREAM, SYN_REPLY, RST_STREAM, SETTINGS, PING, GOAWAY, HEADERS, WINDOW_UPDATE = 1, 2, 3, 4, 6, 7, 8, 9
 FIN = 0x01
-CANCEL = 5
 MAX_FRAME_BYTES = 1024 * 1024
 """The maximum size of a frame's payload. Go's clients and servers send 32 KiB."""
 MAX_HEADER_BLOCK_BYTES = 16 * 1024
@@ -163,9 +162,6 @@ class SpdyConnection:
 
     def data_frame(self, stream: int, data: bytes, *, last: bool = False) -> bytes:
         return struct.pack(">I", stream) + bytes((FIN if last else 0,)) + len(data).to_bytes(3, "big") + data
-
-    def reset_frame(self, stream: int) -> bytes:
-        return _build_control_frame(RST_STREAM, 0, struct.pack(">II", stream, CANCEL))
 
     def window_update_frame(self, stream: int, size: int) -> bytes:
         return _build_control_frame(WINDOW_UPDATE, 0, struct.pack(">II", stream, size))

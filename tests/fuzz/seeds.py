@@ -118,7 +118,8 @@ PATHS = [
 def _build_spdy_session():
     client = SpdyConnection()
     opening = client.syn_stream_frame(1, {"streamType": "stdin", "port": "80"}) + client.syn_reply_frame(2)
-    return opening + client.data_frame(1, b"abc", last=True) + client.window_update_frame(1, 3) + client.reset_frame(1)
+    reset = bytes.fromhex("8003 0003 00 000008 00000001 00000005")  # RST_STREAM of stream 1, with the status CANCEL
+    return opening + client.data_frame(1, b"abc", last=True) + client.window_update_frame(1, 3) + reset
 
 
 FRAMES = [_build_spdy_session(), b"\x80\x03\x00\x06\x00\x00\x00\x04\x00\x00\x00\x01"]
