@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import random
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -19,13 +21,17 @@ from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import (
     Batch,
     Change,
+    ChangeOutcome,
     Compare,
     CompareRelation,
     CompareTarget,
     GetCauses,
     GetRecentValues,
+    LeaseGrant,
     Range,
     Txn,
+    Watch,
+    WatchCredit,
 )
 from orchestrator.store.store import Store
 from tests.store import etcd
@@ -35,6 +41,7 @@ from tests.store.conformance import (
     a_watch_sees_every_change_once_in_order,
     list_keys,
     put,
+    subscribe,
     write,
 )
 
@@ -86,6 +93,57 @@ async def test_a_store_over_our_gateway_keeps_its_promise(promise: Guarantee) ->
 async def test_a_store_over_etcd_keeps_its_promise(promise: Guarantee) -> None:
     async with store_over_etcd() as running:
         await promise(running)
+
+
+@pytest.mark.e2e
+async def test_conditional_changes_have_the_results_of_the_built_in_store() -> None:
+    choose = random.Random(1).choice
+    async with store_over_etcd() as running:
+        model = await running.system.spawn(child(Store, MemoryLog(), name="model"))
+        for store in (model, running.store):
+            await store.ask(LeaseGrant(600, 2**62))
+        for number in range(200):
+            key, revisions = (
+                choose("aä"),
+                {value.key: value.mod_revision for value in (await model.ask(Range(""))).values},
+            )
+            parts = choose([None, (b"%d" % number, bytes(number)), (None, b"status"), (None, None, b"")])
+            expect = choose([0, 1, *[revisions.get(key, 0)] * 4])
+            lease = choose([0, 0, 2**62, 9]) if parts and None not in parts and expect == revisions.get(key, 0) else 0
+            batch = Batch([Change(key, parts, expect, choose([None, {"node": str(number)}]), lease)])
+            assert await running.store.ask(batch) == await model.ask(batch)
+            assert await running.store.ask(Range("")) == await model.ask(Range(""))
+
+
+@pytest.mark.e2e
+async def test_of_two_concurrent_creations_one_succeeds_at_its_own_revision() -> None:
+    async with store_over_etcd() as running:
+        await write(running, put("first"))
+        changes = [put(f"a/{number}", expect=0) for number in range(600)]
+        replies = await asyncio.gather(write(running, *changes), write(running, *changes[:20]))
+        created = [
+            (change.key, result.revision)
+            for reply in replies
+            for change, result in zip(changes, reply.results, strict=False)
+            if result.outcome is ChangeOutcome.DONE
+        ]
+        stored_values = (await running.store.ask(Range("a/"))).values
+        assert sorted(created) == [(value.key, value.mod_revision) for value in stored_values]
+        assert sorted(revision for _, revision in created) == list(range(2, 602))
+
+
+@pytest.mark.real_loop
+async def test_a_progress_frame_does_not_pass_events_that_wait_for_a_write() -> None:
+    async with store_over_gateway() as running:
+        actor = EtcdStore([await running.system.ref("gateway").ask(GetGatewayUrl())])
+        store, stream = await running.system.spawn(child(lambda: actor, name="second")), await subscribe(running)
+        await write(running, put("a/1"))
+        watch = await store.ask(Watch(stream.ref, prefix="a/"))
+        actor._writes_in_flight += 1
+        await write(running, put("a/2"))
+        await store.ask(Range(""))
+        await store.tell(WatchCredit(watch.watch, 0))
+        assert (await stream.frame()).revision == 1
 
 
 @pytest.mark.real_loop

@@ -115,7 +115,7 @@ async def test_a_write_during_a_change_of_the_leader_may_have_been_done(client):
 
 async def test_the_watch_leaves_a_member_at_which_a_call_failed(client):
     async with aclosing(client.watch(1)) as watch, asyncio.timeout(60):
-        assert await anext(watch) == {"created": True}
+        assert (await anext(watch)).created
         with pytest.raises(EtcdOutcomeUnknown):
             await client.call("cut", {})
         with pytest.raises(EtcdUnavailable):

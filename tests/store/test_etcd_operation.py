@@ -69,7 +69,62 @@ async def list_keys(store: Ref[Any]) -> list[str]:
     return [value.key for value in (await store.ask(Range(""), 60)).values]
 
 
-async def test_tls_verifies_both_sides(tmp_path: Path) -> None:
+async def create(store: Ref[Any], *keys: str, value: bytes = b"value") -> set[ChangeOutcome]:
+    """Write as the API server does, which takes gRPC."""
+    reply = await store.ask(Batch([Change(key, (value,), expect=0) for key in keys]), 60)
+    return {result.outcome for result in reply.results}
+
+
+@pytest.fixture
+def gateway_calls(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    paths, call = [], EtcdClient.call
+
+    async def record_call(client, path, body, **options):
+        paths.append(path)
+        return await call(client, path, body, **options)
+
+    monkeypatch.setattr(EtcdClient, "call", record_call)
+    return paths
+
+
+@pytest.mark.parametrize("streams", [1, 3])
+async def test_the_limits_of_a_strict_etcd_are_kept(tmp_path: Path, gateway_calls: list[str], streams: int) -> None:
+    with run_etcd(tmp_path / "etcd", f"--max-concurrent-streams={streams}", "--max-request-bytes=400000") as url:
+        async with start_store(url) as store:
+            await put(store, "a/0")
+            gateway_calls.clear()
+            assert await create(store, *map(str, range(30)), value=bytes(300_000)) == {ChangeOutcome.DONE}
+            assert bool(gateway_calls) is (streams == 1)
+            for size in (500_000, 3_000_000):
+                with pytest.raises(Refused, match="large") as refusal:
+                    await create(store, "large", value=bytes(size))
+                assert refusal.value.code == "invalid"
+            assert len(await list_keys(store)) == 31
+
+
+async def test_a_write_to_a_hung_etcd_is_not_repeated_and_grpc_resumes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, gateway_calls: list[str]
+) -> None:
+    monkeypatch.setattr(client_module, "CALL_SECONDS", 2.0)
+    with run_etcd_cluster([tmp_path / "etcd"]) as members:
+        [(url, process)] = members.items()
+        actor = EtcdStore([url])
+        async with System() as system:
+            store = await system.spawn(child(lambda: actor, name="store"))
+            await wait_until(lambda: actor._client.has_grpc)
+            process.send_signal(signal.SIGSTOP)
+            with pytest.raises(Refused) as write:
+                await create(store, "a/1")
+            with pytest.raises(Refused) as read:
+                await list_keys(store)
+            assert (write.value.code, read.value.code) == ("unknown", "unavailable")
+            process.send_signal(signal.SIGCONT)
+            await wait_until(lambda: actor._client.has_grpc)
+            assert await create(store, "a/2") == {ChangeOutcome.DONE}
+            assert "kv/txn" not in gateway_calls
+
+
+async def test_tls_verifies_both_sides(tmp_path: Path, gateway_calls: list[str]) -> None:
     now = datetime.now(UTC)
     authority, other_authority = certificates.make_ca(now), certificates.make_ca(now, "other")
     authority.save(tmp_path, "ca")
@@ -83,7 +138,10 @@ async def test_tls_verifies_both_sides(tmp_path: Path) -> None:
         address = url.replace("https://127.0.0.1", "localhost")
         async with start_store(address, settings=settings) as store:
             await put(store, "a/1")
-            assert await list_keys(store) == ["a/1"]
+            gateway_calls.clear()
+            assert await create(store, *map(str, range(600)), value=bytes(10_000)) == {ChangeOutcome.DONE}
+            assert len(await list_keys(store)) == 601
+            assert not gateway_calls
         unknown_server, unknown_client = await asyncio.gather(
             read_start_failure(address, replace(settings, ca_file=tmp_path / "other.crt")),
             read_start_failure(address, EtcdSettings(tmp_path / "ca.crt")),
@@ -104,7 +162,7 @@ async def enable_authentication(url: str) -> None:
     await call_etcd(url, "auth/enable", {})
 
 
-async def test_a_user_logs_in_again_when_its_password_has_changed(tmp_path: Path) -> None:
+async def test_a_user_logs_in_again_when_its_password_has_changed(tmp_path: Path, gateway_calls: list[str]) -> None:
     for password in ("first", "second"):
         (tmp_path / password).write_text(f"{password}\n")
     (tmp_path / "current").write_text("first\n")
@@ -119,8 +177,12 @@ async def test_a_user_logs_in_again_when_its_password_has_changed(tmp_path: Path
             root = EtcdSettings(user="root", password_file=tmp_path / "first")
             await call_etcd(url, "auth/user/changepw", {"name": "podium", "password": "second"}, root)
             (tmp_path / "current").write_text("second\n")
-            await store.ask(Txn([], [Change("a/2", (b"value",))], request_id="retried"))
-            assert await list_keys(store) == ["a/1", "a/2"]
+            await create(store, "a/2")
+            await store.ask(Txn([], [Change("a/3", (b"value",))], request_id="retried"))
+            gateway_calls.clear()
+            await create(store, "a/4")
+            assert await list_keys(store) == ["a/1", "a/2", "a/3", "a/4"]
+            assert not gateway_calls
 
 
 async def test_a_full_etcd_is_read_also_after_a_restart_and_written_once_it_has_room(tmp_path: Path) -> None:
@@ -128,6 +190,7 @@ async def test_a_full_etcd_is_read_also_after_a_restart_and_written_once_it_has_
         async with start_store(url) as store:
             outcomes = [await put(store, "a/1", bytes(500_000)) for _ in range(10)]
             assert outcomes[-1] is ChangeOutcome.NO_SPACE
+            assert await create(store, "a/2") == {ChangeOutcome.NO_SPACE}
         async with start_store(url) as store:
             assert await list_keys(store) == ["a/1"]
             status = await store.ask(StoreStatus())
@@ -178,6 +241,18 @@ async def test_the_store_runs_and_starts_without_the_first_member(
             assert await list_keys(store) == ["a/1", "a/2"]
 
 
+def silence_watch(actor: EtcdStore) -> None:
+    """Deliver nothing but the end of the current watch."""
+    watch = actor._client._grpc._calls_by_stream[1]
+    notify = watch.notify
+
+    def drop_data() -> None:
+        watch.received = b""
+        notify()
+
+    watch.notify = drop_data
+
+
 async def test_a_watch_that_has_gone_silent_is_replaced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(store_module, "CALL_SECONDS", 0.5)
     with run_etcd(tmp_path / "etcd") as url:
@@ -185,7 +260,7 @@ async def test_a_watch_that_has_gone_silent_is_replaced(tmp_path: Path, monkeypa
         async with System() as system:
             store = await system.spawn(child(lambda: actor, name="store"))
             await put(store, "a/1")
-            actor._client._watching.connection.transport.pause_reading()
+            silence_watch(actor)
             await put(store, "a/2")
             assert await list_keys(store) == ["a/1", "a/2"]
 
@@ -197,7 +272,7 @@ async def test_a_silent_watch_is_noticed_although_nobody_reads(tmp_path: Path, m
         async with System() as system, start_store(url) as other_store:
             await system.spawn(child(lambda: actor, name="store"))
             await wait_until(lambda: actor._client.is_watching)
-            actor._client._watching.connection.transport.pause_reading()
+            silence_watch(actor)
             await put(other_store, "a/1")
             await wait_until(lambda: "a/1" in actor._mirror.machine.live)
             assert count_missed_events(system) == {"etcd": 1}

@@ -13,5 +13,6 @@ order:
 - ``compaction``: compacts etcd, if the user may
 - ``leases``: leases, which etcd manages
 - ``encoding``: the encoding of keys and values in etcd
-- ``client``: the client of etcd's JSON gateway, on top of ``orchestrator.http.http1_client``
+- ``client``: the client of etcd, on top of ``grpc_client`` and ``http1_client`` of ``orchestrator.http``
+- ``messages``: the messages that the client exchanges by gRPC
 """

@@ -1,9 +1,13 @@
-"""Batches in etcd: each change is a transaction, so that it has its own revision and can be refused alone."""
+"""Batches in etcd: each change is a transaction, so that it has its own revision and can be refused alone.
+
+The API server's batches are independent: each change has its own key and expects a revision. Such changes are sent
+together by gRPC. Those that had no effect, and all other batches, go to the gateway, whose responses explain a refusal.
+"""
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from orchestrator.store.etcd_backend import txn_building
@@ -13,8 +17,10 @@ from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.protocol import Batch, BatchReply, Change, ChangeOutcome, ChangeResult, Value
 
 MAX_SEQUENTIAL_CHANGES = 16
-"""Up to this many changes are made one after the other, so that revisions follow their order. More run in parallel."""
+"""The largest batch that runs in order, unless it is independent."""
 PARALLEL_LANES = 32
+MAX_GROUP_CHANGES, MAX_GROUP_BYTES = 512, 2 << 20
+"""The limits of the changes that are sent together. etcd refuses writes while 5,000 wait to be applied."""
 MAX_TRIES = 100
 """The most attempts to write a key that other writers keep changing. After that the client gets a conflict."""
 
@@ -27,11 +33,49 @@ class EtcdBatchWriter:
         self._lease = lease
 
     async def write_batch(self, batch: Batch) -> BatchReply:
+        changes = batch.changes
+        is_independent = len({change.key for change in changes if change.expect is not None}) == len(changes)
         results: dict[int, ChangeResult] = {}
-        lanes = 1 if len(batch.changes) <= MAX_SEQUENTIAL_CHANGES else PARALLEL_LANES
+        if is_independent and not batch.request_id and self._client.has_grpc:
+            await self._write_by_grpc(changes, results)
+        if len(results) < len(changes):
+            lanes = PARALLEL_LANES if is_independent or len(changes) > MAX_SEQUENTIAL_CHANGES else 1
+            await self._write_by_gateway(batch, lanes, results)
+        ordered = [results[number] for number in range(len(changes))]
+        done = [result.revision for result in ordered if result.outcome is ChangeOutcome.DONE]
+        return BatchReply(max(done, default=self._mirror.machine.revision), ordered)
+
+    async def _write_by_grpc(self, changes: list[Change], results: dict[int, ChangeResult]) -> None:
+        """Enters the changes that succeed in ``results``."""
+        previous_values = [self._mirror.machine.live.get(change.key) for change in changes]
+        for requests in self._group_requests(changes, previous_values):
+            revisions = await self._client.try_writes(list(requests.values()))
+            for number, revision in zip(requests, revisions, strict=True):
+                if revision is not None:
+                    deleted_value = previous_values[number] if changes[number].parts is None else None
+                    results[number] = ChangeResult(ChangeOutcome.DONE, to_store_revision(revision), deleted_value)
+
+    def _group_requests(self, changes: list[Change], values: list[Value | None]) -> Iterator[dict[int, bytes]]:
+        """Yields groups of gRPC requests, by the positions of their changes."""
+        requests: dict[int, bytes] = {}
+        size = 0
+        for number, change in enumerate(changes):
+            if request := txn_building.encode_expected_change(change, values[number], self._prefix):
+                requests[number] = request
+                size += len(request)
+                if len(requests) == MAX_GROUP_CHANGES or size >= MAX_GROUP_BYTES:
+                    yield requests
+                    requests, size = {}, 0
+        if requests:
+            yield requests
+
+    async def _write_by_gateway(self, batch: Batch, lanes: int, results: dict[int, ChangeResult]) -> None:
+        """Makes the changes that ``results`` lacks, and enters them there."""
         numbers: dict[str, int] = {}
         work: list[list[tuple[int, Change]]] = [[] for _ in range(lanes)]
         for number, change in enumerate(batch.changes):
+            if number in results:
+                continue
             # All changes of one key go to the same task; the keys are distributed in turn.
             lane = numbers.setdefault(change.key, len(numbers)) % lanes
             work[lane].append((number, change))
@@ -49,9 +93,6 @@ class EtcdBatchWriter:
         except ExceptionGroup as errors:
             # Report only the first error. The outcome of the other tasks is unknown, as after any lost response.
             raise errors.exceptions[0] from errors
-        ordered = [results[number] for number in range(len(batch.changes))]
-        done = [result.revision for result in ordered if result.outcome is ChangeOutcome.DONE]
-        return BatchReply(max(done, default=self._mirror.machine.revision), ordered)
 
     async def _write_change(self, change: Change, request_id: str) -> ChangeResult:
         current = self._mirror.machine.live.get(change.key)

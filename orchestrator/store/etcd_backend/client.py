@@ -1,16 +1,28 @@
-"""A client of etcd's JSON gateway. A call has one response, a watch a stream of responses."""
+"""A client of etcd. A call has one response, a watch a stream of responses.
+
+Every request can go to etcd's JSON gateway, but the gateway more than doubles etcd's work. So the watch tries gRPC
+first. While that watch runs, its connection also carries conditional writes and requests for the revision.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import ssl
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, Callable, Sequence
+from contextlib import aclosing
 from typing import Any
+from urllib.parse import urlsplit
 
 import aiohttp
+import msgspec
 import orjson
 
+from actors.log import Log
+from orchestrator.http.grpc_client import NOT_PROCESSED, OK, GrpcConnection, open_grpc_connection
 from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
+from orchestrator.store.etcd_backend import messages
+from orchestrator.store.etcd_backend.encoding import encode_key
+from orchestrator.store.etcd_backend.messages import WatchResponse
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 
 CALL_SECONDS = 10.0
@@ -19,6 +31,9 @@ INDETERMINATE_CODES = frozenset((1, 4, 14))
 
 The call's outcome is unknown.
 """
+REFUSAL_CODES = frozenset((NOT_PROCESSED, 3, 5, 7, 8, 9, 12, 16))
+"""The gRPC codes that prove that a call had no effect: InvalidArgument, NotFound, PermissionDenied, ResourceExhausted,
+FailedPrecondition, Unimplemented and Unauthenticated."""
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 FUTURE_REVISION = "etcdserver: mvcc: required revision is a future revision"
 PERMISSION_DENIED = "etcdserver: permission denied"
@@ -30,6 +45,8 @@ TOKEN_ERRORS = ("etcdserver: invalid auth token", "etcdserver: revision of auth 
 ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 
 Json = dict[str, Any]
+
+log = Log(name="orchestrator.store.etcd")
 
 
 class EtcdRefused(Exception):
@@ -73,7 +90,11 @@ class EtcdClient:
         self.last_failure = ""
         """Why an endpoint failed most recently."""
         self._session: aiohttp.ClientSession | None = None
-        self._watching: aiohttp.ClientResponse | None = None
+        self._end_watch: Callable[[], None] | None = None
+        self._grpc: GrpcConnection | None = None
+        """The connection of the watch, if the watch runs at the first endpoint and leaves room for calls."""
+        self._grpc_endpoints: set[ConnectionPool] = set()
+        """The endpoints that have answered by gRPC."""
 
     @property
     def endpoints(self) -> str:
@@ -83,6 +104,7 @@ class EtcdClient:
         self._session = aiohttp.ClientSession(auto_decompress=False)
 
     async def close(self) -> None:
+        self.close_watch()
         for endpoint in self._endpoints:
             endpoint.close()
         if self._session is not None:
@@ -106,6 +128,38 @@ class EtcdClient:
                 if not safe:
                     raise EtcdOutcomeUnknown(f"{path} at {endpoint.url}: {error!r}") from error
         raise EtcdUnavailable(f"none of {self.endpoints} answers: {self.last_failure}")
+
+    async def read_revision(self, key: str) -> int:
+        """etcd's current revision, from a linearizable read of ``key``. Raises the errors of ``call``."""
+        if self._grpc is not None:
+            endpoint, request = self._endpoints[0], messages.encode_count_request(key.encode())
+            [call] = await self._grpc.call_all(messages.RANGE_METHOD, [request], self._token, CALL_SECONDS)
+            if call.status == OK:
+                return messages.decode_revision(call.response)
+            if call.status not in REFUSAL_CODES:
+                self._switch_endpoint(endpoint, EtcdUnavailable(call.reason))
+        response = await self.call("kv/range", {"key": encode_key(key), "count_only": True}, safe=True)
+        return int(response["header"]["revision"])
+
+    @property
+    def has_grpc(self) -> bool:
+        return self._grpc is not None
+
+    async def try_writes(self, requests: Sequence[bytes]) -> list[int | None]:
+        """Sends the results of ``encode_conditional_write`` concurrently, and returns their revisions.
+
+        None stands for a write that certainly had no effect, for any reason. Raises ``EtcdOutcomeUnknown``.
+        """
+        if self._grpc is None:
+            return [None] * len(requests)
+        endpoint = self._endpoints[0]
+        calls = await self._grpc.call_all(messages.TXN_METHOD, requests, self._token, CALL_SECONDS)
+        for call in calls:
+            if call.status != OK and call.status not in REFUSAL_CODES:
+                error = EtcdOutcomeUnknown(f"a write at {endpoint.url}: {call.reason}")
+                self._switch_endpoint(endpoint, error)
+                raise error
+        return [messages.decode_write_revision(call.response) if call.status == OK else None for call in calls]
 
     async def _post_as_user(self, endpoint: ConnectionPool, path: str, data: bytes) -> Json:
         """Sends a request, and repeats it with a new token if etcd no longer accepts the current token."""
@@ -146,44 +200,83 @@ class EtcdClient:
             self._tls_cache = versions, self._settings.build_tls_context()
         return self._tls_cache[1]
 
-    async def watch(self, start_revision: int) -> AsyncIterator[Json]:
+    async def watch(self, start_revision: int) -> AsyncGenerator[WatchResponse, None]:
         """The responses to a watch of all keys.
 
         Ends by raising ``EtcdCompacted``, ``EtcdRefused`` or ``EtcdUnavailable``.
         """
-        assert self._session is not None, "the client is open"
-        body = {"create_request": {**ALL_KEYS, "start_revision": start_revision}}
-        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
         endpoint = self._endpoints[0]
-        url = f"{endpoint.url}/v3/watch"
         try:
             # etcd 3.4 reports a stale token of a watch as a missing permission, so each watch gets a new token.
             token = await self._renew_token(endpoint, self._token)
-            headers = {"Authorization": token} if token else {}
-            tls = self._load_tls_context() if url.startswith("https:") else True
-            async with asyncio.timeout(CALL_SECONDS):
-                response = await self._session.post(
-                    url, data=orjson.dumps(body), headers=headers, ssl=tls, timeout=timeout
-                )
-            async with response:
-                self._watching = response
-                rest = b""
-                async for chunk in response.content.iter_any():
-                    *lines, rest = (rest + chunk).split(b"\n")
-                    for line in lines:
-                        yield _parse_watch_line(line)
+            for open_watch in (self._watch_by_grpc, self._watch_by_gateway):
+                if endpoint is self._endpoints[0]:
+                    async with aclosing(open_watch(endpoint, start_revision, token)) as responses:
+                        async for response in responses:
+                            yield response
         except (aiohttp.ClientError, OSError, RequestNotSent, EtcdOutcomeUnknown) as error:
             self._switch_endpoint(endpoint, error)
-            raise EtcdUnavailable(f"watching {url}: {error!r}") from error
-        raise EtcdUnavailable(f"{url} ended the watch")
+            raise EtcdUnavailable(f"watching {endpoint.url}: {error!r}") from error
+        finally:
+            self.close_watch()
+        raise EtcdUnavailable(f"{endpoint.url} ended the watch")
+
+    async def _watch_by_grpc(
+        self, endpoint: ConnectionPool, start_revision: int, token: str
+    ) -> AsyncGenerator[WatchResponse, None]:
+        """Ends without a response if the endpoint does not serve gRPC."""
+        if urlsplit(endpoint.url).path:
+            return  # A proxy serves the gateway below this path, and may serve another etcd at its root.
+        connection = await open_grpc_connection(endpoint.url, self._settings.build_tls_context)
+        stream = connection.stream_responses(
+            messages.WATCH_METHOD, messages.encode_watch_request(start_revision), token
+        )
+        try:
+            try:
+                async with asyncio.timeout(CALL_SECONDS):
+                    responses = await anext(stream)
+            except OSError as error:
+                if isinstance(error, TimeoutError) and endpoint in self._grpc_endpoints:
+                    raise
+                log.info("etcd does not answer by gRPC; trying its JSON gateway", url=endpoint.url, reason=repr(error))
+                return
+            self._grpc_endpoints.add(endpoint)
+            if endpoint is not self._endpoints[0]:
+                return
+            self._end_watch, self._grpc = connection.drain, connection if connection.max_streams > 1 else None
+            while True:
+                yield _check_watch_response(messages.decode_watch_responses(responses))
+                responses = await anext(stream)
+        finally:
+            connection.drain()
+            await stream.aclose()
+
+    async def _watch_by_gateway(
+        self, endpoint: ConnectionPool, start_revision: int, token: str
+    ) -> AsyncGenerator[WatchResponse, None]:
+        assert self._session is not None, "the client is open"
+        body = orjson.dumps({"create_request": {**ALL_KEYS, "start_revision": start_revision}})
+        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
+        url, headers = f"{endpoint.url}/v3/watch", {"Authorization": token} if token else {}
+        tls = self._load_tls_context() if url.startswith("https:") else True
+        async with asyncio.timeout(CALL_SECONDS):
+            response = await self._session.post(url, data=body, headers=headers, ssl=tls, timeout=timeout)
+        async with response:
+            self._end_watch = response.close
+            rest = b""
+            async for chunk in response.content.iter_any():
+                *lines, rest = (rest + chunk).split(b"\n")
+                for line in lines:
+                    yield _parse_watch_line(line)
 
     @property
     def is_watching(self) -> bool:
-        return self._watching is not None and not self._watching.closed
+        return self._end_watch is not None
 
     def close_watch(self) -> None:
-        if self._watching is not None:
-            self._watching.close()
+        if self._end_watch is not None:
+            self._end_watch()
+        self._end_watch = self._grpc = None
 
     def _switch_endpoint(self, failed: ConnectionPool, error: Exception) -> None:
         """Go on with the next endpoint, unless another call has done so already.
@@ -211,14 +304,16 @@ def _parse_response(body: bytes) -> Json:
     raise EtcdRefused(message)
 
 
-def _parse_watch_line(line: bytes) -> Json:
-    response = _parse_response(line)
-    result: Json = response["result"]
-    if result.get("canceled"):
-        if "compact_revision" in result:
-            raise EtcdCompacted(int(result["compact_revision"]))
-        raise EtcdUnavailable(f"etcd ended the watch: {result.get('cancel_reason', 'no reason')}")
-    return result
+def _parse_watch_line(line: bytes) -> WatchResponse:
+    return _check_watch_response(msgspec.convert(_parse_response(line)["result"], WatchResponse, strict=False))
+
+
+def _check_watch_response(response: WatchResponse) -> WatchResponse:
+    if not response.canceled:
+        return response
+    if response.compact_revision:
+        raise EtcdCompacted(response.compact_revision)
+    raise EtcdUnavailable(f"etcd ended the watch: {response.cancel_reason}")
 
 
 async def sleep_with_backoff(attempt: int) -> None:

@@ -26,8 +26,8 @@ _encode = msgspec.msgpack.Encoder().encode
 _decoder = msgspec.msgpack.Decoder(StoredValue)
 
 
-def encode_value(parts: Parts, fields: dict[str, str], cause: bytes) -> str:
-    return b64encode(_encode(StoredValue(parts, fields, cause))).decode()
+def encode_value(parts: Parts, fields: dict[str, str], cause: bytes) -> bytes:
+    return _encode(StoredValue(parts, fields, cause))
 
 
 def decode_value(data: bytes) -> StoredValue:

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 import heapq
 import itertools
-from typing import Any
 
-from orchestrator.store.etcd_backend.encoding import decode_value, read_kv_bytes, read_kv_key, to_store_revision
+from orchestrator.store.etcd_backend.encoding import decode_value, to_store_revision
+from orchestrator.store.etcd_backend.messages import KeyValue, WatchEvent
 from orchestrator.store.mvcc.history import ChangeRecord, History
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Change, Value
@@ -22,7 +22,7 @@ class EtcdMirror:
 
     def __init__(self, prefix: str) -> None:
         self.machine = StateMachine()
-        self.last_put: dict[str, Any] | None = None
+        self.last_put: KeyValue | None = None
         """The most recently written key under ``prefix`` as etcd sent it; None if that key has been deleted since."""
         self.etcd_revision = 0
         """The highest revision that etcd is known to have reached."""
@@ -39,10 +39,10 @@ class EtcdMirror:
         self.last_put = None
         self._wake_waiters()
 
-    def apply(self, response: dict[str, Any], timestamp: int) -> list[ChangeRecord]:
-        """Applies one response of the watch and returns the changes. All events of a revision are in one response."""
+    def apply(self, events: list[WatchEvent], timestamp: int) -> list[ChangeRecord]:
+        """Applies events of the watch and returns the changes. All events of a revision must come together."""
         before = self.machine.revision
-        for event in response.get("events", []):
+        for event in events:
             self._apply_event(event, timestamp)
         records = self.machine.history.records_after(before)
         self._wake_waiters()
@@ -68,24 +68,24 @@ class EtcdMirror:
             if not future.done():
                 future.set_exception(error)
 
-    def _apply_event(self, event: dict[str, Any], timestamp: int) -> None:
-        kv = event["kv"]
-        revision, key = to_store_revision(kv["mod_revision"]), read_kv_key(kv)
+    def _apply_event(self, event: WatchEvent, timestamp: int) -> None:
+        kv = event.kv
+        revision, key = to_store_revision(kv.mod_revision), kv.key.decode(errors="replace")
         if revision < self.machine.revision:
             return
         self.machine.revision = revision
         if not key.startswith(self._prefix):
             return
         key = key[len(self._prefix) :]
-        if event.get("type") == "DELETE":
-            if self.last_put is not None and self.last_put["key"] == kv["key"]:
+        if event.type == "DELETE":
+            if self.last_put is not None and self.last_put.key == kv.key:
                 self.last_put = None
             if key in self.machine.live:
                 self.machine.replay(revision, timestamp, Change(key, None))
             return
         self.last_put = kv
-        stored = decode_value(read_kv_bytes(kv))
-        change = Change(key, stored.parts, None, stored.fields, int(kv.get("lease", 0)), stored.cause)
+        stored = decode_value(kv.value)
+        change = Change(key, stored.parts, None, stored.fields, kv.lease, stored.cause)
         self.machine.replay(revision, timestamp, change)
 
     def _wake_waiters(self) -> None:

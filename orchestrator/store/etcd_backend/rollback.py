@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from base64 import b64encode
 from dataclasses import dataclass
+
+import msgspec
 
 from orchestrator.store.etcd_backend.client import COMPACTED, FUTURE_REVISION, EtcdClient, EtcdCompacted, EtcdRefused
 from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end
+from orchestrator.store.etcd_backend.messages import KeyValue
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 
 
@@ -40,8 +44,9 @@ async def verify_history(client: EtcdClient, mirror: EtcdMirror, prefix: str) ->
         response = await client.call("kv/range", {**query, "revision": str(revision + FIRST_REVISION)}, safe=True)
         is_same = int(response.get("count", 0)) == key_count
         if is_same and last_put is not None:
-            query = {"key": last_put["key"], "revision": str(revision + FIRST_REVISION)}
-            is_same = (await client.call("kv/range", query, safe=True)).get("kvs") == [last_put]
+            query = {"key": b64encode(last_put.key).decode(), "revision": str(revision + FIRST_REVISION)}
+            response = await client.call("kv/range", query, safe=True)
+            is_same = msgspec.convert(response.get("kvs", []), list[KeyValue], strict=False) == [last_put]
     except EtcdRefused as error:
         if error.message == COMPACTED:
             raise EtcdCompacted(revision + FIRST_REVISION + 1) from error

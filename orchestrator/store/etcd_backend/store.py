@@ -1,6 +1,6 @@
 """The actor: writes go to etcd, reads are served from the mirror once it is up to date.
 
-Guarantees: those of the store's protocol, with these differences. The changes of a large batch run in parallel, those
+Guarantees: those of the store's protocol, with these differences. The changes of a batch may run in parallel, those
 of one key in order. A transaction cannot compare the store's own revision, and the quota is a flag of etcd. A write
 whose connection is lost is refused with code "unknown"; with a ``request_id`` it may be retried for 30 s. If etcd is
 put back to an earlier state, the actor ends its watches with ``Refusal.FUTURE`` and crashes, to fill a new mirror.
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable
+from contextlib import aclosing
 from typing import Any, TypeVar, assert_never
 
 from actors import Actor, Down, Exit, Refused, Tell
@@ -39,6 +40,7 @@ from orchestrator.store.etcd_backend.encoding import (
     to_store_value,
 )
 from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
+from orchestrator.store.etcd_backend.messages import WatchResponse
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, RollbackRecord, verify_history
 from orchestrator.store.etcd_backend.settings import EtcdSettings
@@ -196,7 +198,7 @@ class EtcdStore(Actor):
             case Watch():
                 return self._reply_later(self._handle_watch(message))
             case WatchCredit(watch=watch_id, frames=frames):
-                self._watches.add_credit(watch_id, frames, self._mirror.machine.revision)
+                self._watches.add_credit(watch_id, frames, self._published_revision)
             case Unwatch(watch=watch_id):
                 self._watches.close(watch_id)
             case GetCauses(revision=revision):
@@ -229,7 +231,7 @@ class EtcdStore(Actor):
             case _ResendFrames():
                 self._watches.retry_stalled()
             case _SendProgress():
-                self._watches.send_progress(self._mirror.machine.revision)
+                self._watches.send_progress(self._published_revision)
             case _CheckCompaction():
                 self.context.task(self._compact_by_retention(), "compact")
             case _RenewLease():
@@ -299,14 +301,15 @@ class EtcdStore(Actor):
                 skips_revisions = start > self._mirror.machine.revision + FIRST_REVISION + 1
                 if skips_revisions and not await self._fill_mirror(start - 1):
                     start = FIRST_REVISION  # The watch then fails, and reports the oldest revision of etcd.
-                async for response in self._client.watch(start):
-                    if response.get("created") and self._started:
-                        # etcd cannot be replaced without ending this watch, so one check holds for all its events.
-                        await verify_history(self._client, self._mirror, self._prefix)
-                    attempt = 0
-                    ETCD_WATCH.report_success()
-                    self._on_watch_response(response)
-                    start = self._mirror.machine.revision + FIRST_REVISION + 1
+                async with aclosing(self._client.watch(start)) as responses:
+                    async for response in responses:
+                        if response.created and self._started:
+                            # etcd cannot be replaced without ending this watch, so one check holds for all its events.
+                            await verify_history(self._client, self._mirror, self._prefix)
+                        attempt = 0
+                        ETCD_WATCH.report_success()
+                        self._on_watch_response(response)
+                        start = self._mirror.machine.revision + FIRST_REVISION + 1
             except EtcdRolledBack:
                 self._rollback.is_pending = True
                 raise
@@ -347,12 +350,17 @@ class EtcdStore(Actor):
         self._mirror.reset(revision - FIRST_REVISION, values)
         return True
 
-    def _on_watch_response(self, response: dict[str, Any]) -> None:
-        records = self._mirror.apply(response, self._now_milliseconds())
+    def _on_watch_response(self, response: WatchResponse) -> None:
+        records = self._mirror.apply(response.events, self._now_milliseconds())
         self._changes += len(records)
         self._deferred_records += records
         if not self._writes_in_flight or len(self._deferred_records) > MAX_DEFERRED_EVENTS:
             self._publish_deferred()
+
+    @property
+    def _published_revision(self) -> int:
+        """The revision up to which the watches have all changes. A progress frame must not name a later revision."""
+        return self._deferred_records[0].revision - 1 if self._deferred_records else self._mirror.machine.revision
 
     def _publish_deferred(self) -> None:
         records, self._deferred_records = self._deferred_records, []
@@ -380,15 +388,12 @@ class EtcdStore(Actor):
             waiters, self._barriers = self._barriers, []
             known_revision = self._mirror.machine.revision
             try:
-                response = await self._client.call(
-                    "kv/range", {"key": encode_key(self._prefix), "count_only": True}, safe=True
-                )
+                revision = to_store_revision(await self._client.read_revision(self._prefix))
             except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown) as error:
                 for future in waiters:
                     if not future.done():
                         future.set_exception(EtcdUnavailable(str(error)))
                 continue
-            revision = to_store_revision(response["header"]["revision"])
             if revision < known_revision:
                 self._rollback.is_pending = True
                 raise EtcdRolledBack(known_revision)

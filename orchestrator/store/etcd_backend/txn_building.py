@@ -7,6 +7,7 @@ current one. If it is not, etcd's response contains the current one, and the tra
 
 from __future__ import annotations
 
+from base64 import b64encode
 from typing import Any
 
 import msgspec
@@ -18,6 +19,7 @@ from orchestrator.store.etcd_backend.encoding import (
     encode_value,
     to_store_value,
 )
+from orchestrator.store.etcd_backend.messages import encode_conditional_write
 from orchestrator.store.protocol import (
     AFTER,
     Change,
@@ -74,14 +76,30 @@ def prepare_change(change: Change, current: Value | None, prefix: str) -> Prepar
         if None in parts and (current is None or len(current.parts) < len(parts)):
             revision = current.mod_revision if current is not None else 0
             return PreparedChange(compares, None, ChangeResult(ChangeOutcome.MISSING, revision))
-    before = current.parts if current is not None else ()
-    merged_parts = tuple([before[i] if part is None else part for i, part in enumerate(parts)])
-    if fields is None:
-        fields = current.fields if current is not None else {}
-    put: Json = {"key": key, "value": encode_value(merged_parts, fields, change.cause)}
+    put: Json = {"key": key, "value": b64encode(_encode_merged_value(change, current)).decode()}
     if change.lease:
         put["lease"] = str(change.lease)
     return PreparedChange(compares, {"request_put": put})
+
+
+def encode_expected_change(change: Change, current: Value | None, prefix: str) -> bytes | None:
+    """The gRPC request for a change that expects the value ``current``; None for any other change.
+
+    The request reads nothing, because its success proves that ``current`` was the previous value.
+    """
+    if change.expect is None or explain_rejection(change, current) is not None:
+        return None
+    value = None if change.parts is None else _encode_merged_value(change, current)
+    etcd_revision = change.expect + FIRST_REVISION if change.expect else 0
+    return encode_conditional_write((prefix + change.key).encode(), etcd_revision, value, change.lease)
+
+
+def _encode_merged_value(change: Change, current: Value | None) -> bytes:
+    """The value of a put, with the parts and fields that the put keeps of ``current``."""
+    assert change.parts is not None
+    old_parts, old_fields = (current.parts, current.fields) if current is not None else ((), {})
+    parts = tuple([old_parts[i] if part is None else part for i, part in enumerate(change.parts)])
+    return encode_value(parts, old_fields if change.fields is None else change.fields, change.cause)
 
 
 def mod_revision_compare(key: str, revision: int) -> Json:
@@ -156,7 +174,5 @@ def parse_stored_reply(response: Json) -> Json | None:
 
 
 def build_store_reply_operation(request_id: str, lease: int, encoded_reply: bytes) -> Json:
-    from base64 import b64encode
-
     value = b64encode(encoded_reply).decode()
     return {"request_put": {"key": encode_key(REQUESTS_PREFIX + request_id), "value": value, "lease": str(lease)}}
