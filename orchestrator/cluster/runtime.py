@@ -396,14 +396,20 @@ class ClusterRuntime:
             ("kube-controller-manager", child(build_supervisor(one_for_one, *controller_specs), name="controllers"))
         ]
         parts.append(("kube-scheduler", self._build_component_spec("scheduler", "scheduler")))
+        is_elected = self.config.member or self._may_share_etcd
         return build_supervisor(
-            one_for_one,
-            *(self._wrap_in_leader_election(name, part) if self.config.member else part for name, part in parts),
+            one_for_one, *(self._wrap_in_leader_election(name, part) if is_elected else part for name, part in parts)
         )
 
+    @property
+    def _may_share_etcd(self) -> bool:
+        return self.is_daemon and bool(self.config.etcd_endpoints)
+
     def _wrap_in_leader_election(self, name: str, part: ChildSpec) -> ChildSpec:
-        """A component that runs at one member at a time, elected by a Lease."""
+        """A component that runs at one control plane at a time, elected by a Lease."""
         client, identity = self.client_for(ADMIN_IDENTITY), self.system.name
+        if self._may_share_etcd:  # After a restart, the daemon has the same identity and need not wait for its Lease.
+            identity = f"{socket.gethostname()}:{self.config.data_dir and self.config.data_dir.resolve()}"
         return child(lambda: LeaderElector(client, "kube-system", name, identity, part), name=part.name)
 
     def _build_nodes_supervisor(self) -> Supervisor:
@@ -435,11 +441,10 @@ class ClusterRuntime:
         """The spec of the actor that starts a kubelet for each Node object added to a simulated cluster."""
         if self.node_factory.runtime != "simulated" or self.config.member:
             return []
-        return [
-            build_component_spec(
-                lambda: SimulatedNodeManager(self.informers, self._local_nodes, self.begin_node, self.end_node), "fleet"
-            )
-        ]
+        spec = build_component_spec(
+            lambda: SimulatedNodeManager(self.informers, self._local_nodes, self.begin_node, self.end_node), "fleet"
+        )
+        return [self._wrap_in_leader_election("podium-simulated-nodes", spec) if self._may_share_etcd else spec]
 
     def _build_joined_node_specs(self) -> list[ChildSpec]:
         """The actor that represents the nodes of other machines. They can join only a cluster that has a CA."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import urllib.request
 from collections.abc import Iterator
 from pathlib import Path
@@ -11,6 +12,8 @@ from typing import Any
 import pytest
 
 from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.joining import wait_for_output
+from tests.e2e.members import Members
 from tests.store import etcd
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
@@ -75,6 +78,27 @@ def test_a_rollout_over_etcd_ends_though_the_daemon_is_killed_in_it(url: str, da
     body = json.dumps({"key": "cG9kaXVtL2FwcHMvZGVwbG95bWVudHMvZGVmYXVsdC93ZWI="}).encode()
     with urllib.request.urlopen(f"{url}/v3/kv/range", data=body) as response:
         assert json.loads(response.read())["count"] == "1", "podium/apps/deployments/default/web is in etcd"
+
+
+def test_two_daemons_elect_one_to_run_controllers_scheduler_and_simulated_nodes(url: str, tmp_path: Path) -> None:
+    daemons = Members(tmp_path)
+    start = ("up", "--detach", "--runtime=simulated", "--listen=127.0.0.1:0", f"--store={url.replace('http', 'etcd')}")
+
+    def check_rollout(name: str, leader: str) -> None:
+        daemons.ask("second", "create", "deployment", name, "--image=web", "--replicas=3")
+        wait_for_output(lambda: daemons.ask("second", "get", "deployment", name), "3/3", 60)
+        assert daemons.ask("second", "get", "leases", "-n", "kube-system").count(str(tmp_path / leader)) == 3
+
+    try:
+        daemons.manage("first", *start, "--place=controllers=worker,scheduler=worker")
+        shutil.copytree(tmp_path / "first" / "pki", tmp_path / "second" / "pki")
+        daemons.manage("second", *start, "--nodes=0")
+        check_rollout("early", leader="first")
+        daemons.manage("first", "down")
+        check_rollout("late", leader="second")
+    finally:
+        daemons.kill("first")
+        daemons.kill("second")
 
 
 def test_an_etcd_that_is_not_there_is_named(daemon: Daemon) -> None:
