@@ -21,7 +21,7 @@ BENCHMARKS = {
     "containers": ("--pods 2 --rounds 1", r"\d", "docker"),
     "embedding": ("--rounds 1", r"\| *\d", ""),
     "endpoints": ("--services 3 --changes 3", r"median_ms \d", "nft"),
-    "etcd": ("--nodes 2 --pods 10", r"etcd +deleted +\d", "etcd"),
+    "etcd": ("--nodes 2 --pods 10 --rounds 1", r"3 on etcd +\d", "etcd"),
     "growth": ("deployments", r"deployments +\d", ""),
     "kubelet": ("--pods 2 --samples 1 --rounds 1", r"Job complete, s +\d", "containerd nft"),
     "idle": ("--minutes 1 --nodes 1 --runtime simulated", r"minute 1: .*\{1: \d", ""),
