@@ -25,6 +25,7 @@ from orchestrator.store.protocol import (
     Compare,
     CompareRelation,
     CompareTarget,
+    Get,
     GetCauses,
     GetRecentValues,
     LeaseGrant,
@@ -210,9 +211,10 @@ async def test_an_etcd_that_is_not_there_is_said_to_be_unavailable() -> None:
     async with store_over_gateway() as running:
         await a_watch_sees_every_change_once_in_order(running)
         await running.system.stop_actor(running.system.ref("gateway"))
-        with pytest.raises(Refused) as caught:
-            await running.store.ask(Batch([put("a/1")]), timeout=30)
-        assert caught.value.code == "unavailable"
+        for request in (Batch([put("a/1")]), Get(["a/1"])):
+            with pytest.raises(Refused) as caught:
+                await running.store.ask(request, timeout=30)
+            assert caught.value.code == "unavailable"
 
 
 @pytest.mark.real_loop

@@ -110,6 +110,7 @@ MAX_DEFERRED_EVENTS = 1_024
 """The most watch events that may be held back until the writes that caused them are answered."""
 
 T = TypeVar("T")
+WaitingGet = tuple[Get, asyncio.Future[GetReply]]
 ETCD_WATCH = BackgroundWork(
     "etcd-watch",
     "the changes in etcd cannot be read",
@@ -160,6 +161,7 @@ class EtcdStore(Actor):
         self._mirror = EtcdMirror(prefix)
         self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry)
         self._barriers: list[asyncio.Future[int]] = []
+        self._waiting_gets: list[WaitingGet] = []
         self._barrier_due = asyncio.Event()
         # Whether the mirror may have been read. From then on it must not skip a revision.
         self._started = False
@@ -193,6 +195,8 @@ class EtcdStore(Actor):
             case Txn():
                 to_command(message, 0)
                 return self._reply_later(self._await_write(self._transactions.run_txn(message)))
+            case Get(revision=0):
+                return self.context.later(self._enqueue_get(message))
             case Get() | Range() | GetChangesSince():
                 return self._reply_later(self._handle_read(message))
             case Watch():
@@ -414,6 +418,25 @@ class EtcdStore(Actor):
         finally:
             self._writes_in_flight -= 1
             self._publish_deferred()
+
+    def _enqueue_get(self, query: Get) -> asyncio.Future[GetReply]:
+        """The most frequent read shares a task with those that arrive in the same turn of the event loop."""
+        if not self._waiting_gets:
+            self.context.task(self._answer_gets(), "gets")
+        reply: asyncio.Future[GetReply] = asyncio.get_running_loop().create_future()
+        self._waiting_gets.append((query, reply))
+        return reply
+
+    async def _answer_gets(self) -> None:
+        gets, self._waiting_gets = self._waiting_gets, []
+        try:
+            await self._await_read_barrier()
+        except EtcdUnavailable as error:
+            for _, reply in gets:
+                reply.set_exception(Refused("unavailable", str(error)))
+        else:
+            for query, reply in gets:
+                reply.set_result(read_keys(self._mirror.machine, query))
 
     async def _handle_read(self, query: Get | Range | GetChangesSince) -> GetReply | RangeReply | ChangesSinceReply:
         if not 0 < query.revision <= self._mirror.machine.revision:
