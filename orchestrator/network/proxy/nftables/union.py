@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping
 from typing import Generic, NamedTuple, TypeVar
 
@@ -31,12 +30,12 @@ class _SharedEntries(Generic[V]):
 
     def __init__(self) -> None:
         self.values: dict[str, V] = {}
-        self._counts: Counter[str] = Counter()
+        self._counts: dict[str, int] = {}
 
     def add(self, entries: Mapping[str, V]) -> None:
         for name, value in entries.items():
             self.values[name] = value
-            self._counts[name] += 1
+            self._counts[name] = self._counts.get(name, 0) + 1
 
     def remove(self, names: Iterable[str]) -> None:
         for name in names:
@@ -71,15 +70,16 @@ class RulesetUnion:
         wanted = {**dict.fromkeys(self._fragments), **update.fragments} if update.is_complete else update.fragments
         changed = [key for key, fragment in wanted.items() if fragment != self._fragments.get(key)]
         previous = {key: self._fragments.pop(key, None) for key in changed}
-        removed = [fragment for fragment in previous.values() if fragment is not None]
-        added = {key: fragment for key in changed if (fragment := wanted[key]) is not None}
-        affected = _merge_rulesets([*removed, *added.values()])
+        current = {key: fragment for key in changed if (fragment := wanted[key]) is not None}
+        removed = [_omit_equal_entries(old, wanted[key]) for key, old in previous.items() if old is not None]
+        added = [_omit_equal_entries(new, previous[key]) for key, new in current.items()]
+        affected = _merge_rulesets([*removed, *added])
         before = self._select_entries(affected)
-        for fragment in added.values():
+        for fragment in added:
             self._add_entries(fragment)
         for fragment in removed:
             self._remove_entries(fragment)
-        self._fragments |= added
+        self._fragments |= current
         return before, self._select_entries(affected), RulesUpdate(previous, is_complete=False)
 
     def _add_entries(self, fragment: Ruleset) -> None:
@@ -106,6 +106,15 @@ class RulesetUnion:
             for name, lookup_type in self._lookup_types.select(names.lookups).items()
         }
         return Ruleset(self._hooks.select(names.hooks), self._chains.select(names.chains), lookups)
+
+
+def _omit_equal_entries(fragment: Ruleset, other: Ruleset | None) -> Ruleset:
+    """The fragment without the chains and lookups that its other version has too."""
+    if other is None:
+        return fragment
+    chains = {name: rules for name, rules in fragment.chains.items() if rules != other.chains.get(name)}
+    lookups = {name: lookup for name, lookup in fragment.lookups.items() if lookup != other.lookups.get(name)}
+    return Ruleset(fragment.hooks, chains, lookups)
 
 
 def _merge_rulesets(rulesets: Iterable[Ruleset]) -> Ruleset:
