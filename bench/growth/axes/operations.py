@@ -25,6 +25,7 @@ from bench.growth.objects import (
     build_workload,
 )
 from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import DEPLOYMENTS, EVENTS, PODS, SERVICES
 from orchestrator.client.kubeconfig import load_kubeconfig
@@ -41,17 +42,24 @@ class Daemon(NamedTuple):
     client: Client
 
 
-async def start_command(directory: Path, *arguments: str, stdout: int) -> asyncio.subprocess.Process:
+async def start_command(directory: Path, *arguments: str, output: int) -> asyncio.subprocess.Process:
     environment = {**os.environ, "KUBECONFIG": str(directory / "kubeconfig")}
-    command = (*PODIUM, *arguments, "--data-dir", str(directory / "data"))
-    return await asyncio.create_subprocess_exec(*command, env=environment, stdout=stdout)
+    return await asyncio.create_subprocess_exec(*PODIUM, *arguments, env=environment, stdout=output, stderr=output)
 
 
 async def run_command(directory: Path, *arguments: str) -> bytes:
-    process = await start_command(directory, *arguments, stdout=PIPE)
-    output, _ = await process.communicate()
-    assert process.returncode == 0, output
+    process = await start_command(directory, *arguments, output=PIPE)
+    output, errors = await process.communicate()
+    assert process.returncode == 0, errors
     return output
+
+
+async def is_serving(client: Client) -> bool:
+    try:
+        await client.get(SERVICES, "kubernetes", "default")
+    except TransportError:
+        return False
+    return True
 
 
 @asynccontextmanager
@@ -59,7 +67,9 @@ async def run_daemon(directory: Path, size: int) -> AsyncIterator[Daemon]:
     kubeconfig = directory / "data" / "kubeconfig"
     kubeconfig.unlink(missing_ok=True)
     options = (f"--nodes={1 + size // PODS_PER_NODE}", f"--listen=127.0.0.1:{find_free_port()}")
-    process = await start_command(directory, "up", "--runtime=simulated", *options, stdout=DEVNULL)
+    process = await start_command(
+        directory, "up", "--runtime=simulated", f"--data-dir={directory}/data", *options, output=DEVNULL
+    )
     try:
         async with asyncio.timeout(TIMEOUT_SECONDS), AsyncExitStack() as stack:
             while not kubeconfig.exists():
@@ -67,6 +77,9 @@ async def run_daemon(directory: Path, size: int) -> AsyncIterator[Daemon]:
                 await asyncio.sleep(POLL_SECONDS)
             transport = HttpTransport(load_kubeconfig(kubeconfig))
             stack.push_async_callback(transport.close)
+            while not await is_serving(Client(transport)):
+                assert process.returncode is None, "the daemon has ended"
+                await asyncio.sleep(POLL_SECONDS)
             yield Daemon(process.pid, Client(transport))
     finally:
         if process.returncode is None:
@@ -106,7 +119,7 @@ async def back_up_daemon(size: int, measured: Measured) -> None:
         async with run_daemon(Path(directory), size) as daemon:
             await create_applications(daemon.client, range(size))
             with measured():
-                await run_command(Path(directory), "backup", "create", str(archive))
+                await run_command(Path(directory), "backup", "create", f"--data-dir={directory}/data", str(archive))
         assert archive.stat().st_size
 
 
@@ -118,8 +131,10 @@ async def explain_daemon(size: int, measured: Measured) -> None:
             await create_applications(daemon.client, range(size))
             await daemon.client.create(PODS, build_pod(size, nodeSelector={"disk": "tape"}), "default")
             with measured(pid=daemon.pid):
-                assert f"pod/app-{size}".encode() in await run_command(Path(directory), "why")
-                assert b"disk=tape" in await run_command(Path(directory), "why", f"pod/app-{size}", "--history")
+                assert f"pod/app-{size}".encode() in await run_command(Path(directory) / "data", "why")
+                assert b"disk=tape" in await run_command(
+                    Path(directory) / "data", "why", f"pod/app-{size}", "--history"
+                )
 
 
 def build_chart(number: int) -> list[Object]:
