@@ -90,18 +90,22 @@ class Subscriber:
         self._pending: dict[str, list[int]] = {}
         self._notified = False
 
-    def record_changes(self, changes: Iterable[Change]) -> None:
+    def record_changes(self, changes: Iterable[Change], errors: list[Exception]) -> None:
+        """An exception for one change is added to ``errors``, and does not hide the later changes."""
         keys, pending = self._keys, self._pending
         if keys is no_keys or (self._idle is not None and self._idle()):
             return
         for change in changes:
-            changed = keys(change.old, change.new)
-            for key in (changed,) if changed and isinstance(changed, str) else changed or ():
-                causes = pending.get(key)
-                if causes is None:
-                    pending[key] = [change.revision]
-                elif len(causes) < MAX_CAUSES:
-                    causes.append(change.revision)
+            try:
+                changed = keys(change.old, change.new)
+                for key in (changed,) if changed and isinstance(changed, str) else changed or ():
+                    causes = pending.get(key)
+                    if causes is None:
+                        pending[key] = [change.revision]
+                    elif len(causes) < MAX_CAUSES:
+                        causes.append(change.revision)
+            except Exception as error:
+                errors.append(error)
 
     def flush(self, cache: MutableCache) -> bool:
         """Send all pending keys in one message. False if the subscriber's mailbox is full."""
@@ -142,7 +146,10 @@ class Subscriptions:
         else:
             self._classify_subscriber(subscriber)
         if len(self._cache):
-            subscriber.record_changes(Change(None, view, view.revision) for view in self._cache.list())
+            errors: list[Exception] = []
+            subscriber.record_changes((Change(None, view, view.revision) for view in self._cache.list()), errors)
+            if errors:
+                raise errors[0]
 
     def add_first_object_waiter(self, ref: Ref[Enqueue]) -> None:
         """Notify ``ref`` once, without keys, when the cache has an object."""
@@ -170,13 +177,20 @@ class Subscriptions:
             self._plain_subscribers.append(subscriber)
 
     def record_changes(self, changes: Sequence[Change]) -> None:
+        """Report the changes to all subscribers, and only then raise the first exception of a ``Keys`` function.
+
+        Subscribers keep summaries of the cache, and the informer's next list would not repeat a missed change.
+        """
+        errors: list[Exception] = []
         for subscriber in self._plain_subscribers:
-            subscriber.record_changes(changes)
+            subscriber.record_changes(changes, errors)
         if self._owner_subscribers:
             for kind, group in groupby(changes, _get_owner_kind):
                 group_changes = list(group)
                 for subscriber in self._owner_subscribers if kind is None else self._get_subscribers_for_owner(kind):
-                    subscriber.record_changes(group_changes)
+                    subscriber.record_changes(group_changes, errors)
+        if errors:
+            raise errors[0]
 
     def _get_subscribers_for_owner(self, kind: str) -> list[Subscriber]:
         """The subscribers for owners of ``kind``."""

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.kinds import PODS
@@ -108,3 +110,15 @@ def test_an_idle_subscriber_is_called_once_per_frame() -> None:
     subscriptions.record_changes(frame)
     subscriptions.flush()
     assert (calls, subscriber.told) == (["idle", "idle", "keys", "keys"], ["a", "b"])
+
+
+def test_a_failing_key_function_hides_no_other_change_from_any_subscriber():
+    cache, faulty, healthy = MutableCache(PODS), RecordingRef("faulty"), RecordingRef("healthy")
+    subscriptions = Subscriptions(cache)
+    subscriptions.add(faulty, lambda old, new: [{"b": "b"}[new.name]])
+    subscriptions.add(healthy, lambda old, new: [new.name])
+    changes = [cache.put(encode({"metadata": {"name": name}})) for name in "ab"]
+    with pytest.raises(KeyError):
+        subscriptions.record_changes(changes)
+    subscriptions.flush()
+    assert (faulty.told, healthy.told) == (["b"], ["a", "b"])
