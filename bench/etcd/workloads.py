@@ -18,7 +18,7 @@ import yaml
 import orchestrator
 from bench.api.servers import ApiServerUnderLoad
 from bench.etcd.clusters import DaemonCluster
-from bench.processes import list_process_tree, read_cpu_seconds
+from orchestrator.bench.burner.processes import read_own_cpu_seconds, read_process_tree
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.measure import measure_cell
@@ -72,12 +72,12 @@ def measure_daemons(cluster: DaemonCluster, pods: int) -> dict[str, Sample]:
 
     @contextmanager
     def measure(title: str, count: int) -> Iterator[None]:
-        pids = [pid for server in cluster.servers for pid in list_process_tree(server.pids[0])]
-        cpu_before, began = {pid: read_cpu_seconds(pid) for pid in pids + cluster.etcd_pids}, time.perf_counter()
+        pids = [pid for server in cluster.servers for pid in read_process_tree(server.pids[0])]
+        cpu_before, began = {pid: read_own_cpu_seconds(pid) for pid in pids + cluster.etcd_pids}, time.perf_counter()
         yield
         rate = count / (time.perf_counter() - began)
         time.sleep(SETTLE_SECONDS)
-        costs = {pid: (read_cpu_seconds(pid) - seconds) / count * 1e6 for pid, seconds in cpu_before.items()}
+        costs = {pid: (read_own_cpu_seconds(pid) - seconds) / count * 1e6 for pid, seconds in cpu_before.items()}
         etcd_us = sum(costs.pop(pid) for pid in cluster.etcd_pids)
         samples[title] = Sample(rate, max(costs.values()), sum(costs.values()), etcd_us)
 

@@ -10,7 +10,8 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import NamedTuple
 
 from bench.growth.axis import Axis
-from bench.processes import list_process_tree, read_cpu_seconds, read_memory_bytes
+from bench.memory import read_memory_bytes
+from orchestrator.bench.burner.processes import read_cpu_seconds
 
 WARM_UP_SIZE = 4
 
@@ -36,14 +37,11 @@ def _run_workload(axis: Axis, size: int, profiler: AbstractContextManager[object
     def record_usage(*, units: int | None = None, pid: int | None = None) -> Iterator[None]:
         root = pid or os.getpid()
         gc.collect()
-        start = sum(map(read_cpu_seconds, list_process_tree(root)))
+        start = read_cpu_seconds({"root": root})["root"]
         with profiler:
             yield
-        # The root is read first, because listing the processes takes CPU time.
-        seconds = read_cpu_seconds(root) - start
-        tree = list_process_tree(root)
-        seconds += sum(map(read_cpu_seconds, tree[1:]))
-        results.append(Usage(seconds / (units or size), sum(read_memory_bytes(member, "VmHWM") for member in tree)))
+        seconds = read_cpu_seconds({"root": root})["root"] - start
+        results.append(Usage(seconds / (units or size), read_memory_bytes(root, "VmHWM")))
 
     gc.collect()
     asyncio.run(axis.workload(size, record_usage))

@@ -13,7 +13,7 @@ from urllib.request import Request, urlopen
 
 from bench.api.servers import ApiServerUnderLoad
 from bench.growth.objects import Object, build_object, build_template, build_workload
-from bench.processes import list_process_tree, read_memory_bytes
+from bench.memory import read_memory_bytes
 from orchestrator.bench.burner.readiness import list_stages
 from orchestrator.bench.failure import BenchmarkError
 from tests.e2e.images import IMAGE
@@ -38,7 +38,7 @@ def measure_cluster(server: ApiServerUnderLoad, samples: int, pods: int) -> dict
         figures["Job complete, s"].append(create(JOBS, job, lambda item: "completionTime" in item["status"]))
     deployment = build_workload("Deployment", samples, replicas=pods, template=build_shell_template(samples, SERVE))
     ready = create(DEPLOYMENTS, deployment, lambda item: item["status"].get("readyReplicas") == pods)
-    memory_bytes = sum(read_memory_bytes(member) for pid in server.pids for member in list_process_tree(pid))
+    memory_bytes = sum(map(read_memory_bytes, server.pids))
     return {
         **{title: statistics.median(values) for title, values in figures.items()},
         f"{pods} pods ready, s": ready,

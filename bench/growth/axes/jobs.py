@@ -24,7 +24,7 @@ def is_complete(job: Object) -> bool:
     return "completionTime" in job["status"]
 
 
-@register_axis("expiring_jobs", 50, covers=("job", "ttl-after-finished"))
+@register_axis("expiring-jobs", 50, covers=("job", "ttl-after-finished"))
 async def expire_jobs(size: int, measured: Measured) -> None:
     """Jobs that complete and are deleted after a minute."""
     async with build_cluster(pods=size) as cluster:
@@ -34,7 +34,7 @@ async def expire_jobs(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "jobs", 0)
 
 
-@register_axis("indexed_job", 100, covers=("job",))
+@register_axis("indexed-job", 100, covers=("job",))
 async def run_indexed_job(size: int, measured: Measured) -> None:
     """The completions of one Indexed Job that runs two pods at a time."""
     job = build_job(0, completions=size, parallelism=2, completionMode="Indexed", backoffLimitPerIndex=1)
@@ -44,7 +44,7 @@ async def run_indexed_job(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "jobs", 1, is_complete)
 
 
-@register_axis("parallel_job", 50, covers=("job",))
+@register_axis("parallel-job", 50, covers=("job",))
 async def run_parallel_job(size: int, measured: Measured) -> None:
     """The pods of one Job, which are created together and end at different times."""
     async with build_cluster(pods=size) as cluster:
@@ -64,7 +64,7 @@ async def run_cronjobs(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "cronjobs", size, lambda cron: "lastSuccessfulTime" in cron["status"])
 
 
-@register_axis("cronjob_history", 60, covers=("cronjob",))
+@register_axis("cronjob-history", 60, covers=("cronjob",))
 async def fill_cronjob_history(size: int, measured: Measured) -> None:
     """The finished Jobs that one CronJob keeps."""
     async with build_cluster() as cluster:

@@ -41,7 +41,7 @@ async def preempt_pods(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, lambda pod: is_running(pod) and pod["spec"]["priority"])
 
 
-@register_axis("preemption_with_budgets", 50, covers=("DefaultPreemption",))
+@register_axis("preemption-with-budgets", 50, covers=("DefaultPreemption",))
 async def preempt_pods_with_budgets(size: int, measured: Measured) -> None:
     """Different pods displace pods with disruption budgets, and the victims end at different times."""
     async with build_cluster(nodes=size) as cluster:
@@ -61,7 +61,7 @@ async def preempt_pods_with_budgets(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, lambda pod: is_running(pod) and pod["spec"]["priority"])
 
 
-@register_axis("queued_jobs", 100, covers=("NodeResourcesFit", "NodeResourcesBalancedAllocation", "DefaultBinder"))
+@register_axis("queued-jobs", 100, covers=("NodeResourcesFit", "NodeResourcesBalancedAllocation", "DefaultBinder"))
 async def run_queued_jobs(size: int, measured: Measured) -> None:
     """Jobs wait for the only node, and then run one at a time."""
     async with build_cluster(nodes=1) as cluster:
@@ -76,7 +76,7 @@ async def run_queued_jobs(size: int, measured: Measured) -> None:
 
 
 @register_axis(
-    "dedicated_nodes",
+    "dedicated-nodes",
     100,
     covers=(
         "NodeAffinity",
@@ -117,7 +117,7 @@ async def fill_dedicated_nodes(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, is_running)
 
 
-@register_axis("unschedulable_pods", 60, covers=("NodeAffinity", "InterPodAffinity", "PodTopologySpread"))
+@register_axis("unschedulable-pods", 60, covers=("NodeAffinity", "InterPodAffinity", "PodTopologySpread"))
 async def release_unschedulable_pods(size: int, measured: Measured) -> None:
     """Pairs of pods: the first pod waits for a label on a node, and the second pod for the first pod."""
     async with build_cluster(nodes=size) as cluster:

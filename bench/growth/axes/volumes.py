@@ -49,7 +49,7 @@ def build_delayed_class(provisioner: str) -> Object:
     )
 
 
-@register_axis("static_volumes", 75, covers=("volume-binder", "attributes-protection"))
+@register_axis("static-volumes", 75, covers=("volume-binder", "attributes-protection"))
 async def bind_static_volumes(size: int, measured: Measured) -> None:
     """Claims before their volumes, and as many claims after their volumes. Every second claim has a selector."""
     claims, volumes = [], []
@@ -70,7 +70,7 @@ async def bind_static_volumes(size: int, measured: Measured) -> None:
 
 
 @register_axis(
-    "local_volumes",
+    "local-volumes",
     40,
     covers=("VolumeBinding", "VolumeZone", "VolumeRestrictions", "NodeVolumeLimits", "volume-attachment"),
 )
@@ -92,7 +92,7 @@ async def attach_local_volumes(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "volumeattachments", size)
 
 
-@register_axis("storage_capacities", 60, covers=("VolumeBinding",))
+@register_axis("storage-capacities", 60, covers=("VolumeBinding",))
 async def wait_for_provisioner(size: int, measured: Measured) -> None:
     """Pods get nodes by their reported storage, and then wait for an external provisioner."""
     async with build_cluster(nodes=size) as cluster:
@@ -110,7 +110,7 @@ async def wait_for_provisioner(size: int, measured: Measured) -> None:
 
 
 @register_axis(
-    "ephemeral_volumes", 40, covers=("ephemeral-volume", "volume-provisioner", "claim-protection", "volume-protection")
+    "ephemeral-volumes", 40, covers=("ephemeral-volume", "volume-provisioner", "claim-protection", "volume-protection")
 )
 async def provision_ephemeral_volumes(size: int, measured: Measured) -> None:
     """Pods with a provisioned volume are created, and then deleted one after another."""

@@ -34,7 +34,7 @@ async def create_deployments(size: int, measured: Measured) -> None:
 
 
 @register_axis(
-    "deployment_update",
+    "deployment-update",
     100,
     covers=("deployment", "replicaset"),
     known_scans={"StatusPacer.compute_delay": "has no loop, but only the larger size uses up its burst"},
@@ -50,7 +50,7 @@ async def update_deployment(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, is_updated)
 
 
-@register_axis("adopted_pods", 50, covers=("replicationcontroller",))
+@register_axis("adopted-pods", 50, covers=("replicationcontroller",))
 async def adopt_pods(size: int, measured: Measured) -> None:
     """ReplicationControllers that each adopt one bare pod, while as many pods stay without an owner."""
     async with build_cluster(pods=2 * size) as cluster:
@@ -75,7 +75,7 @@ async def create_statefulsets(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "persistentvolumeclaims", 0)
 
 
-@register_axis("statefulset_with_claims", 100, covers=("statefulset",))
+@register_axis("statefulset-with-claims", 100, covers=("statefulset",))
 async def create_statefulset(size: int, measured: Measured) -> None:
     """The replicas of one StatefulSet, each with a claim, created in order."""
     async with build_cluster(pods=size) as cluster:
@@ -84,7 +84,7 @@ async def create_statefulset(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, is_running)
 
 
-@register_axis("statefulset_update", 50, covers=("statefulset",))
+@register_axis("statefulset-update", 50, covers=("statefulset",))
 async def update_statefulset(size: int, measured: Measured) -> None:
     """The replicas of one StatefulSet, replaced and then deleted in order."""
     async with build_cluster(pods=size) as cluster:
@@ -97,7 +97,7 @@ async def update_statefulset(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", 0)
 
 
-@register_axis("daemonset_update", 100, covers=("daemonset",))
+@register_axis("daemonset-update", 100, covers=("daemonset",))
 async def update_daemonset(size: int, measured: Measured) -> None:
     """Nodes whose daemon pods are replaced one at a time."""
     async with build_cluster(nodes=size) as cluster:
@@ -108,7 +108,7 @@ async def update_daemonset(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, is_updated)
 
 
-@register_axis("daemonset_nodes", 50, covers=("daemonset",))
+@register_axis("daemonset-nodes", 50, covers=("daemonset",))
 async def label_nodes(size: int, measured: Measured) -> None:
     """Nodes that get the label which a DaemonSet selects, one at a time."""
     labels = {"pool": "storage"}

@@ -35,7 +35,7 @@ def read_process_tree(pid: int) -> dict[int, list[str]]:
     return tree
 
 
-def _read_own_cpu_seconds(pid: int) -> float:
+def read_own_cpu_seconds(pid: int) -> float:
     """Read the clock that ``clock_getcpuclockid`` names on Linux. /proc counts only in steps of 10 ms."""
     try:
         return time.clock_gettime(~pid << 3 | 2)
@@ -49,9 +49,7 @@ def read_cpu_seconds(pids: Mapping[str, int]) -> dict[str, float]:
     for name, pid in pids.items():
         if tree := read_process_tree(pid):
             exited_child_ticks = sum(int(ticks) for fields in tree.values() for ticks in fields[13:15])
-            seconds_by_name[name] = sum(map(_read_own_cpu_seconds, tree)) + exited_child_ticks / os.sysconf(
-                "SC_CLK_TCK"
-            )
+            seconds_by_name[name] = sum(map(read_own_cpu_seconds, tree)) + exited_child_ticks / os.sysconf("SC_CLK_TCK")
     return seconds_by_name
 
 
