@@ -211,7 +211,9 @@ class Scheduler(Actor):
             return
         if self._engine is None:
             if not self._has_pending_pod():
+                self._changed_keys[PODS.label].clear()
                 return
+            self._changed_keys[PODS.label] = dict.fromkeys(self._caches[PODS.label].keys())
             self._engine = self._make_engine()
         now = self.context.clock.monotonic()
         self._apply_changes(self._engine, now)

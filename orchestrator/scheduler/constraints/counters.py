@@ -80,6 +80,7 @@ class PodCounters:
         self._terms_version = 0
         self._class_index: LabelIndex[PodClass] = LabelIndex()
         self._counter_index: SelectorIndex[SelectorCounter] = SelectorIndex()
+        self._counters_with_namespace_selector: set[SelectorCounter] = set()
         self._term_index: SelectorIndex[ExistingTerm] = SelectorIndex()
         self._term_matches: dict[ClassKey, tuple[int, tuple[tuple[str, ExistingTerm], ...]]] = {}
 
@@ -144,10 +145,13 @@ class PodCounters:
             self._counter_index.put(counter, *_build_index_query(selectors))
             self._recount_pods(counter)
             self._counters[key] = counter
+            if any(selector.namespace_selector is not None for selector in selectors):
+                self._counters_with_namespace_selector.add(counter)
             self._version += 1
             if len(self._counters) > MAX_COUNTERS:
                 _, oldest = self._counters.popitem(last=False)
                 self._counter_index.discard(oldest)
+                self._counters_with_namespace_selector.discard(oldest)
         else:
             self._counters.move_to_end(key)
         return counter.counts
@@ -203,9 +207,8 @@ class PodCounters:
         """Recounts everything that depends on a namespace selector, after the labels of a namespace changed."""
         self._version += 1
         self._terms_version += 1
-        for counter in self._counters.values():
-            if any(selector.namespace_selector is not None for selector in counter.selectors):
-                self._recount_pods(counter)
+        for counter in self._counters_with_namespace_selector:
+            self._recount_pods(counter)
 
 
 def _build_index_query(selectors: Sequence[PodSelector]) -> tuple[Selector, str | None]:
