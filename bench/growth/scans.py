@@ -18,11 +18,11 @@ import orchestrator
 from actors.testing import run
 from bench.growth.axis import Axis
 
-SMALL_SIZE, LARGE_SIZE = 5, 20
-MAX_RATIO = 2.5
-"""The limit for a line's count for each unit, large size over small size. Linear work has 1, and a scan has 3 to 5."""
-MIN_COUNT = LARGE_SIZE / 3
-"""A line that runs less often for each unit is no scan. A scan of the objects created so far visits half of them."""
+SMALL_SIZE, LARGE_SIZE, CONFIRMING_SIZE = 3, 12, 36
+MAX_RATIO = 1.8
+"""The limit for a line's count for each unit, large size over small size. Linear work has 1, and a scan has 2 to 4."""
+MIN_SLOPE = 0.45
+"""The least increase of that count for each added object. A scan of the objects created so far has 0.5."""
 SOURCE = Path(orchestrator.__file__).parent
 TRACED = ("controllers", "scheduler", "client/cache.py")
 
@@ -31,17 +31,27 @@ Line = tuple[str, int, str]
 
 
 def find_scans(axis: Axis) -> list[str]:
-    """Describe each function in which the work for one unit grows with the size."""
+    """Describe each line whose count for one unit grows with the size."""
     small, large = count_lines(axis, SMALL_SIZE), count_lines(axis, LARGE_SIZE)
-    scans: dict[tuple[str, str], str] = {}
-    for line, count in large.items():
+    suspects = _select_growing_lines(small, large, LARGE_SIZE - SMALL_SIZE)
+    suspects = {line for line in suspects if line[2].partition(".<locals>")[0] not in axis.known_scans}
+    if not suspects:
+        return []
+    # A count can also rise once because the batches of a tiny workload differ. The count of a scan keeps rising.
+    largest, scans = count_lines(axis, CONFIRMING_SIZE), []
+    for line in sorted(suspects & _select_growing_lines(large, largest, CONFIRMING_SIZE - LARGE_SIZE)):
         path, number, function = line
-        function = function.partition(".<locals>")[0]
-        small_count = small.get(line, 0.0)
-        if count >= MIN_COUNT and count > MAX_RATIO * small_count and function not in axis.known_scans:
-            counts = f"{small_count:.1f} for each unit at size {SMALL_SIZE}, and {count:.1f} at size {LARGE_SIZE}"
-            scans.setdefault((path, function), f"{Path(path).relative_to(SOURCE.parent)}:{number} {function}: {counts}")
-    return list(scans.values())
+        counts = (
+            f"{large[line]:.0f} for each unit at size {LARGE_SIZE}, and {largest[line]:.0f} at size {CONFIRMING_SIZE}"
+        )
+        scans.append(f"{Path(path).relative_to(SOURCE.parent)}:{number} {function}: {counts}")
+    return scans
+
+
+def _select_growing_lines(small: dict[Line, float], large: dict[Line, float], added: int) -> set[Line]:
+    return {
+        line for line, count in small.items() if large.get(line, 0) > max(count + MIN_SLOPE * added, count * MAX_RATIO)
+    }
 
 
 def count_lines(axis: Axis, size: int) -> dict[Line, float]:

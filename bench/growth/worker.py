@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import cProfile
+import gc
 import json
 import os
 import pstats
@@ -22,12 +23,17 @@ def run_worker(*arguments: str, isolated: bool = False) -> Any:
     """Return the result of ``run_measurement``. Raises ``CalledProcessError`` if the workload fails."""
     command = [*(ISOLATE if isolated else ()), sys.executable, "-m", "bench.growth.worker", *arguments]
     environment = {**os.environ, "PYTHONHASHSEED": "0", "OPENBLAS_NUM_THREADS": "1"}
-    return json.loads(subprocess.check_output(command, env=environment).splitlines()[-1])
+    process = subprocess.run(command, env=environment, capture_output=True, text=True)
+    if process.returncode or arguments[0] == "profile":  # Otherwise this is only the log of the workload's faults.
+        sys.stderr.write(process.stderr)
+    process.check_returncode()
+    return json.loads(process.stdout.splitlines()[-1])
 
 
 def run_measurement(mode: str, *arguments: str) -> object:
     axes = load_axes()
     if mode == "counts":
+        gc.set_threshold(100_000)  # Collections would take time, and change no count.
         return {name: find_scans(axes[name]) for name in arguments}
     name, size = arguments
     profiler = cProfile.Profile() if mode == "profile" else None

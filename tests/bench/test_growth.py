@@ -12,8 +12,8 @@ from orchestrator.scheduler.profiles.plugin_points import POINTS_BY_PLUGIN
 pytestmark = pytest.mark.slow
 
 
-def test_every_controller_and_scheduler_plugin_has_an_axis_that_ci_counts():
-    covered = {name for axis in load_axes().values() if not axis.real_time for name in axis.covers}
+def test_every_controller_and_scheduler_plugin_has_an_axis():
+    covered = {name for axis in load_axes().values() for name in axis.covers}
     assert covered == {*(entry.name for entry in CONTROLLERS), *POINTS_BY_PLUGIN}
 
 

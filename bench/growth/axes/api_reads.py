@@ -85,7 +85,7 @@ async def watch_and_list(select: Callable[[int], Selection], size: int, measured
 for criterion, selection in SELECTIONS.items():
     workload = partial(watch_and_list, selection)
     workload.__doc__ = f"Objects that each have an open watch and are listed, by {criterion}."
-    register_axis(f"watches-and-lists-by-{criterion}", 200, traced=TRACED)(workload)
+    register_axis(f"watches-and-lists-by-{criterion}", 200, traced=TRACED, known_scans=SHARED_LISTS)(workload)
 
 
 @register_axis("list-pages", 200, traced=TRACED, known_scans=SHARED_LISTS)

@@ -33,12 +33,7 @@ async def create_deployments(size: int, measured: Measured) -> None:
             await wait_for_count(cluster, "pods", size, is_running)
 
 
-@register_axis(
-    "deployment-update",
-    100,
-    covers=("deployment", "replicaset"),
-    known_scans={"StatusPacer.compute_delay": "has no loop, but only the larger size uses up its burst"},
-)
+@register_axis("deployment-update", 100, covers=("deployment", "replicaset"))
 async def update_deployment(size: int, measured: Measured) -> None:
     """The replicas of one Deployment, replaced one at a time."""
     async with build_cluster(pods=size) as cluster:
