@@ -14,13 +14,13 @@ from typing import Any
 
 from orchestrator.api.codec.zeros import build_zero_status, fill_object_zero_values, fill_status_zero_values
 from orchestrator.api.table_cells import NAME_AND_AGE, build_name_created_row
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError
 from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
 from orchestrator.apimachinery.meta import validate_finalizer_domains, validate_object_meta, validate_object_meta_update
 from orchestrator.apimachinery.names import NameRule, check_dns_subdomain, check_path_segment
-from orchestrator.apimachinery.tables import Column
 
 ANY_FINALIZER = frozenset(
     ("admissionregistration.k8s.io", "apiextensions.k8s.io", "apiregistration.k8s.io", "node.k8s.io")

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import format_selector
-from orchestrator.apimachinery.tables import Column
 from orchestrator.apimachinery.timestamps import format_age
 
 NAME = Column("Name", "string", "name", "Name must be unique within a namespace.")

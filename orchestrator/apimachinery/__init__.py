@@ -7,8 +7,7 @@ Reading order:
 
 - Objects: ``encoded`` (three MessagePack parts), ``metadata`` (decodes without managedFields), ``interned`` (shares
   equal parts in memory), ``copying`` (copy-on-write), ``differences`` (between two versions),
-  ``secret_masking`` (hides the values of Secrets), ``tables``
-  (``kubectl get``).
+  ``display/`` (tables, and the masking of Secrets).
 - Bounds: ``limits`` (size and nesting of documents), ``work_budget`` (work on the event loop).
 - Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``status_error`` and ``errors``
   (``Status``), ``names``, ``addresses`` (IP addresses), ``meta`` (ObjectMeta).

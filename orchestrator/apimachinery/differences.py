@@ -22,7 +22,7 @@ def describe_differences(
     The values of a Secret are masked unless ``show_secrets`` is true, so the objects must have their ``kind``.
     """
     if not show_secrets:
-        from orchestrator.apimachinery.secret_masking import mask_secret_versions  # The API server starts without it.
+        from orchestrator.apimachinery.display.secret_masking import mask_secret_versions  # Not needed for a start.
 
         before, after = mask_secret_versions({"before": before, "after": after})
     return _compare_values(before, after, "", leaves=leaves)

@@ -16,16 +16,14 @@ In reading order:
 - ``devices/``: ResourceClaims and the devices that they get, imported with the first pod that needs it
 - ``framework``, ``plugins/``, ``profiles/``: the public plugin interface, the built-in filters and scores, and profiles
 - ``cycle``, ``score_table``, ``tie_breaking``: one scheduling cycle, and a run of identical pods that share its cost
-- ``decision``, ``preemption``, ``victims``: why a pod fits nowhere, and which pods to evict for it
+- ``decision``: why a pod fits nowhere
 - ``queue``, ``hints``: which pod is next, and which events make an unschedulable pod worth another attempt
-- ``equivalence``, ``event_topics``: which unschedulable pods wait for the same thing, and how an event finds them
-- ``nominations``, ``waiting_pods``: pods that wait for their victims, and pods that wait for volumes or devices
+- ``waiting/``: preemption, and the other work for pods that cannot be bound at once
 - ``engine``, ``outcome``: the scheduler without I/O: objects in, bindings out
 - ``actor``, ``writes``, ``binding_recovery``: watches objects, sends bindings in batches, reports unschedulable pods
 - ``boundary``: keeps an exception within the object that caused it
 - ``replay``, ``rejections``: evaluate the plugins again to explain why a pod got its node, or why it gets none
 
-numpy is imported with the first pod to schedule (``engine``), not with this package. The modules for pods that must
-wait, such as ``preemption``, are imported with the first such pod.
+numpy is imported with the first pod to schedule (``engine``), not with this package.
 The next folder on the path of a pod is ``orchestrator/kubelet``.
 """

@@ -325,7 +325,7 @@ class Scheduler(Actor):
         self._request_cycle()
 
     def _on_budget_changed(self, engine: SchedulingEngine, key: str, view: View | None) -> None:
-        from orchestrator.scheduler.victims import DisruptionBudget
+        from orchestrator.scheduler.waiting.victims import DisruptionBudget
 
         if view is None:
             engine.budgets.set_budget(key, None)

@@ -36,9 +36,9 @@ if TYPE_CHECKING:
     from orchestrator.apimachinery.encoded import Object
     from orchestrator.client.kinds import Kind
     from orchestrator.scheduler.devices.bindings import ClaimBindings
-    from orchestrator.scheduler.nominations import Nominations
-    from orchestrator.scheduler.preemption import PreemptionResult
-    from orchestrator.scheduler.victims import DisruptionBudgets
+    from orchestrator.scheduler.waiting.nominations import Nominations
+    from orchestrator.scheduler.waiting.preemption import PreemptionResult
+    from orchestrator.scheduler.waiting.victims import DisruptionBudgets
 
 MAX_BATCH = 512
 """The most pods that are scheduled in one call and bound in one batch. The actor handles messages in between."""
@@ -88,13 +88,13 @@ class SchedulingEngine:
 
     @cached_property
     def budgets(self) -> DisruptionBudgets:
-        from orchestrator.scheduler.victims import DisruptionBudgets
+        from orchestrator.scheduler.waiting.victims import DisruptionBudgets
 
         return DisruptionBudgets(self.snapshot)
 
     @cached_property
     def _nominations(self) -> Nominations:
-        from orchestrator.scheduler.nominations import Nominations
+        from orchestrator.scheduler.waiting.nominations import Nominations
 
         return Nominations(self.snapshot)
 
@@ -438,7 +438,7 @@ class SchedulingEngine:
         self, pods: deque[QueuedPod], diagnosis: Diagnosis, profile: Profile, outcome: CycleOutcome, now: float
     ) -> None:
         """Pods of one shape share the diagnosis. Preemption is tried for each of them until it finds no node."""
-        from orchestrator.scheduler.equivalence import build_equivalence_key
+        from orchestrator.scheduler.waiting.equivalence import build_equivalence_key
 
         message = diagnosis.message()
         equivalence_key = build_equivalence_key(pods[0].shape, diagnosis, self.snapshot)
@@ -477,7 +477,7 @@ class SchedulingEngine:
             pods.popleft()
 
     def _try_preemption(self, pod: QueuedPod, diagnosis: Diagnosis, profile: Profile) -> PreemptionResult:
-        from orchestrator.scheduler.preemption import PreemptionResult, find_preemption
+        from orchestrator.scheduler.waiting.preemption import PreemptionResult, find_preemption
 
         if diagnosis.resolvable is None or not diagnosis.nodes:
             return PreemptionResult("")

@@ -8,18 +8,35 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable, Hashable, Iterable
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple, Protocol
 
 import numpy as np
 from numpy.typing import NDArray
 
 from orchestrator.scheduler.constraints.node_selector import NodeAnchor
 
-if TYPE_CHECKING:
-    from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot
+Ints = NDArray[np.int64]
+Mask = NDArray[np.bool_]
 
 MAX_TABLES = 64
 """The most tables that are kept. The least recently used table is dropped."""
+
+
+class LabelIds(Protocol):
+    ids: Ints
+    values: dict[str, int]
+
+
+class NodeColumns(Protocol):
+    """The part of the snapshot that locates nodes."""
+
+    version: int
+    columns: dict[str, int]
+
+    @property
+    def size(self) -> int: ...
+
+    def label(self, key: str) -> LabelIds: ...
 
 
 class ResultTable(NamedTuple):
@@ -30,7 +47,7 @@ class ResultTable(NamedTuple):
 
 
 class NodeResults:
-    def __init__(self, snapshot: Snapshot, capacity: int) -> None:
+    def __init__(self, snapshot: NodeColumns, capacity: int) -> None:
         self._snapshot = snapshot
         self._tables: OrderedDict[Hashable, ResultTable] = OrderedDict()
         self.versions: Ints = np.zeros(capacity, np.int64)

@@ -167,7 +167,7 @@ class SchedulingQueue:
 
     def add_unschedulable(self, pod: QueuedPod, plugins: Iterable[str], equivalence_key: Hashable, now: float) -> None:
         """Keeps a pod for which the filter ``plugins`` have rejected all nodes, until an event may help it."""
-        from orchestrator.scheduler.event_topics import collect_group_topics, collect_pod_topics
+        from orchestrator.scheduler.waiting.event_topics import collect_group_topics, collect_pod_topics
 
         refused_by = frozenset(plugins)
         key = (refused_by, equivalence_key, bool(pod.nominated))
@@ -193,7 +193,7 @@ class SchedulingQueue:
         """Moves the pods that the event may help to backoff, or to active if their backoff is over."""
         if not self._groups:
             return
-        from orchestrator.scheduler.event_topics import list_event_topics
+        from orchestrator.scheduler.waiting.event_topics import list_event_topics
 
         topics = list_event_topics(event, self._groups_by_topic.count_items)
         is_long = len(self._unschedulable_by_age) > MAX_SHORT_QUEUE

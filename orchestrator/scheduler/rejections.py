@@ -16,7 +16,6 @@ from orchestrator.scheduler.framework import Nodes, Profile
 from orchestrator.scheduler.plugins.node_affinity import NodeAffinity, explain_node_selection, matching_nodes
 from orchestrator.scheduler.plugins.volume_binding import VolumeBinding
 from orchestrator.scheduler.pod_info import PodInfo, read_pod_info
-from orchestrator.scheduler.preemption import explain_preemption
 from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.queue import QueuedPod
 from orchestrator.scheduler.replay import build_sibling_index, build_snapshot
@@ -24,6 +23,7 @@ from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape
 from orchestrator.scheduler.shapes import ShapeCache
 from orchestrator.scheduler.snapshot import Mask, Placed, Snapshot
 from orchestrator.scheduler.volumes.info import read_capacity_info
+from orchestrator.scheduler.waiting.preemption import explain_preemption
 
 Views = Mapping[str, Sequence[View]]
 """The cluster's objects by resource name, such as ``pods``."""

@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator.api.rules import find_rules
 from orchestrator.api.schema import load_schema
-from orchestrator.apimachinery.tables import column_definitions
+from orchestrator.apimachinery.display.tables import column_definitions
 from tests.api.create_steps import NOW, simulate_create
 from tests.oracle.cases import HERE, manifests
 from tests.oracle.facts import scrub

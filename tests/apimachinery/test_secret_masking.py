@@ -1,7 +1,7 @@
 """Differences name the keys of a Secret and hide the values."""
 
 from orchestrator.apimachinery.differences import describe_differences
-from orchestrator.apimachinery.secret_masking import LAST_APPLIED, mask_secret_versions
+from orchestrator.apimachinery.display.secret_masking import LAST_APPLIED, mask_secret_versions
 
 
 def make_secret(**fields):

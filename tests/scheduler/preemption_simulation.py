@@ -5,9 +5,9 @@ from __future__ import annotations
 from random import Random
 
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.scheduler.preemption import PreemptionResult, find_preemption
 from orchestrator.scheduler.queue import QueuedPod
-from orchestrator.scheduler.victims import DisruptionBudget, DisruptionBudgets
+from orchestrator.scheduler.waiting.preemption import PreemptionResult, find_preemption
+from orchestrator.scheduler.waiting.victims import DisruptionBudget, DisruptionBudgets
 from tests.scheduler.clusters import ClusterGenerator
 from tests.scheduler.cycle_simulation import PROFILE, build_snapshot, new_run, pod_shape
 from tests.scheduler.reference_preemption import find_candidates

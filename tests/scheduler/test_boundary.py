@@ -3,8 +3,9 @@
 import pytest
 
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODDISRUPTIONBUDGETS, PODS
-from orchestrator.scheduler import actor, engine, preemption, queue, shapes
+from orchestrator.scheduler import actor, engine, queue, shapes
 from orchestrator.scheduler.volumes import info
+from orchestrator.scheduler.waiting import preemption
 from tests.planting import Plant, read_suspended
 from tests.scheduler.test_actor import start_scheduler
 

@@ -3,9 +3,9 @@ import random
 import pytest
 
 from orchestrator.scheduler import queue
-from orchestrator.scheduler.event_topics import collect_group_topics, collect_pod_topics, list_event_topics
 from orchestrator.scheduler.hints import CHANGES_BY_PLUGIN, ChangeKind, ClusterEvent, event_may_help
 from orchestrator.scheduler.node_info import read_node_info
+from orchestrator.scheduler.waiting.event_topics import collect_group_topics, collect_pod_topics, list_event_topics
 from tests.scheduler.clusters import ClusterGenerator
 from tests.scheduler.cycle_simulation import pod_shape
 from tests.scheduler.transcript import TranscriptRunner

@@ -24,8 +24,8 @@ from orchestrator.scheduler.engine import SchedulingEngine
 from orchestrator.scheduler.node_info import read_node_info
 from orchestrator.scheduler.outcome import Assignment, CycleOutcome
 from orchestrator.scheduler.pod_info import read_pod_info
-from orchestrator.scheduler.victims import DisruptionBudget
 from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
+from orchestrator.scheduler.waiting.victims import DisruptionBudget
 from tests import transcripts
 
 FOLDER = Path(__file__).parent / "testdata"

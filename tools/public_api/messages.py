@@ -19,7 +19,7 @@ def import_message_classes(root: Path) -> list[type[Message]]:
     """Import every module of the project and return the message classes that they define."""
     for package in PACKAGES:
         for path in (root / package).rglob("*.py"):
-            if path.stem not in ("__main__", "hatch_build") and "node_modules" not in path.parts:
+            if path.stem != "__main__" and {"node_modules", ".wheel"}.isdisjoint(path.parts):
                 importlib.import_module(
                     ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__")
                 )

@@ -6,9 +6,9 @@ from collections.abc import Callable
 from typing import Any
 
 from orchestrator.api.table_cells import AGE, NAME, build_name_age_row, name_of
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.jsonpath import PathError, find, format_value
-from orchestrator.apimachinery.tables import Column
 from orchestrator.apimachinery.timestamps import format_age
 
 AGE_AS_DATE = Column("Age", "date", "", AGE.description)

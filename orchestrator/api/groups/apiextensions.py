@@ -18,10 +18,10 @@ from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.strategy import Rules, setdefault, spec_changed
 from orchestrator.api.table_cells import name_of, parse_columns
 from orchestrator.api.value_validation import validate_formats
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required, validate_immutable
 from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
-from orchestrator.apimachinery.tables import Column
 
 _WRONG_NAME = 'must be spec.names.plural+"."+spec.group'
 _SPEC = Path("spec")

@@ -9,6 +9,7 @@ from orchestrator.api.groups.core.persistent_sources import validate_volume_sour
 from orchestrator.api.kind_warnings import DEPRECATED_NODE_LABELS, UpdateWarningRules, warn_deprecated_label_keys
 from orchestrator.api.strategy import Rules, no_op, setdefault, spec_changed, with_zero_values
 from orchestrator.api.table_cells import UNSET, format_object_age, name_of, parse_columns
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     IMMUTABLE,
@@ -27,7 +28,6 @@ from orchestrator.apimachinery.field import (
 from orchestrator.apimachinery.names import check_dns_subdomain, check_label_key
 from orchestrator.apimachinery.quantity import compare_quantities
 from orchestrator.apimachinery.selectors import validate_label_selector
-from orchestrator.apimachinery.tables import Column
 
 GROUP = "storage.k8s.io"
 _DEFAULT_CLASS = (

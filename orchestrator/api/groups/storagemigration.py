@@ -9,11 +9,11 @@ from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.status_conditions import validate_all_conditions
 from orchestrator.api.strategy import Rules
 from orchestrator.api.table_cells import NAME, name_of, parse_columns
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, required, validate_immutable
 from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.names import check_dns_1035_label, check_dns_subdomain
-from orchestrator.apimachinery.tables import Column
 
 GROUP = "storagemigration.k8s.io"
 RUNNING, SUCCEEDED, FAILED = "Running", "Succeeded", "Failed"

@@ -6,7 +6,7 @@ from base64 import b64decode
 from collections.abc import Sequence
 from typing import Any
 
-from orchestrator.apimachinery.secret_masking import mask_secret
+from orchestrator.apimachinery.display.secret_masking import mask_secret
 from orchestrator.cli.describe.page import (
     NONE,
     DescribePage,

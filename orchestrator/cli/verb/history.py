@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from orchestrator.apimachinery.differences import describe_differences
-from orchestrator.apimachinery.secret_masking import mask_secret, mask_secret_versions
+from orchestrator.apimachinery.display.secret_masking import mask_secret, mask_secret_versions
 from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words

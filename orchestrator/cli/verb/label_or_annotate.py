@@ -6,7 +6,7 @@ import argparse
 from collections.abc import Sequence
 from typing import Any
 
-from orchestrator.apimachinery.secret_masking import mask_secret
+from orchestrator.apimachinery.display.secret_masking import mask_secret
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from orchestrator.api.codec import yamltext
 from orchestrator.api.codec.jsontext import BodyParseError
-from orchestrator.apimachinery.secret_masking import MASK
+from orchestrator.apimachinery.display.secret_masking import MASK
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions

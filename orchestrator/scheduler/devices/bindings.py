@@ -16,7 +16,7 @@ from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
 from orchestrator.scheduler.outcome import Assignment, ClaimRelease, ClaimWork, CycleOutcome
 from orchestrator.scheduler.queue import QueuedPod
 from orchestrator.scheduler.snapshot import Snapshot
-from orchestrator.scheduler.waiting_pods import WaitingPods
+from orchestrator.scheduler.waiting.waiting_pods import WaitingPods
 
 DEALLOCATED = "deallocation of ResourceClaim completed"
 

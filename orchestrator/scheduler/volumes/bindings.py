@@ -12,7 +12,7 @@ from orchestrator.scheduler.snapshot import Snapshot
 from orchestrator.scheduler.volumes.state import VolumePlan
 
 if TYPE_CHECKING:
-    from orchestrator.scheduler.waiting_pods import WaitingPods
+    from orchestrator.scheduler.waiting.waiting_pods import WaitingPods
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,7 +31,7 @@ class VolumeBindings:
 
     @cached_property
     def _waiting(self) -> WaitingPods:
-        from orchestrator.scheduler.waiting_pods import WaitingPods
+        from orchestrator.scheduler.waiting.waiting_pods import WaitingPods
 
         return WaitingPods()
 

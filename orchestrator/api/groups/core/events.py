@@ -8,10 +8,10 @@ from typing import Any
 from orchestrator.api.codec.zeros import fill_object_zero_values
 from orchestrator.api.strategy import Rules, no_errors, no_update_errors
 from orchestrator.api.table_cells import name_of, parse_columns
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import IMMUTABLE, FieldError, Path, invalid, required, validate_immutable
 from orchestrator.apimachinery.names import check_dns_subdomain, check_label_key, check_path_segment
-from orchestrator.apimachinery.tables import Column
 from orchestrator.apimachinery.timestamps import format_age
 
 _CLUSTER_NAMESPACES = ("", "default", "kube-system")

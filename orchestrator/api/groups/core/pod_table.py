@@ -7,8 +7,8 @@ from typing import Any
 import msgspec
 
 from orchestrator.api.table_cells import AGE, NAME, format_object_age
+from orchestrator.apimachinery.display.tables import Column
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.tables import Column
 from orchestrator.apimachinery.timestamps import format_age
 
 POD_COLUMNS = (

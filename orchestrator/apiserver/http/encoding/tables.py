@@ -8,8 +8,8 @@ import orjson
 
 from orchestrator.api.schema import Resource
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
+from orchestrator.apimachinery.display.tables import build_row, column_definitions, partial_object_metadata
 from orchestrator.apimachinery.encoded import EncodedObject, Object
-from orchestrator.apimachinery.tables import build_row, column_definitions, partial_object_metadata
 from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.json_cache import metadata_json
 from orchestrator.apiserver.objects import rules_of

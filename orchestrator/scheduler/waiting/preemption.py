@@ -25,7 +25,13 @@ from orchestrator.scheduler.profiles.plugin_points import POINTS_BY_PLUGIN
 from orchestrator.scheduler.queue import QueuedPod
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Placed, Snapshot
-from orchestrator.scheduler.victims import INFINITE_COST, NO_VICTIMS, DisruptionBudgets, NodeVerdict, PreemptionDryRun
+from orchestrator.scheduler.waiting.victims import (
+    INFINITE_COST,
+    NO_VICTIMS,
+    DisruptionBudgets,
+    NodeVerdict,
+    PreemptionDryRun,
+)
 
 NOT_HELPFUL = "Preemption is not helpful for scheduling"
 POLICY_NEVER_MESSAGE = "preemption: not eligible due to preemptionPolicy=Never."
