@@ -23,8 +23,10 @@ CHANGE_FLAGS = 0x5
 """NLM_F_REQUEST and NLM_F_ACK."""
 NLA_F_NESTED = 0x8000
 RTM_GETLINK, RTM_SETLINK, RTM_GETADDR, RTM_GETROUTE, RTM_GETRULE = 18, 19, 22, 26, 34
-BODY_BYTES = {RTM_GETLINK: 16, RTM_GETADDR: 8, RTM_GETROUTE: 12, RTM_GETRULE: 12}
-"""The sizes of ``ifinfomsg``, ``ifaddrmsg``, ``rtmsg`` and ``fib_rule_hdr``. Each begins with the family."""
+NETLINK_ROUTE, NETLINK_NETFILTER = 0, 12
+NFT_GETTABLE, NFT_GETRULE = 10 << 8 | 1, 10 << 8 | 7
+BODY_BYTES = {RTM_GETLINK: 16, RTM_GETADDR: 8, RTM_GETROUTE: 12, RTM_GETRULE: 12, NFT_GETTABLE: 4, NFT_GETRULE: 4}
+"""The sizes of ``ifinfomsg``, ``ifaddrmsg``, ``rtmsg``, ``fib_rule_hdr`` and ``nfgenmsg``. The family comes first."""
 RTA_DST, RTA_OIF, RTA_GATEWAY, RTA_PRIORITY = 1, 4, 5, 6
 AF_BRIDGE = 7
 IFLA_IFNAME, IFLA_MASTER = 3, 10
@@ -111,14 +113,16 @@ def read_bridge_ports(bridges: Container[int]) -> dict[str, tuple[bytes, dict[in
     }
 
 
-def dump_entries(request: int, family: int) -> Iterator[tuple[bytes, dict[int, bytes]]]:
-    """The fixed part and the attributes of each entry."""
+def dump_entries(
+    request: int, family: int, protocol: int = NETLINK_ROUTE, selector: bytes = b""
+) -> Iterator[tuple[bytes, dict[int, bytes]]]:
+    """The fixed part and the attributes of each entry. ``selector`` has the attributes of the request."""
     if not hasattr(socket, "AF_NETLINK"):
         raise OSError(errno.EAFNOSUPPORT, "only Linux has netlink")
     size = BODY_BYTES[request]
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
-        header = MESSAGE_HEADER.pack(MESSAGE_HEADER.size + size, request, DUMP_FLAGS, 0, 0)
-        netlink.send(header + bytes([family]).ljust(size, b"\0"))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol) as netlink:
+        header = MESSAGE_HEADER.pack(MESSAGE_HEADER.size + size + len(selector), request, DUMP_FLAGS, 0, 0)
+        netlink.send(header + bytes([family]).ljust(size, b"\0") + selector)
         while True:
             for message_type, payload in _split_records(netlink.recv(RECEIVE_BYTES), MESSAGE_HEADER):
                 if message_type in (NLMSG_DONE, NLMSG_ERROR):
@@ -130,7 +134,7 @@ def dump_entries(request: int, family: int) -> Iterator[tuple[bytes, dict[int, b
 
 def send_change(request: int, payload: bytes) -> None:
     """Send one message, and wait until the kernel has executed it."""
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, socket.NETLINK_ROUTE) as netlink:
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_ROUTE) as netlink:
         netlink.send(MESSAGE_HEADER.pack(MESSAGE_HEADER.size + len(payload), request, CHANGE_FLAGS, 0, 0) + payload)
         _raise_error_code(netlink.recv(RECEIVE_BYTES)[MESSAGE_HEADER.size :])
 

@@ -10,11 +10,15 @@ import socket
 import struct
 from pathlib import Path
 
-from orchestrator.machine_network.netlink import PODIUM_PROTOCOLS, read_interface_networks, read_routes
+from orchestrator.machine_network.netlink import (
+    NETLINK_NETFILTER,
+    PODIUM_PROTOCOLS,
+    read_interface_networks,
+    read_routes,
+)
 
 ROUTE_GROUPS = sum(1 << (group - 1) for group in (1, 5, 7, 9, 11, 24, 25))
 """RTNLGRP_LINK, and IFADDR, ROUTE and NETCONF of both IP families, from linux/rtnetlink.h."""
-NETLINK_NETFILTER = 12
 GET_GENERATION = struct.pack("=IHHII4x", 20, 10 << 8 | 16, 1, 0, 0)
 """The request NFT_MSG_GETGEN. The generation counts the transactions of nftables, which iptables normally uses too."""
 GENERATION_BYTES = slice(24, 28)

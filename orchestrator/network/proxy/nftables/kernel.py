@@ -4,13 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import re
 import shutil
 from collections.abc import Awaitable, Callable
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
 
+from orchestrator.machine_network.netlink import (
+    NETLINK_NETFILTER,
+    NFT_GETRULE,
+    NFT_GETTABLE,
+    dump_entries,
+    pack_attribute,
+)
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.loader import COMMAND_SECONDS, NftWorkerClient
 from orchestrator.network.proxy.nftables.ruleset import Ruleset, build_diff_commands, build_replace_commands
@@ -23,8 +29,8 @@ MARKER_DIR = "nftables"
 
 LoadCommands = Callable[[str], Awaitable[None]]
 """Executes commands as one transaction: all or none. Raises ``RulesError``."""
-HANDLE_PATTERN = re.compile(r"(\{)? # handle (\d+)$", re.MULTILINE)
-"""Ends each rule in a listing, and the first line of a table, a chain or a set."""
+NFPROTO_INET = NFTA_TABLE_NAME = NFTA_RULE_TABLE = 1
+NFTA_TABLE_HANDLE = 4
 
 
 class TableSummary(NamedTuple):
@@ -45,8 +51,8 @@ async def load_commands(commands: str) -> None:
         raise RulesError(f"{PROGRAM}: {error}")
 
 
-async def _run_nft(commands: str, *options: str) -> str:
-    """Run the commands with the ``nft`` program and return its output. Raises ``RulesError``.
+async def _run_nft(commands: str, *options: str) -> None:
+    """Run the commands with the ``nft`` program. Raises ``RulesError``.
 
     They may fail because the library process executed them before it ended. ``NftablesTable`` then replaces the whole
     table.
@@ -58,7 +64,7 @@ async def _run_nft(commands: str, *options: str) -> str:
             "-f",
             "-",
             stdin=asyncio.subprocess.PIPE,
-            stdout=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.DEVNULL,
             stderr=asyncio.subprocess.PIPE,
             close_fds=False,  # exec closes the descriptors anyway; closing each stalls a daemon with many sockets
         )
@@ -69,7 +75,7 @@ async def _run_nft(commands: str, *options: str) -> str:
         process.stdin.write(commands.encode())
     process.stdin.close()
     try:
-        output, stderr = await asyncio.wait_for(process.communicate(), COMMAND_SECONDS)
+        _, stderr = await asyncio.wait_for(process.communicate(), COMMAND_SECONDS)
     except TimeoutError:
         process.kill()
         await process.wait()
@@ -77,13 +83,24 @@ async def _run_nft(commands: str, *options: str) -> str:
     if process.returncode:
         first_line = stderr.decode(errors="replace").partition("\n")[0]
         raise RulesError(f"{PROGRAM} ended with {process.returncode}: {first_line}")
-    return output.decode(errors="replace")
 
 
 async def inspect_table(name: str) -> TableSummary:
     """Raises ``RulesError`` if the table does not exist."""
-    handles = HANDLE_PATTERN.findall(await _run_nft(f"list table {name}\n", "--handle", "--terse"))
-    return TableSummary(handles[0][1] if handles else "", sum(not opens_block for opens_block, _ in handles))
+    try:
+        return await asyncio.to_thread(_read_table_summary, name)
+    except OSError as error:
+        raise RulesError(f"the table {name} cannot be read: {error.strerror}") from error
+
+
+def _read_table_summary(name: str) -> TableSummary:
+    """Ask the kernel directly, because ``nft list table`` takes seconds for a table with thousands of sets."""
+    encoded_name = name.removeprefix("inet ").encode() + b"\0"
+    tables = {table[NFTA_TABLE_NAME]: table for _, table in dump_entries(NFT_GETTABLE, NFPROTO_INET, NETLINK_NETFILTER)}
+    if encoded_name not in tables:
+        raise RulesError(f"the table {name} does not exist")
+    rules = dump_entries(NFT_GETRULE, NFPROTO_INET, NETLINK_NETFILTER, pack_attribute(NFTA_RULE_TABLE, encoded_name))
+    return TableSummary(tables[encoded_name].get(NFTA_TABLE_HANDLE, b"").hex(), sum(1 for _ in rules))
 
 
 class NftablesTable:

@@ -88,6 +88,10 @@ async def check_random_changes(times: int, folder: Path) -> None:
     await fresh.set_rules(build_rules(ports_by_service))
     assert list_table(table) == list_table(fresh)
     assert len(list_table(table)) > SERVICES
+    assert not await table.restore_if_removed(), "the rules of the other table were counted"
+    await load_commands(f"flush chain {table.name} at/0")
+    assert await table.restore_if_removed()
+    assert list_table(table) == list_table(fresh)
     try:
         await load_commands("add rule inet missing chain drop")
     except RulesError:
