@@ -12,7 +12,13 @@ from hypothesis import settings
 settings.register_profile("podium", deadline=None)
 settings.load_profile("podium")
 
-pytest_plugins = ["actors.testing.plugin", "tests.timeouts", "tests.leak_guard", "tests.contained_exceptions"]
+pytest_plugins = [
+    "actors.testing.plugin",
+    "tests.sampling",
+    "tests.timeouts",
+    "tests.leak_guard",
+    "tests.contained_exceptions",
+]
 
 structlog.configure(
     processors=[

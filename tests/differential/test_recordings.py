@@ -9,15 +9,16 @@ from tests.differential.generator import WORKLOADS
 from tests.differential.recording import RECORDINGS, read_recordings
 
 pytestmark = pytest.mark.slow
-SCENARIOS_IN_CI = 60
+SCENARIOS = 60
 
 
 @pytest.fixture(scope="module")
 def recordings():
-    return list(islice(read_recordings(RECORDINGS), SCENARIOS_IN_CI))
+    return list(islice(read_recordings(RECORDINGS), SCENARIOS))
 
 
-@pytest.mark.parametrize("seed", range(SCENARIOS_IN_CI))
+@pytest.mark.nightly_except(*range(30))
+@pytest.mark.parametrize("seed", range(SCENARIOS))
 async def test_podium_agrees_with_kubernetes(recordings, seed):
     comparison = await compare_recording(recordings[seed])
     assert not comparison.unlisted, str(comparison)

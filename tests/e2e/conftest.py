@@ -13,7 +13,7 @@ from tests.e2e.images import require_docker
 from tests.e2e.space import NamespaceClient
 
 RUNTIMES = tuple(os.environ.get("E2E_RUNTIMES", "process,docker").split(","))
-KUBECTLS = tuple(os.environ.get("E2E_KUBECTLS", "kubectl-1.32,kubectl-1.37").split(","))
+KUBECTLS = tuple(os.environ.get("E2E_KUBECTLS", "kubectl-1.37").split(","))
 
 
 @pytest.fixture(scope="session", params=KUBECTLS)

@@ -10,7 +10,7 @@ import yaml
 
 from tests.e2e.space import NamespaceClient
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("docker")]
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
 

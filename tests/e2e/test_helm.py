@@ -14,7 +14,7 @@ from tests.e2e.binaries import require_binary
 from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.space import NamespaceClient
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("docker")]
 
 CHART = Path(__file__).parents[2] / "examples" / "chart"
 HELMS = os.environ.get("E2E_HELMS", "helm").split(",")

@@ -80,6 +80,7 @@ def test_pods_of_two_machines_talk_and_the_server_reaches_both(tmp_path: Path) -
             stop_daemon(server, server_dir)
 
 
+@pytest.mark.nightly
 def test_a_joined_machine_runs_static_pods_while_its_server_is_away(tmp_path: Path) -> None:
     server_dir, node_dir, manifests = tmp_path / "server", tmp_path / "other", tmp_path / "manifests"
     manifests.mkdir()

@@ -17,7 +17,7 @@ from tests.api.custom.definitions import crontab, definition
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon, run_command
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("process")]
 
 
 class Kubectl:
@@ -239,6 +239,7 @@ def test_create_makes_each_kind(k: Kubectl) -> None:
     assert k.json("get", "secret", "s")["data"] == {"a": "Yg=="}
 
 
+@pytest.mark.nightly_except("process", "docker")
 def test_exec_gives_output_input_and_exit_codes(k: Kubectl, web: str) -> None:
     assert k("exec", "deploy/web", "--", "echo", "hello") == "hello\n"
     assert k("exec", "-i", "deploy/web", "--", "cat", stdin="through\n") == "through\n"
@@ -247,6 +248,7 @@ def test_exec_gives_output_input_and_exit_codes(k: Kubectl, web: str) -> None:
     assert caught.value.code == 7
 
 
+@pytest.mark.nightly_except("process", "docker")
 def test_port_forward_reaches_the_pod(k: Kubectl, web: str) -> None:
     import urllib.request
 

@@ -55,6 +55,7 @@ def test_after_a_shutdown_pods_have_failed_and_static_pods_run_again(own: Daemon
     assert status["containerStatuses"][0]["state"]["terminated"]["exitCode"] == 0
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("runtime", ["docker", "cri"], indirect=True)
 def test_a_full_disk_takes_the_pulled_image_and_no_other(own: Daemon) -> None:
     with serve_registry(author=uuid4().hex) as host:

@@ -19,18 +19,15 @@ from tests.e2e.machines import require_namespaces
 from tests.e2e.outages.table import CELLS
 from tests.store.etcd import find_etcd_binary
 
-CELL_IN_CI = "docker-frozen-docker"
-
 pytestmark = [
+    pytest.mark.nightly,
     pytest.mark.e2e,
     pytest.mark.timeout(1200),
     *map(needs_program, ("dockerd", "containerd", "busybox", "nft", "tini")),
 ]
 
 
-@pytest.mark.parametrize(
-    "cell", [pytest.param(cell, marks=() if cell == CELL_IN_CI else pytest.mark.nightly) for cell in CELLS]
-)
+@pytest.mark.parametrize("cell", CELLS)
 def test_a_node_recovers_by_itself(cell, newest_kubectl, tmp_path):
     require_namespaces()
     if cell.startswith("etcd") and find_etcd_binary() is None:

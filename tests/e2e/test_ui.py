@@ -257,6 +257,7 @@ def test_a_reader_is_offered_no_changes(browser: Browser, daemon: Daemon) -> Non
     context.close()
 
 
+@pytest.mark.nightly_except(390)
 @pytest.mark.parametrize("width", [1280, 390])
 def test_the_screens_are_accessible_and_fit(browser: Browser, daemon: Daemon, width: int) -> None:
     page = log_in(browser, daemon, width=width)

@@ -98,6 +98,7 @@ async def wait_for_writes(writers):
     )
 
 
+@pytest.mark.nightly_except(RELEASES[-1])
 async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(release_tree, tmp_path):
     data_dir = tmp_path / "podium"
     up = ("up", "--detach", "--data-dir", data_dir, "--members", 3, "--runtime", "simulated", "--listen", "127.0.0.1:0")

@@ -170,6 +170,7 @@ def frozen_heap():
     gc.unfreeze()
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.real_loop
 @pytest.mark.usefixtures("frozen_heap")

@@ -21,6 +21,7 @@ CASES = [
 ]
 
 
+@pytest.mark.nightly_except("eager-tasks", "nest_asyncio", "mocked-sleep", "time-machine")
 @pytest.mark.parametrize(("tool", "moment"), CASES)
 def test_actors_and_clusters_work(tool, moment, tmp_path):
     if tool == "eager-tasks" and sys.version_info < (3, 12):

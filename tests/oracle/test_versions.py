@@ -71,6 +71,7 @@ def find_unlisted_differences(version, groups, directory):
     return differences
 
 
+@pytest.mark.nightly_except(OTHER_VERSIONS[0])
 @pytest.mark.parametrize("version", OTHER_VERSIONS)
 def test_the_groups_of_cases_that_depend_on_the_version_agree(version, tmp_path):
     changed, known = load_variant(version)["changed"], KNOWN_DIFFERENCES | load_known_differences(version)

@@ -64,6 +64,7 @@ def test_a_seed_repeats_its_run() -> None:
     assert first.tally == second.tally
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_hundreds_of_seeds_break_no_promise() -> None:
     tally = EventTally()

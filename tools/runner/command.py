@@ -22,7 +22,7 @@ def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
     """Run steps in the current directory. The exit status is 1 unless all steps passed, and 130 if interrupted."""
     options = _parse_arguments(table, arguments)
     if options.names:
-        steps = [step for step in table if any(_matches_name(step, name) for name in options.names)]
+        steps = [step for step in table if any(step in _select_steps(table, name) for name in options.names)]
     else:
         steps = [step for step in table if step.belongs_to(options.suite)]
     if options.shard:
@@ -64,7 +64,7 @@ def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> argpars
     parser.add_argument("--shard", type=_parse_shard, metavar="N/COUNT", help="run one machine's share of the steps")
     options = parser.parse_intermixed_args(arguments)
     for name in options.names:
-        if not any(_matches_name(step, name) for step in table):
+        if not _select_steps(table, name):
             parser.error(f"no step is named {name!r}; --list prints the steps")
     return options
 
@@ -76,8 +76,9 @@ def _parse_shard(text: str) -> tuple[int, int]:
     return int(number), int(count)
 
 
-def _matches_name(step: Step, name: str) -> bool:
-    return f"{step.name}-".startswith(f"{name}-")
+def _select_steps(table: Sequence[Step], name: str) -> list[Step]:
+    """Return the step with this name, or else the steps with this prefix."""
+    return [step for step in table if step.name == name] or [step for step in table if step.name.startswith(f"{name}-")]
 
 
 def _run_pending_steps(

@@ -21,17 +21,21 @@ EXAMPLES = (
 )
 NIGHTLY_OPTIONS = {"e2e-outages": " -n 4"}
 """Further options of pytest, by step. The cells of the outage table mostly wait, and each has its own namespaces."""
+CI_SEEDS = {"cluster": 30, "store": 500, "shuffle": 1}
+"""The simulations of which CI runs fewer seeds than their default."""
 MUTANTS = "python -m tests.mutants --jobs 1"
 CONFORMANCE = 'python -m tests.conformance "$E2E" --processes 10 --output .cache/conformance'
 RELEASE_TESTS = (
-    *("e2e-release-data", "e2e-hosts-service-upgrade"),  # upgrades
+    *("e2e-upgrade", "e2e-release-data", "e2e-hosts-service-upgrade"),  # upgrades
     "e2e-backup",
     *("e2e-high-availability", "e2e-members", "e2e-member-changes"),
     "e2e-network-policy",
     *("e2e-incarnations", "e2e-kill", "e2e-full-disk"),  # recovery
-    *("docs-getting-started", "docs-installation", "docs-reference", "docs-types"),
+    *("docs-reference", "docs-types"),
 )
 """The steps of nightly tests that a release must pass."""
+ISOLATED_TESTS = ("e2e-upgrade", "e2e-release-data", "e2e-high-availability", "docs-reference", "docs-types")
+"""The steps of nightly tests that change neither Docker nor the machine's network, and so can run beside others."""
 READS_PROSE = re.compile(r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b""")
 
 
@@ -71,7 +75,14 @@ def build_nightly_step(path: Path) -> Step:
     name = "-".join([*path.parent.parts, path.stem.removeprefix("test_")]).replace("_", "-")
     command = f"{PYTEST} -m nightly tests/{path}{NIGHTLY_OPTIONS.get(name, '')}"
     checks_prose = bool(READS_PROSE.search((TESTS / path).read_text()))
-    return Step(name, "full", command, serial=True, blocks_release=name in RELEASE_TESTS, checks_prose=checks_prose)
+    return Step(
+        name,
+        "full",
+        command,
+        serial=name not in ISOLATED_TESTS,
+        blocks_release=name in RELEASE_TESTS,
+        checks_prose=checks_prose,
+    )
 
 
 def build_prose_step() -> Step:
@@ -121,9 +132,9 @@ STEPS = [
     *split_tests(
         "e2e",
         f"{PYTEST} -m 'e2e and not nightly'",
-        Part("kubectl", "ci", "e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py"),
+        Part("tools", "ci", "e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py"),
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
-        Part("ui", "ci", "e2e/test_ui.py e2e/test_degradations.py"),
+        Part("browser", "ci", "e2e/test_ui.py e2e/test_degradations.py"),
         Part("other", "ci", "."),
         serial=True,
     ),
@@ -139,7 +150,11 @@ STEPS = [
     *map(build_nightly_step, find_nightly_files()),
     # Simulations: CI runs fixed seeds, and the full suite derives its seeds from the date.
     *(
-        Step(f"simulate-{name}", "ci", f"python -m tests.simulations {name}")
+        Step(
+            f"simulate-{name}",
+            "ci",
+            f"python -m tests.simulations {name} --seeds {CI_SEEDS.get(name, SIMULATIONS[name].seeds)}",
+        )
         for name in ("cluster", "store", "actors", "shuffle", "remoting", "powercut", "corruption", "kills", "members")
     ),
     *map(build_search_step, SIMULATIONS.values()),
@@ -162,7 +177,12 @@ STEPS = [
         Part("other", "full", "e2e"),
         serial=True,
     ),
-    Step("tools-kubectl", "full", f"E2E_KUBECTLS=kubectl-1.34 {PYTEST} -m e2e tests/e2e/test_kubectl.py", serial=True),
+    Step(
+        "tools-kubectl",
+        "full",
+        f"E2E_KUBECTLS=kubectl-1.32,kubectl-1.34 {PYTEST} -m e2e tests/e2e/test_kubectl.py",
+        serial=True,
+    ),
     Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
     build_python_step("3.12", "full"),
     build_python_step("3.13", "full"),
@@ -184,6 +204,7 @@ STEPS = [
     Step("access", "full", "make oracle-access"),
     Step("validation", "full", "python -m tests.oracle.validation.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
+    Step("frozen-engine", "release", f"{PYTEST} -m nightly tests/e2e/test_outages.py -k docker-frozen-docker"),
     build_prose_step(),
     Step("conformance", "release", CONFORMANCE, serial=True),
 ]

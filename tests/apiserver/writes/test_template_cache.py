@@ -63,6 +63,7 @@ async def test_generated_writes_store_the_same_bytes_with_and_without_templates(
     await compare_with_and_without_templates(seed, 150)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 async def test_ten_thousand_generated_writes_store_the_same_bytes() -> None:
     for seed in range(100, 110):

@@ -31,6 +31,7 @@ def daemon(runtime, newest_kubectl, tmp_path_factory):  # noqa: F811
     daemon.down("--grace-period", "0")
 
 
+@pytest.mark.nightly_except(0)
 @pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 300, 50))
 def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):

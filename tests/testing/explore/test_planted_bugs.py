@@ -103,6 +103,7 @@ def test_a_job_with_a_ttl_of_zero_causes_no_finding(tmp_path):
     assert report.format_text() == "6 passed, 0 failed (0 findings), 0 not triggered, 0 inconclusive"
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("bug", "headline"),

@@ -124,6 +124,7 @@ def test_the_verdict_equals_the_reference(policies: list[Object], found: list[Ob
     compare_verdicts(policies, found, sixes)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @settings(max_examples=1000)
 @given(policies, pods, st.booleans())
