@@ -25,12 +25,13 @@ from bench.growth.network_objects import (
     get_address,
     move_endpoint,
 )
+from orchestrator.bench.burner.processes import wait_until_idle
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, ENDPOINTSLICES, EVENTS, INGRESSES, Kind
 from orchestrator.cluster.network.nftables_rules import POLICY_RULES, SERVICE_RULES
 from orchestrator.network.gateway_api.servers import service_name
 from orchestrator.network.kernel_changes import KernelChanges
 
-CHANGES, REQUESTS = 40, 1000
+CHANGES, REQUESTS = 40, 3000
 SLICE_SIZE = 100
 INGRESS_ADDRESS = "127.0.0.1"
 ROUTES = GATEWAY_KINDS["HTTPRoute"]
@@ -43,6 +44,7 @@ async def add_services(size: int, measured: Measured) -> None:
     """One more Service among many, until a connection reaches its endpoint."""
     async with start_network_daemon() as daemon:
         await _serve_services(daemon, range(size))
+        await wait_until_idle(daemon.pid)
         with measured(units=CHANGES, pid=daemon.pid):
             for number in range(size, size + CHANGES):
                 await _serve_services(daemon, range(number, number + 1))
@@ -54,6 +56,7 @@ async def move_endpoints(size: int, measured: Measured) -> None:
     async with start_network_daemon() as daemon:
         await _serve_services(daemon, range(size))
         cluster_ip = await daemon.get_cluster_ip("app-0")
+        await wait_until_idle(daemon.pid)
         with measured(units=CHANGES, pid=daemon.pid):
             for number in range(size, size + CHANGES):
                 await move_endpoint(daemon.client, 0, number)
@@ -70,6 +73,7 @@ async def add_endpoints(size: int, measured: Measured) -> None:
     async with start_network_daemon() as daemon:
         await _serve_large_service(daemon, size)
         numbers = range(size, size + 10)
+        await wait_until_idle(daemon.pid)
         with measured(units=len(numbers), pid=daemon.pid):
             for number in numbers:
                 await create_objects(daemon.client, ENDPOINTSLICES, [build_slice(0, [number])])
@@ -85,6 +89,7 @@ async def add_policies(size: int, measured: Measured) -> None:
         await create_addressed_pods(daemon.client, range(size))
         await create_policies(daemon.client, range(size))
         await _wait_for_isolation(size - 1)
+        await wait_until_idle(daemon.pid)
         with closing(KernelChanges()) as kernel, measured(units=CHANGES, pid=daemon.pid):
             kernel.poll()
             for number in range(size, size + CHANGES):
@@ -102,6 +107,7 @@ async def add_ingresses(size: int, measured: Measured) -> None:
     async with start_network_daemon() as daemon:
         await _serve_services(daemon, range(1))
         await _serve_routes(daemon, INGRESSES, INGRESS_ADDRESS, range(size))
+        await wait_until_idle(daemon.pid)
         with measured(units=CHANGES, pid=daemon.pid):
             for number in range(size, size + CHANGES):
                 await _serve_routes(daemon, INGRESSES, INGRESS_ADDRESS, range(number, number + 1))
@@ -115,6 +121,7 @@ async def request_ingresses(size: int, measured: Measured) -> None:
         await _serve_routes(daemon, INGRESSES, INGRESS_ADDRESS, range(size))
         for _ in range(size // 4):  # Opens a connection to each endpoint.
             assert await daemon.request_route(INGRESS_ADDRESS, 0)
+        await wait_until_idle(daemon.pid)
         with measured(units=REQUESTS, pid=daemon.pid):
             for number in range(REQUESTS):
                 assert await daemon.request_route(INGRESS_ADDRESS, number % size)
@@ -125,6 +132,7 @@ async def add_routes(size: int, measured: Measured) -> None:
     """One more HTTPRoute among many of one Gateway, until a request reaches its backend."""
     async with start_network_daemon() as daemon:
         address = await _serve_gateway(daemon, size)
+        await wait_until_idle(daemon.pid)
         with measured(units=CHANGES, pid=daemon.pid):
             for number in range(size, size + CHANGES):
                 await _serve_routes(daemon, ROUTES, address, range(number, number + 1))
@@ -135,6 +143,7 @@ async def request_routes(size: int, measured: Measured) -> None:
     """A request among many HTTPRoutes of one Gateway."""
     async with start_network_daemon() as daemon:
         address = await _serve_gateway(daemon, size)
+        await wait_until_idle(daemon.pid)
         with measured(units=REQUESTS, pid=daemon.pid):
             for number in range(REQUESTS):
                 assert await daemon.request_route(address, number % size)
@@ -147,6 +156,7 @@ async def resolve_names(size: int, measured: Measured) -> None:
         await _serve_large_service(daemon, size)
         await _serve_services(daemon, range(size, 2 * size))
         server = await daemon.get_cluster_ip("kube-dns", "kube-system")
+        await wait_until_idle(daemon.pid)
         with measured(units=REQUESTS, pid=daemon.pid):
             for number in range(REQUESTS):
                 query = DNSRecord.question(f"pod-{number % size}.app-0.{NAMESPACE}.svc.cluster.local", "A")
