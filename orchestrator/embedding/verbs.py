@@ -21,7 +21,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError, no_such_route
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, Kind
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
@@ -56,7 +56,6 @@ from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule, describe_rule
-from orchestrator.store.protocol import Range
 
 if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller
@@ -448,27 +447,30 @@ class ClusterVerbs(ReleasedMembers):
 
         Faults that delay requests, watches or the disk lengthen ``quiet``.
         """
+        from orchestrator.embedding.objects.changes import ChangeTracker
+
         clock = self.system.clock
         deadline = clock.monotonic() + timeout
-        before: dict[str, int] = {}
+        tracker = ChangeTracker(lambda query: self._runtime.store.ask(query))
         with self._runtime.let_time_pass():
             while True:
-                busy, current = list_busy_controllers(self.system), await self._read_revisions()
-                if current == before and not busy:
+                busy, changed = list_busy_controllers(self.system), await tracker.take_changed_keys()
+                if changed == set() and not busy:
                     return
                 if clock.monotonic() >= deadline:
-                    changed = min((key for key, _ in current.items() ^ before.items()), default="")
-                    obstacle = f"{changed} keeps changing" if changed else f"{', '.join(busy)} is still at work"
+                    obstacle = f"{', '.join(busy)} is still at work" if busy else "no quiet interval was observed"
+                    if changed:
+                        obstacle = f"{min(changed)} keeps changing"
                     raise Unmet("the cluster", "to settle", timeout, Evidence(None, obstacle=obstacle), self.replay)
-                before = current
                 await clock.sleep(quiet + self._runtime.sum_fault_delays())
 
     written = DeprecatedAlias("_read_revisions")
 
     async def _read_revisions(self) -> dict[str, int]:
         """The revision of each key in the store except heartbeats."""
-        reply = await self._runtime.store.ask(Range(""))
-        return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
+        from orchestrator.embedding.objects.changes import read_key_revisions
+
+        return await read_key_revisions(self._runtime.store.ask)
 
     # The methods of ``faults``, under their short names
 

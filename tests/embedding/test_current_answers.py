@@ -6,7 +6,8 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Controller, RequeueAfter, Rule, SetCondition, Unmet
 from orchestrator.cluster.identities import ADMIN_IDENTITY
-from orchestrator.embedding.faults import Lag
+from orchestrator.embedding.faults import Compact, Lag
+from orchestrator.embedding.objects.changes import ChangeTracker
 from orchestrator.embedding.verbs import get_runtime
 from tests.diagnostics.situations import workload
 from tests.embedding.forks.test_restoring import DEFINITION, build
@@ -130,3 +131,34 @@ async def test_a_workload_is_not_available_with_a_pod_that_was_just_deleted():
         assert [pod.status.phase for pod in await cluster.list("pods") if pod.metadata.uid != old.metadata.uid] == [
             "Running"
         ]
+
+
+@pytest.mark.parametrize("is_compacted", [False, True])
+async def test_settle_sees_net_changes_but_no_heartbeats(is_compacted):
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+
+        async def apply(name, value="old"):
+            await cluster.apply(
+                {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": {"a": value}}
+            )
+
+        for name in ("kept", "updated", "deleted"):
+            await apply(name)
+        await cluster.advance(15)  # Past the Events of the new node.
+        tracker = ChangeTracker(cluster._runtime.store.ask)
+        assert await tracker.take_changed_keys() is None
+        if is_compacted:
+            await apply("before-compaction")
+            await cluster.faults.do(Compact())
+            assert await tracker.take_changed_keys() is None
+        for name in ("updated", "created", "transient"):
+            await apply(name, "new")
+        for name in ("deleted", "transient"):
+            await cluster.delete(f"configmap/{name}")
+        assert {key.rpartition("/")[2] for key in await tracker.take_changed_keys()} == {
+            "updated",
+            "created",
+            "deleted",
+        }
+        await cluster.advance(15)
+        assert await tracker.take_changed_keys() == set()

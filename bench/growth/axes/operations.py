@@ -1,4 +1,4 @@
-"""The start and the backup of a daemon with a large store, and ``podium why``."""
+"""The start and the backup of a daemon with a large store, ``podium why``, and ``Cluster.settle``."""
 
 from __future__ import annotations
 
@@ -167,3 +167,14 @@ async def survey_charts(size: int, measured: Measured) -> None:
         with measured():
             survey = await build_problems_response(api, ADMIN_IDENTITY, "default", now=now)
     assert not survey["problems"] + survey["inProgress"], survey
+
+
+@register_axis("settle", 200, traced=("embedding", "store/mvcc/reading.py"))
+async def settle_after_writes(size: int, measured: Measured) -> None:
+    """A test that lets its cluster settle after each of its writes."""
+    async with build_cluster() as cluster:
+        with measured():
+            for number in range(size):
+                await cluster.apply(build_object("v1", "ConfigMap", f"app-{number}", data={"a": "b"}))
+                await cluster.settle(quiet=0.1)
+        await wait_for_count(cluster, "configmaps", size, lambda item: "a" in item.get("data", ()))

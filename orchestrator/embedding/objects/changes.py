@@ -1,0 +1,58 @@
+"""Finds the objects that have changed between two moments, for ``Cluster.settle``."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Any
+
+import msgspec
+
+from actors import Refused
+from orchestrator.client.kinds import LEASES
+from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, Get, GetChangesSince, Range
+
+AskStore = Callable[[Any], Awaitable[Any]]
+
+
+async def read_key_revisions(ask_store: AskStore) -> dict[str, int]:
+    """The revision of each key in the store except heartbeats."""
+    reply = await ask_store(Range(""))
+    return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
+
+
+class ChangeTracker:
+    """Reads the store's history, so that the cost depends on the changes and not on the size of the cluster."""
+
+    def __init__(self, ask_store: AskStore) -> None:
+        self._ask_store = ask_store
+        self._revision: int | None = None
+        self._key_revisions: dict[str, int] | None = None
+        """Replaces the history after a compaction, because the next interval may be compacted too."""
+
+    async def take_changed_keys(self) -> set[str] | None:
+        """The keys, except heartbeats, whose values differ from those at the previous call; None if that is unknown."""
+        # Unlike a read of the history, a Get waits until this member's copy of the store is current.
+        end = (await self._ask_store(Get([]))).revision
+        if self._revision is None or end < self._revision:  # The first call, or a restored store.
+            self._revision = end
+            return None
+        if self._key_revisions is None:
+            try:
+                return await self._read_history(self._revision, end)
+            except Refused as refusal:
+                if refusal.code != "compacted":
+                    raise
+        previous, self._key_revisions = self._key_revisions, await read_key_revisions(self._ask_store)
+        return None if previous is None else {key for key, _ in previous.items() ^ self._key_revisions.items()}
+
+    async def _read_history(self, revision: int, end: int) -> set[str]:
+        existed: dict[str, bool] = {}
+        exists: dict[str, bool] = {}
+        while revision < end:
+            reply: ChangesSinceReply = await self._ask_store(GetChangesSince(revision))
+            revision = reply.through
+            for change in msgspec.msgpack.decode(reply.encoded, type=list[CommittedChange]):
+                existed.setdefault(change.value.key, change.deleted or change.value.create_revision != change.revision)
+                exists[change.value.key] = not change.deleted
+        self._revision = revision
+        return {key for key in exists if (existed[key] or exists[key]) and not key.startswith(LEASES.prefix)}
