@@ -78,6 +78,12 @@ def is_podman() -> bool:
     return b"Podman" in subprocess.check_output(["docker", "version", "--format", "{{json .Server.Components}}"])
 
 
+def allows_pod_cgroups() -> bool:
+    """Whether Podium can give a pod its own cgroup on this engine. Most machines with systemd do not allow that."""
+    driver = subprocess.check_output(["docker", "info", "--format", "{{.CgroupDriver}}"], text=True)
+    return driver.strip() == "cgroupfs" and not is_podman()
+
+
 def _import_image(image: str) -> None:
     if not BUSYBOX.exists():
         skip_unavailable("no static busybox (Debian: busybox-static)")

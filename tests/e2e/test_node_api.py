@@ -16,7 +16,8 @@ import pytest
 from orchestrator.kubelet.runtime.pod_cgroup import cgroup_path
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
-from tests.e2e.images import IMAGE
+from tests.e2e.images import IMAGE, allows_pod_cgroups
+from tests.e2e.pod_fields import cgroup_limit_script
 from tests.e2e.space import NamespaceClient
 
 pytestmark = pytest.mark.e2e
@@ -90,6 +91,9 @@ def test_a_running_pod_gets_more_memory_for_all_its_containers(space: NamespaceC
         "the new size",
         lambda: space.json("get", "pod", "whole")["status"]["resources"]["limits"] == {"memory": "128Mi"},
     )
+    assert int(space.exec("whole", cgroup_limit_script("memory/memory.limit_in_bytes", "memory.max"))) == 128 * 2**20
+    if space.runtime == "docker" and not allows_pod_cgroups():
+        return
     folder = cgroup_path(space.json("get", "pod", "whole")["metadata"]["uid"])
     files = [Path(f"/sys/fs/cgroup/memory{folder}/memory.limit_in_bytes"), Path(f"/sys/fs/cgroup{folder}/memory.max")]
     assert [int(file.read_text()) for file in files if file.exists()] == [128 * 2**20]

@@ -16,7 +16,7 @@ from tests.charts.stand_in import replace_programs
 from tests.e2e import pod_fields
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed
-from tests.e2e.images import USERS, is_podman
+from tests.e2e.images import USERS, allows_pod_cgroups
 from tests.e2e.space import NamespaceClient, fetch
 
 pytestmark = [
@@ -257,7 +257,7 @@ def test_the_limits_of_a_pod_hold_for_its_containers_together(space: NamespaceCl
     resources = {"limits": {"cpu": "500m", "memory": "64Mi"}}
     space.apply(pod(space, "whole", container("while :; do sleep 0.2; done"), resources=resources))
     space.ready("whole")
-    if space.runtime == "docker" and is_podman():
+    if space.runtime == "docker" and not allows_pod_cgroups():
         space.told("NotEnforced", "each container is limited by itself")
         script = pod_fields.cgroup_limit_script("memory/memory.limit_in_bytes", "memory.max")
         assert space.exec("whole", script).split() == [str(64 * 1024**2)]
