@@ -7,6 +7,12 @@ from orchestrator import Cluster
 from orchestrator.cli.main import main
 
 
+@pytest.fixture(autouse=True)
+def local_daemon(monkeypatch):
+    """Beside Docker Desktop or a remote engine, ``podium up`` would build an image and start a real container."""
+    monkeypatch.setenv("PODIUM_CONTAINER", "never")
+
+
 @pytest.fixture(scope="module")
 def served_cluster():
     with Cluster.start(nodes=1, serve=True) as started:
