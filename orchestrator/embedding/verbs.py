@@ -21,7 +21,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError, no_such_route
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
@@ -56,6 +56,7 @@ from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule, describe_rule
+from orchestrator.store.protocol import Range
 
 if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller
@@ -451,7 +452,11 @@ class ClusterVerbs(ReleasedMembers):
 
         clock = self.system.clock
         deadline = clock.monotonic() + timeout
-        tracker = ChangeTracker(lambda query: self._runtime.store.ask(query))
+        # A subclass may override the released method ``written`` to decide which changes count.
+        use_history = getattr(self._read_revisions, "__func__", None) is ClusterVerbs._read_revisions
+        tracker = ChangeTracker(
+            lambda query: self._runtime.store.ask(query), self._read_revisions, use_history=use_history
+        )
         with self._runtime.let_time_pass():
             while True:
                 busy, changed = list_busy_controllers(self.system), await tracker.take_changed_keys()
@@ -468,9 +473,8 @@ class ClusterVerbs(ReleasedMembers):
 
     async def _read_revisions(self) -> dict[str, int]:
         """The revision of each key in the store except heartbeats."""
-        from orchestrator.embedding.objects.changes import read_key_revisions
-
-        return await read_key_revisions(self._runtime.store.ask)
+        reply = await self._runtime.store.ask(Range(""))
+        return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
 
     # The methods of ``faults``, under their short names
 

@@ -9,43 +9,43 @@ import msgspec
 
 from actors import Refused
 from orchestrator.client.kinds import LEASES
-from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, Get, GetChangesSince, Range
-
-AskStore = Callable[[Any], Awaitable[Any]]
-
-
-async def read_key_revisions(ask_store: AskStore) -> dict[str, int]:
-    """The revision of each key in the store except heartbeats."""
-    reply = await ask_store(Range(""))
-    return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
+from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, Get, GetChangesSince
 
 
 class ChangeTracker:
     """Reads the store's history, so that the cost depends on the changes and not on the size of the cluster."""
 
-    def __init__(self, ask_store: AskStore) -> None:
+    def __init__(
+        self,
+        ask_store: Callable[[Any], Awaitable[Any]],
+        read_revisions: Callable[[], Awaitable[dict[str, int]]],
+        *,
+        use_history: bool = True,
+    ) -> None:
         self._ask_store = ask_store
+        self._read_revisions = read_revisions
+        self._use_history = use_history
         self._revision: int | None = None
         self._key_revisions: dict[str, int] | None = None
-        """Replaces the history after a compaction, because the next interval may be compacted too."""
 
     async def take_changed_keys(self) -> set[str] | None:
         """The keys, except heartbeats, whose values differ from those at the previous call; None if that is unknown."""
-        # Unlike a read of the history, a Get waits until this member's copy of the store is current.
-        end = (await self._ask_store(Get([]))).revision
-        if self._revision is None or end < self._revision:  # The first call, or a restored store.
-            self._revision = end
-            return None
-        if self._key_revisions is None:
+        if self._use_history:
             try:
-                return await self._read_history(self._revision, end)
+                return await self._read_history()
             except Refused as refusal:
                 if refusal.code != "compacted":
                     raise
-        previous, self._key_revisions = self._key_revisions, await read_key_revisions(self._ask_store)
+                self._use_history = False  # Each further interval may be compacted too.
+        previous, self._key_revisions = self._key_revisions, await self._read_revisions()
         return None if previous is None else {key for key, _ in previous.items() ^ self._key_revisions.items()}
 
-    async def _read_history(self, revision: int, end: int) -> set[str]:
+    async def _read_history(self) -> set[str] | None:
+        # Unlike a read of the history, a Get waits until this member's copy of the store is current.
+        revision, end = self._revision, (await self._ask_store(Get([]))).revision
+        if revision is None or end < revision:  # The first call, or a restored store.
+            self._revision = end
+            return None
         existed: dict[str, bool] = {}
         exists: dict[str, bool] = {}
         while revision < end:
