@@ -19,7 +19,6 @@ make test-slow ARGS=tests/simulations
 make test-e2e ARGS=tests/cli/test_service.py
 make test-full ARGS=simulate-remoting
 make release-check ARGS=--list
-make coverage ARGS="tests/test_polling.py --cov-reset --cov=pytest_podium"
 make fuzz-selectors ARGS="--seconds 5"
 
 # The generated files are current.

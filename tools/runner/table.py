@@ -23,6 +23,8 @@ NIGHTLY_OPTIONS = {"e2e-outages": " -n 4"}
 """Further options of pytest, by step. The cells of the outage table mostly wait, and each has its own namespaces."""
 CI_SEEDS = {"cluster": 30, "store": 500, "shuffle": 1}
 """The simulations of which CI runs fewer seeds than their default."""
+COVERAGE_FLOOR = "--cov-fail-under=80.8 --cov-precision=1"
+"""The percentage of statements and branches that the unit tests must reach. Raise the floor when the coverage rises."""
 MUTANTS = "python -m tests.mutants --jobs 1"
 CONFORMANCE = 'python -m tests.conformance "$E2E" --processes 10 --output .cache/conformance'
 RELEASE_TESTS = (
@@ -186,6 +188,8 @@ STEPS = [
     Step("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py", serial=True),
     build_python_step("3.12", "full"),
     build_python_step("3.13", "full"),
+    # On Python 3.14, measuring branches hardly slows the tests.
+    Step("coverage", "full", f"make coverage PYTHON=python3.14 VENV=.venv-pythons/coverage ARGS='{COVERAGE_FLOOR}'"),
     Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest", blocks_release=True),
     Step("newest-dependencies", "full", "python3.14 tools/test_dependency_versions.py newest"),
     Step("wheels", "full", "make wheels && sh tools/check_wheels.sh dist", serial=True, blocks_release=True),
