@@ -10,6 +10,7 @@ from tests.actors.reservation_kills import kill_servers
 from tests.store import etcd
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 @pytest.mark.real_loop
 async def test_every_reminder_fires_and_no_acknowledged_change_is_lost(tmp_path: Path) -> None:

@@ -14,7 +14,7 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.space import NamespaceClient
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("docker")]
 
 IDLE_SCRIPT = "while true; do sleep 0.2; done"
 SECRET = "hunter2-is-no-password"

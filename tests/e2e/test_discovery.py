@@ -17,7 +17,11 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.space import NamespaceClient, fetch
 
-pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
+pytestmark = [
+    pytest.mark.e2e,
+    pytest.mark.nightly_except("docker"),
+    pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root"),
+]
 
 
 def get_api_address(space: NamespaceClient) -> str:

@@ -81,6 +81,7 @@ def test_a_daemon_set_runs_on_every_node_and_updates(space: NamespaceClient) -> 
     assert container["env"] == [{"name": "COLOUR", "value": "blue"}]
 
 
+@pytest.mark.nightly
 def test_load_brings_replicas(space: NamespaceClient) -> None:
     apply_example(space, "scaling")
     space.rolled_out("busy")

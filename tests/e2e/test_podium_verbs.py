@@ -12,7 +12,7 @@ import pytest
 from tests.e2e.images import IMAGE
 from tests.e2e.space import NamespaceClient
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("process")]
 PODIUM = (sys.executable, "-m", "orchestrator.cli.main")
 
 

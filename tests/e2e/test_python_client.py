@@ -15,6 +15,7 @@ from tests.e2e.space import NamespaceClient
 
 pytestmark = [
     pytest.mark.e2e,
+    pytest.mark.nightly_except("process"),
     pytest.mark.filterwarnings("ignore::DeprecationWarning"),
     # The client does not close the sockets of ended watches. The fixture ``api`` collects them as garbage.
     pytest.mark.filterwarnings("ignore::ResourceWarning"),

@@ -31,6 +31,7 @@ def run_pytest(module, folder, *arguments):
     return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False).stdout
 
 
+@pytest.mark.nightly_except("podium", "pytest-asyncio")
 @pytest.mark.parametrize("runner", RUNNERS)
 def test_fixtures_prepare_override_and_clean_up_the_cluster(runner, tmp_path):
     count, arguments = RUNNERS[runner]

@@ -71,6 +71,7 @@ RUNNERS = {
 }
 
 
+@pytest.mark.nightly_except("nobody", "anyio", "pytest-asyncio")
 @pytest.mark.parametrize("runner", RUNNERS)
 def test_an_async_test_passes_with_every_runner(runner: str, tmp_path: Path) -> None:
     source, arguments = RUNNERS[runner]

@@ -21,7 +21,7 @@ EXAMPLES = (
 )
 NIGHTLY_OPTIONS = {"e2e-outages": " -n 4"}
 """Further options of pytest, by step. The cells of the outage table mostly wait, and each has its own namespaces."""
-CI_SEEDS = {"cluster": 30, "store": 500, "shuffle": 1}
+CI_SEEDS = {"cluster": 30, "store": 500, "powercut": 500, "corruption": 2000, "actors": 150, "shuffle": 1}
 """The simulations of which CI runs fewer seeds than their default."""
 COVERAGE_FLOOR = "--cov-fail-under=80.8 --cov-precision=1"
 """The percentage of statements and branches that the unit tests must reach. Raise the floor when the coverage rises."""
@@ -97,12 +97,13 @@ def build_prose_step() -> Step:
 def build_python_step(version: str, suite: Suite) -> Step:
     """Build the step that runs the unit tests on another Python, in a virtual environment of its own.
 
-    CI runs only the quick tests.
+    CI runs only the quick tests of the code that depends most on asyncio. The step ``coverage`` runs all on 3.14.
     """
     python = f"python{version}"
     require_python = f"{python} --version || {{ echo 'no {python} on the PATH'; exit 77; }}"
     make = f"make PYTHON={python} VENV=.venv-pythons/{version}"
-    run_tests = f"{make} test" if suite == "ci" else f"{make} test && {make} test-medium JUNIT="
+    sample = "tests/actors tests/client tests/embedding tests/http tests/testing"
+    run_tests = f"{make} test ARGS='{sample}'" if suite == "ci" else f"{make} test && {make} test-medium JUNIT="
     return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
 
 

@@ -323,6 +323,7 @@ def test_no_bytes_do_harm_to_the_machine() -> None:
     fuzz(0, 500)
 
 
+@pytest.mark.nightly
 @pytest.mark.slow
 def test_no_bytes_of_a_hundred_thousand_cases_do_harm_to_the_machine() -> None:
     """SEMANTICS 15.15"""

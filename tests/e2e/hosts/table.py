@@ -89,7 +89,7 @@ HOSTS = {
     },
 }
 CASES = [(name, runtime) for name in HOSTS for runtime in ("process", "docker")]
-CI_CASES = [
+COMMON_CASES = [
     ("office-in-the-service-range", "process"),
     ("tailscale-exit-node", "docker"),
     ("all-servers-after-up", "process"),
