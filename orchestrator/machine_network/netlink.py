@@ -2,6 +2,7 @@
 
 Each Service has a route, and the routes are read after every change of the network. pyroute2, which Podium uses for
 most changes, is too slow for that. Other modules build further requests from ``dump_entries`` and ``send_change``.
+Changes, and dumps of nftables, need CAP_NET_ADMIN.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Common kubectl commands, with the oldest and the newest supported version, on both runtimes."""
+"""Common kubectl commands, on both runtimes. ``E2E_KUBECTLS`` selects the versions of kubectl."""
 
 from __future__ import annotations
 

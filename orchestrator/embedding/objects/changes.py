@@ -13,7 +13,10 @@ from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, Get,
 
 
 class ChangeTracker:
-    """Reads the store's history, so that the cost depends on the changes and not on the size of the cluster."""
+    """Reads the store's history, so that the cost depends on the changes and not on the size of the cluster.
+
+    After a compaction, or without ``use_history``, the tracker compares the results of ``read_revisions`` instead.
+    """
 
     def __init__(
         self,
