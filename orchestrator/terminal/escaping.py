@@ -9,6 +9,7 @@ from __future__ import annotations
 import codecs
 import io
 import sys
+from collections import deque
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from typing import Any, TextIO, cast
@@ -17,6 +18,8 @@ CONTROL_CHARACTERS = (*range(0x20), *range(0x7F, 0xA0))
 LINE_ESCAPES = {code: f"\\u{code:04x}" for code in CONTROL_CHARACTERS} | {27: "^[", 13: "\\r", 10: "\\n", 9: "\\t"}
 """ESC and CR look as in kubectl. The others have the form of JSON, so that ``-o json`` keeps its meaning."""
 TEXT_ESCAPES = {code: escape for code, escape in LINE_ESCAPES.items() if chr(code) not in "\n\t"}
+_replaced_streams: deque[TextIO] = deque(maxlen=64)
+"""Keeps the streams alive. Python can crash if ``sys.stdout`` is freed while a thread prints (CPython issue 130163)."""
 
 
 def escape_text(text: str) -> str:
@@ -67,4 +70,5 @@ def restore_standard_streams() -> Iterator[None]:
     try:
         yield
     finally:
+        _replaced_streams.extend((sys.stdout, sys.stderr))
         sys.stdout, sys.stderr = unwrap_stream(sys.stdout), unwrap_stream(sys.stderr)

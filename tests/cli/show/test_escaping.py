@@ -5,6 +5,7 @@ from __future__ import annotations
 import io
 import json
 import sys
+import weakref
 from pathlib import Path
 
 import pytest
@@ -53,3 +54,10 @@ def test_output_is_utf_8_in_an_ascii_locale(monkeypatch: pytest.MonkeyPatch) -> 
         wrap_standard_streams()
         print("grün", flush=True)
     assert output.getvalue() == "grün\n".encode()
+
+
+def test_a_replaced_stream_stays_alive_for_a_thread_that_still_prints():
+    with restore_standard_streams():
+        wrap_standard_streams()
+        wrapper_reference = weakref.ref(sys.stdout)
+    assert wrapper_reference().unescaped is sys.stdout
