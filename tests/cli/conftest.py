@@ -1,6 +1,7 @@
 from __future__ import annotations
 
 import pytest
+import structlog
 import yaml
 
 from orchestrator import Cluster
@@ -11,6 +12,15 @@ from orchestrator.cli.main import main
 def local_daemon(monkeypatch):
     """Beside Docker Desktop or a remote engine, ``podium up`` would build an image and start a real container."""
     monkeypatch.setenv("PODIUM_CONTAINER", "never")
+
+
+@pytest.fixture(autouse=True)
+def separate_log():
+    """A cluster in another thread would print its log into a command's output. pytest still reports the warnings."""
+    logger_factory = structlog.get_config()["logger_factory"]
+    structlog.configure(logger_factory=structlog.stdlib.LoggerFactory())
+    yield
+    structlog.configure(logger_factory=logger_factory)
 
 
 @pytest.fixture(scope="module")
