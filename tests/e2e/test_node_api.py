@@ -20,7 +20,7 @@ from tests.e2e.images import IMAGE, allows_pod_cgroups
 from tests.e2e.pod_fields import cgroup_limit_script
 from tests.e2e.space import NamespaceClient
 
-pytestmark = pytest.mark.e2e
+pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("docker")]
 LOADED = "podium.test/loaded:1"
 
 

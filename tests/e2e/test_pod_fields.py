@@ -21,6 +21,7 @@ from tests.e2e.space import NamespaceClient, fetch
 
 pytestmark = [
     pytest.mark.e2e,
+    pytest.mark.nightly_except("docker"),
     pytest.mark.skipif(os.geteuid() != 0, reason="pods need networks of their own"),
     pytest.mark.parametrize("runtime", ["process", "docker", "cri"], indirect=True, scope="module"),
 ]

@@ -155,6 +155,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.nightly_except(RELEASES[-1])
 @pytest.mark.parametrize(
     ("name", "options"), [("Square", ""), ("Renamed", ", wire_name='__main__.Square'")], ids=["unchanged", "renamed"]
 )

@@ -21,7 +21,7 @@ EXAMPLES = (
 )
 NIGHTLY_OPTIONS = {"e2e-outages": " -n 4"}
 """Further options of pytest, by step. The cells of the outage table mostly wait, and each has its own namespaces."""
-CI_SEEDS = {"cluster": 30, "store": 500, "powercut": 500, "corruption": 2000, "actors": 150, "shuffle": 1}
+CI_SEEDS = {"cluster": 30, "store": 500, "powercut": 500, "corruption": 2000, "actors": 150}
 """The simulations of which CI runs fewer seeds than their default."""
 COVERAGE_FLOOR = "--cov-fail-under=80.8 --cov-precision=1"
 """The percentage of statements and branches that the unit tests must reach. Raise the floor when the coverage rises."""
@@ -158,16 +158,13 @@ STEPS = [
             "ci",
             f"python -m tests.simulations {name} --seeds {CI_SEEDS.get(name, SIMULATIONS[name].seeds)}",
         )
-        for name in ("cluster", "store", "actors", "shuffle", "remoting", "powercut", "corruption", "kills", "members")
+        for name in ("cluster", "store", "actors", "remoting", "powercut", "corruption", "kills", "members")
     ),
     *map(build_search_step, SIMULATIONS.values()),
     Step("differential", "full", "python -m tests.differential.replay --first 60"),
-    # Planted bugs: a few for each simulation in CI, and all in the full suite.
+    # Planted bugs: a sample in CI, and all in the full suite.
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),
     Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
-    Step("mutants-actors", "ci", f"{MUTANTS} actors --only late_reply_delivered stop_order"),
-    Step("mutants-remoting", "ci", f"{MUTANTS} remoting --only answers_are_mixed_up dialled_once"),
-    Step("mutants-powercut", "ci", f"{MUTANTS} powercut --only marked_before_durable synchronous_normal"),
     *(
         Step(f"all-mutants-{suite}", "full", f"make mutants ARGS='--jobs 1 {suite}'")
         for suite in ("cluster", "store", "actors", "remoting", "powercut", "differential", "operations")
