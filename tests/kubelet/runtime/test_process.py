@@ -6,6 +6,7 @@ import asyncio
 import os
 import re
 import signal
+import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 from types import SimpleNamespace
@@ -21,6 +22,7 @@ from orchestrator.kubelet.runtime.process.pod_files import end_shim, shim_pid
 from orchestrator.kubelet.runtime.process.proc_stats import start_ticks
 from orchestrator.kubelet.runtime.process.runtime import ProcessRuntime
 from orchestrator.kubelet.runtime.process.shim_client import is_shim_listening
+from orchestrator.kubelet.runtime.process.shim_tree import environment_of
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, HostPort, LogOptions, Mount, RunState, SandboxConfig
 from tests.kubelet.runtime_conformance import (
     COMMON_GUARANTEES,
@@ -201,6 +203,16 @@ async def test_no_process_outlives_its_container_while_another_container_runs(ki
     await wait_until(have_all_ended, timeout_seconds=20, description="the container's processes have ended")
     await session.close()
     assert start_ticks(spared)
+
+
+def test_the_environment_of_a_process_is_found_while_the_process_starts_another_program() -> None:
+    script = 'exec /bin/sh -c "$0" "$0"'
+    with subprocess.Popen(["/bin/sh", "-c", script, script], env={"PODIUM_ROOT": "/neighbor"}) as process:
+        try:
+            misses = sum(b"PODIUM_ROOT=/neighbor" not in environment_of(process.pid) for _ in range(3000))
+        finally:
+            process.kill()
+    assert misses == 0
 
 
 async def test_mounts_are_found_below_the_working_directory(kit: RuntimeKit, tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import time
 
 from orchestrator.kubelet.runtime.process.isolation import syscalls
 from orchestrator.kubelet.runtime.process.shim_modules import signal
@@ -10,6 +11,10 @@ from orchestrator.kubelet.runtime.process.shim_modules import signal
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+MAX_ENVIRONMENT_BYTES = 6 << 20
+"""The kernel's limit."""
+EXEC_TIMEOUT_SECONDS = 1.0
 
 
 def adopt_orphans() -> None:
@@ -65,12 +70,25 @@ def children_of(parent: int) -> set[int]:
 
 
 def environment_of(pid: int) -> list[bytes]:
-    """The variables that a process was started with."""
+    """The variables that a process was started with. Waits for an ``execve``, during which the kernel shows none."""
+    deadline = time.monotonic() + EXEC_TIMEOUT_SECONDS
     try:
-        with open(f"/proc/{pid}/environ", "rb") as file:
-            return file.read().split(b"\0")
-    except OSError:
+        while True:
+            with open(f"/proc/{pid}/environ", "rb", buffering=0) as file:
+                variables = file.read(MAX_ENVIRONMENT_BYTES)  # An ``execve`` between two reads would cut the result.
+            if variables or _has_no_environment(pid) or time.monotonic() > deadline:
+                return variables.split(b"\0")
+            time.sleep(0.001)
+    except (OSError, IndexError):
         return []
+
+
+def _has_no_environment(pid: int) -> bool:
+    """Whether a process has ended, or has loaded its program without any variables."""
+    with open(f"/proc/{pid}/stat", "rb") as file:
+        fields = file.read().rsplit(b")", 1)[1].split()
+    memory_bytes, code_start, environment_start, environment_end = (int(fields[index]) for index in (20, 23, 47, 48))
+    return memory_bytes == 0 or (code_start != 0 and environment_start == environment_end)
 
 
 def kill_tree(pid: int) -> None:
