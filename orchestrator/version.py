@@ -1,7 +1,7 @@
 """The version of Podium, and the releases of Kubernetes that it follows. ``make kubernetes`` changes the releases."""
 
-__version__ = "0.4.0"
-"""The version of both distributions. Between releases, it is the next version with the suffix ````."""
+__version__ = "0.5.0.dev0"
+"""The version of both distributions. Between releases, it is the next version with the suffix ``.dev0``."""
 
 DEFAULT_RELEASE = "1.37.2"
 """The release that is served by default. It also emulates the earlier versions."""
