@@ -84,7 +84,7 @@ class Host:
         self.wait_for_log(f"write-{claim}", "end")
 
 
-@pytest.fixture(scope="module", params=[BEFORE_INCARNATIONS, WITH_MAPPED_LOGS, RELEASES[-1]])
+@pytest.fixture(scope="module", params=RELEASES[RELEASES.index(BEFORE_INCARNATIONS) :])
 def release(request, tmp_path_factory):
     return install_release(request.param, tmp_path_factory.mktemp("release"))
 
