@@ -70,7 +70,8 @@ class WorkQueue:
         self._delayed: dict[str, tuple[float, Any]] = {}
         self._delayed_causes: dict[str, dict[int, None]] = {}
         """Causes of delayed work. The next ``pop`` of the key returns them, even if it comes before the delay ends."""
-        self._failures: dict[str, int] = {}
+        self._failures: dict[str, tuple[int, float]] = {}
+        """How often each key has failed in a row, and when it failed first."""
         self._added = 0
         self._refused = 0
         self._retried = 0
@@ -120,11 +121,17 @@ class WorkQueue:
             self.add(key)
 
     def retry(self, key: str, causes: Iterable[int] = ()) -> float:
-        """Request work on ``key`` after its back-off, which doubles with each failure. Returns the delay."""
-        failures = self._failures.get(key, 0)
-        self._failures[key] = failures + 1
+        """Request work on ``key`` after its back-off. Returns the delay.
+
+        The delay doubles with each failure, but grows no faster than the time for which the key has been failing.
+        Otherwise, twenty events during a short outage would cause the longest delay.
+        """
+        now = self._clock.monotonic()
+        failures, since = self._failures.get(key, (0, now))
+        self._failures[key] = (failures + 1, since)
         self._retried += 1
-        seconds = min(BACKOFF_FIRST_SECONDS * 2.0 ** min(failures, 40), BACKOFF_MAX_SECONDS)
+        doubled_seconds = BACKOFF_FIRST_SECONDS * 2.0 ** min(failures, 40)
+        seconds = min(doubled_seconds, BACKOFF_FIRST_SECONDS + (now - since), BACKOFF_MAX_SECONDS)
         self.add_after(key, seconds, causes)
         return seconds
 
@@ -133,7 +140,7 @@ class WorkQueue:
         self._failures.pop(key, None)
 
     def failures(self, key: str) -> int:
-        return self._failures.get(key, 0)
+        return self._failures[key][0] if key in self._failures else 0
 
     def pop(self) -> WorkItem | None:
         if not self._ready:

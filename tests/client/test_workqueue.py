@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from actors.testing import SimulatedClock
 from orchestrator.client.workqueue import MAX_CAUSES, WorkQueue
 
@@ -57,13 +59,24 @@ async def test_the_shorter_of_two_delays_applies() -> None:
 
 
 async def test_failures_double_the_delay_and_a_success_resets_it() -> None:
-    queue, _ = make_queue()
-    assert [queue.retry("a") for _ in range(4)] == [0.005, 0.01, 0.02, 0.04]
+    clock, delays = SimulatedClock(), []
+    queue, _ = make_queue(clock)
     for _ in range(60):
-        last = queue.retry("a")
-    assert last == 1000.0
+        delays.append(queue.retry("a"))
+        await clock.advance(delays[-1])
+    assert delays[:4] == pytest.approx([0.005, 0.01, 0.02, 0.04])
+    assert delays[-1] == 1000.0
     queue.forget("a")
     assert queue.retry("a") == 0.005
+
+
+async def test_many_failures_within_five_seconds_cause_a_delay_of_five_seconds() -> None:
+    clock = SimulatedClock()
+    queue, _ = make_queue(clock)
+    for _ in range(50):
+        queue.retry("a")
+        await clock.advance(0.1)
+    assert queue.retry("a") == pytest.approx(5.005)
 
 
 def test_a_full_queue_refuses_and_counts_keys() -> None:
