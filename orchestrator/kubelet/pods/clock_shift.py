@@ -12,6 +12,7 @@ def shift_deadlines(observed: ObservedPod, seconds: float) -> None:
     """Add ``seconds`` to all times that the kubelet has noted about a pod."""
     observed.start_time += seconds
     observed.failure = _shift_failure(observed.failure, seconds)
+    observed.retries = None
     if observed.terminating_since is not None:
         observed.terminating_since += seconds
     if observed.stop_by is not None:
@@ -32,6 +33,8 @@ def _shift_container(state: ContainerState, seconds: float) -> None:
             since=stopping.since + seconds,
             deadline=stopping.deadline + seconds,
             spared_until=_shift_if_set(stopping.spared_until, seconds),
+            killed_at=_shift_if_set(stopping.killed_at, seconds),
+            signal_failed_at=_shift_if_set(stopping.signal_failed_at, seconds),
         )
     if state.probing is not None:
         probes = tuple(replace(probe, next_at=probe.next_at + seconds) for probe in state.probing.probes)

@@ -46,6 +46,7 @@ from orchestrator.kubelet.pods.pod import Container
 from orchestrator.kubelet.pods.resize import POD_LEVEL, with_granted_resources
 from orchestrator.kubelet.pods.resizer import Resizer
 from orchestrator.kubelet.pods.restart import next_restart_time, will_restart
+from orchestrator.kubelet.pods.retries import add_retry
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.teardown import tear_down_pod
 from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS
@@ -84,6 +85,12 @@ ACTIONS_PER_TURN = 32
 """Other tasks run after this many actions of one plan, because the actions of a simulated runtime never wait."""
 
 START_ACTIONS = (PrepareVolumes, CreateSandbox, RunContainer)
+FAILURE_REASONS: dict[type[Action], str] = {
+    PrepareVolumes: "FailedMount",
+    CreateSandbox: "FailedCreatePodSandBox",
+    **dict.fromkeys((StopContainer, SignalContainer, KillContainer, StopSandbox), "FailedKillPod"),
+}
+"""The reason of the Event about a failed action, if that reason is not the runtime's."""
 UNBOUNDED = contextlib.nullcontext()
 
 SpawnTask = Callable[[Coroutine[Any, Any, None], str], asyncio.Task[Any]]
@@ -185,12 +192,12 @@ class ActionExecutor:
             log_occurrence("container cannot start", warning=True, pod=title, container=action.name, reason=reason)
             self._record_container_failure(pod_state, action.name, failure, now)
             return
-        reason = {PrepareVolumes: "FailedMount", CreateSandbox: "FailedCreatePodSandBox"}.get(
-            type(action), failure.reason
-        )
+        reason, observed = FAILURE_REASONS.get(type(action), failure.reason), pod_state.observed
         if isinstance(action, START_ACTIONS):
             log_occurrence("pod cannot start", warning=True, pod=pod_state.title, reason=reason)
-        pod_state.observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS)
+            observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS)
+        else:
+            observed.retries = add_retry(observed.retries or {}, action, now)
         self._reporter.warning(pod_state, reason, failure.message)
 
     def _record_container_failure(self, pod_state: PodState, name: str, failure: RuntimeFailure, now: float) -> None:
@@ -494,7 +501,7 @@ class ActionExecutor:
         assert container.lifecycle is not None
         hook, local_state = container.lifecycle.pre_stop, pod_state.observed.container_state(container.name)
         assert hook is not None
-        if local_state.stopping is None or not local_state.stopping.hook_running or local_state.stopping.killed:
+        if local_state.stopping is None or not local_state.stopping.hook_running or local_state.stopping.killed_at:
             return  # The container has been stopped before a retry.
         # The plan sends the stop signal at the deadline. The hook may go on until its container is killed.
         attempt, seconds = (
@@ -512,9 +519,12 @@ class ActionExecutor:
 
     async def _signal_container(self, pod_state: PodState, action: SignalContainer) -> None:
         local_state = pod_state.observed.container_state(action.name)
-        assert local_state.stopping is not None
-        local_state.stopping = replace(local_state.stopping, spared_until=self._clock.time() + MIN_GRACE_SECONDS)
+        spared_until = self._clock.time() + MIN_GRACE_SECONDS
         await self._send_stop_signal(local_state, pod_state.observed.containers[action.name].id)
+        assert local_state.stopping is not None
+        if local_state.stopping.signal_failed_at:  # The time since then is part of ``signal_delay_seconds``.
+            spared_until = local_state.stopping.signal_failed_at + MIN_GRACE_SECONDS
+        local_state.stopping = replace(local_state.stopping, spared_until=spared_until)
 
     async def _kill_container(self, pod_state: PodState, action: KillContainer) -> None:
         await self._send_kill_signal(
@@ -523,16 +533,24 @@ class ActionExecutor:
 
     async def _send_stop_signal(self, local_state: ContainerState, container_id: str) -> None:
         assert local_state.stopping is not None
-        stopping = local_state.stopping = replace(local_state.stopping, signalled=True)
         start_time = self._clock.monotonic()
-        await self._runtime.stop_container(container_id)
-        if self._runtime.does_io:
-            local_state.stopping = replace(stopping, signal_delay_seconds=self._clock.monotonic() - start_time)
+        try:
+            await self._runtime.stop_container(container_id)
+        except RuntimeFailure:
+            if not local_state.stopping.signal_failed_at:
+                began_at = self._clock.time() - (self._clock.monotonic() - start_time)
+                local_state.stopping = replace(local_state.stopping, signal_failed_at=began_at)
+            raise
+        if failed_at := local_state.stopping.signal_failed_at:
+            delay = self._clock.time() - failed_at
+        else:
+            delay = self._clock.monotonic() - start_time if self._runtime.does_io else 0.0
+        local_state.stopping = replace(local_state.stopping, signalled=True, signal_delay_seconds=delay)
 
     async def _send_kill_signal(self, local_state: ContainerState, container_id: str) -> None:
         assert local_state.stopping is not None
-        local_state.stopping = replace(local_state.stopping, signalled=True, killed=True)
         await self._runtime.kill_container(container_id)
+        local_state.stopping = replace(local_state.stopping, signalled=True, killed_at=self._clock.time())
 
     async def _remove_container(self, pod_state: PodState, action: RemoveContainer) -> None:
         await self._remove_attempt(pod_state.observed, action.container_id)

@@ -9,8 +9,10 @@ from __future__ import annotations
 import msgspec
 
 from orchestrator.kubelet.pods import pod as view
+from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.backoff import Backoff
 from orchestrator.kubelet.pods.resize import ResizeState
+from orchestrator.kubelet.pods.retries import Retry
 from orchestrator.kubelet.probes.schedule import ProbingState
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, RuntimePod, Sandbox
 
@@ -29,19 +31,21 @@ class StartFailure(msgspec.Struct, frozen=True, gc=False):
 
 
 class StopProgress(msgspec.Struct, frozen=True, gc=False):
-    """How far a container is stopped: ``hook_running`` while preStop runs, ``signalled`` after the stop signal, then
-    ``killed``."""
+    """How far a container is stopped: ``hook_running`` while preStop runs, ``signalled`` after the runtime has
+    accepted the stop signal, and ``killed_at`` after the runtime has accepted SIGKILL."""
 
     since: float
     deadline: float
     hook_running: bool = False
     signalled: bool = False
-    killed: bool = False
+    killed_at: float = 0.0
     spared_until: float = 0.0
     """The container is not killed before this time: if its hook took the whole grace period, it can still end by the
     stop signal."""
     signal_delay_seconds: float = 0.0
     """The seconds that the runtime needed to send the stop signal. They do not count for the grace period."""
+    signal_failed_at: float = 0.0
+    """When the first failed attempt to send the stop signal began."""
 
 
 class ContainerState(msgspec.Struct, gc=False):
@@ -99,6 +103,8 @@ class ObservedPod(msgspec.Struct, gc=False):
     volumes_ready: bool = False
     failure: StartFailure | None = None
     """A failure of the pod's volumes or sandbox."""
+    retries: dict[Action, Retry] | None = None
+    """The recently failed actions that stop or remove something."""
     verdict: TerminationVerdict | None = None
     terminating_since: float | None = None
     """When the pod began to end: because it must, or because only its sidecars are left to stop."""

@@ -21,6 +21,7 @@ from orchestrator.kubelet.pods.restart import (
     next_restart_time,
     will_restart,
 )
+from orchestrator.kubelet.pods.retries import select_due_actions
 from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS, plan_container_stop, plan_termination
 from orchestrator.kubelet.runtime.runtime import RunState
 from orchestrator.kubelet.runtime.runtime import RuntimeContainer as RuntimeContainer
@@ -56,33 +57,40 @@ class _PlanBuilder:
         if self.wake_at is None or timestamp < self.wake_at:
             self.wake_at = timestamp
 
-    def build(self, verdict: TerminationVerdict | None = None) -> PodPlan:
-        return PodPlan(tuple(self.actions), self.wake_at, verdict)
-
 
 def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
     """Plan the next actions for ``pod``. There are none if it is as specified."""
     builder = _PlanBuilder()
+    if (verdict := _plan_actions(pod, observed, now, builder)) is not None:
+        return PodPlan(verdict=verdict)
+    if observed.retries:
+        builder.actions, retry_times = select_due_actions(builder.actions, observed.retries, now)
+        for retry_time in retry_times:
+            builder.wake_up_at(retry_time)
+    return PodPlan(tuple(builder.actions), builder.wake_at)
+
+
+def _plan_actions(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> TerminationVerdict | None:
     for former in observed.previous_containers.values():
         if former.state is RunState.RUNNING:  # `docker restart` started an attempt that the kubelet has replaced.
             builder.actions.append(action.RemoveContainer(former.id))
     if _must_end(pod, observed):
         plan_termination(pod, observed, now, builder)
-        return builder.build()
+        return None
     overdue = _check_active_deadline(pod, observed, now, builder)
     if overdue is not None:
-        return PodPlan(verdict=overdue)
+        return overdue
     if has_ended(pod, observed) or must_stop_sidecars(pod, observed):
         plan_termination(pod, observed, now, builder)
-        return builder.build()
+        return None
     source = find_restart_all_trigger(pod, observed)
     if source is not None:
         _plan_reset(pod, source, observed, now, builder)
     elif pod.spec.init_containers and _has_lost_initialization(pod, observed):
-        return PodPlan(verdict=SANDBOX_LOST)
+        return SANDBOX_LOST
     else:
         _plan_running(pod, observed, now, builder)
-    return builder.build()
+    return None
 
 
 def _has_lost_initialization(pod: Pod, observed: ObservedPod) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.pods.observed import StopProgress
 from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import RunState, Runtime
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.volumes.volume_manager import VolumeManager
@@ -30,15 +31,21 @@ async def tear_down_pod(pod_state: PodState, runtime: Runtime, volume_manager: V
 
 async def _stop_containers(pod_state: PodState, runtime: Runtime, now: float) -> None:
     observed, deadline = pod_state.observed, _compute_deadline(pod_state, now)
+    failures = []
     for container in list(observed.containers.values()):
         if container.state is not RunState.RUNNING:
             continue
         local_state = observed.container_state(container.name)
-        if now >= deadline:
-            await runtime.kill_container(container.id)
-        elif local_state.stopping is None or not local_state.stopping.signalled:
-            local_state.stopping = StopProgress(now, deadline, signalled=True)
-            await runtime.stop_container(container.id)
+        try:
+            if now >= deadline:
+                await runtime.kill_container(container.id)
+            elif local_state.stopping is None or not local_state.stopping.signalled:
+                await runtime.stop_container(container.id)
+                local_state.stopping = StopProgress(now, deadline, signalled=True)
+        except RuntimeFailure as failure:
+            failures.append(failure)
+    if failures:
+        raise failures[0]
 
 
 def _compute_deadline(pod_state: PodState, now: float) -> float:

@@ -13,6 +13,10 @@ from orchestrator.kubelet.runtime.runtime import RunState
 MIN_GRACE_SECONDS = 2.0
 """The minimum time between a container's stop signal and its kill, even if its preStop hook or the main containers have
 used up the grace period."""
+SIGNAL_RETRY_SECONDS = 30.0
+"""A stop signal that the runtime refuses is repeated for at least this long before the container is killed."""
+KILL_AGAIN_SECONDS = 10.0
+"""A container that still runs this long after SIGKILL gets the signal again."""
 
 
 class PlanSink(Protocol):
@@ -80,10 +84,12 @@ def plan_container_stop(
         builder.actions.append(action.StopContainer(name, deadline, message, runs_hook))
         return
     deadline = max(min(deadline, stopping.deadline), stopping.spared_until) + stopping.signal_delay_seconds
-    if stopping.killed:
-        return
+    if stopping.killed_at:
+        deadline = stopping.killed_at + KILL_AGAIN_SECONDS
+    elif stopping.signal_failed_at and not stopping.signalled and deadline > stopping.since:
+        deadline = max(deadline, stopping.signal_failed_at + SIGNAL_RETRY_SECONDS)
     if now >= deadline:
-        force = stopping.signalled or deadline <= stopping.since
+        force = stopping.signalled or stopping.signal_failed_at or deadline <= stopping.since
         builder.actions.append(action.KillContainer(name) if force else action.SignalContainer(name))
         return
     if not stopping.hook_running and not stopping.signalled:
