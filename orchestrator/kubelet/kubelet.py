@@ -131,6 +131,7 @@ class Kubelet(Reflector):
     _watch_turns: asyncio.Lock | None = None
     """Orders the work of the pod watch. None if the handler does that work itself."""
     _heartbeat_in_flight = False
+    _is_orphan_search_due = False
     _unread_pods: Mapping[str, UnreadPod] = MappingProxyType({})
 
     def __init__(
@@ -258,6 +259,7 @@ class Kubelet(Reflector):
             case ManifestsChanged():
                 await self._sync_pods(self._admit_static_changes())
             case FindOrphans():
+                self._is_orphan_search_due = False
                 await self._run_apart(self._try_remove_orphans(set()), "orphan removal")
             case Heartbeat():
                 await self._handle_heartbeat()
@@ -529,9 +531,14 @@ class Kubelet(Reflector):
         except RuntimeFailure as failure:
             log.warning("orphans were not removed", node=self._config.name, reason=failure.message)
             POD_REMOVAL.report_failure(failure.message, subject=self._config.name)
-            self.context.send_after(REFRESH_SECONDS, FindOrphans())
+            self._schedule_orphan_search()
         else:
             POD_REMOVAL.report_success(subject=self._config.name)
+
+    def _schedule_orphan_search(self) -> None:
+        if not self._is_orphan_search_due:
+            self._is_orphan_search_due = True
+            self.context.send_after(REFRESH_SECONDS, FindOrphans())
 
     def _create_orphan_remover(self) -> OrphanRemover:
         return OrphanRemover(self._runtime, self._volume_manager, self._pod_states, self._request_pod_sync)
@@ -773,6 +780,8 @@ class Kubelet(Reflector):
     def _forget_pod(self, pod_state: PodState) -> None:
         if self._pod_states.get(pod_state.uid) is pod_state:
             del self._pod_states[pod_state.uid]
+            if pod_state.observed.has_leftovers and self._listed:  # Before a list, every pod looks like an orphan.
+                self._schedule_orphan_search()
             if self._pod_services is not None and self._pod_services.boundary.suspended:
                 self._pod_services.boundary.forget_pod(pod_state.uid)
                 self._drop_unread_pod(pod_state.uid)

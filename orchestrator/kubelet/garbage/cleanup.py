@@ -1,4 +1,4 @@
-"""Removes the containers, logs and local volumes of pods that have ended and stay in the API."""
+"""Removes the containers, logs and local volumes of pods that have ended."""
 
 from __future__ import annotations
 
@@ -8,18 +8,35 @@ from actors.log import Log
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.runtime.runtime import RunState, Runtime
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.volumes.volume_manager import VolumeManager
 
 POD_REMOVAL = BackgroundWork(
     "container-removal",
-    "the containers of ended or deleted pods are not removed",
+    "containers that have ended are not removed",
     "check the container engine and its log",
     expiry_seconds=60,
 )
 
 log = Log(name="orchestrator.kubelet")
+
+
+async def remove_ended_pod(pod_state: PodState, runtime: Runtime, volume_manager: VolumeManager) -> None:
+    """Remove a deleted pod in which no container runs. Raises ``RuntimeFailure``.
+
+    Exited containers that cannot be removed do not delay the deletion, for which a successor of the pod may wait.
+    The kubelet removes them later as orphans.
+    """
+    observed = pod_state.observed
+    try:
+        await runtime.remove_pod(pod_state.uid)
+    except RuntimeFailure:
+        if any(container.state is not RunState.EXITED for container in observed.containers.values()):
+            raise
+        await runtime.stop_sandbox(pod_state.uid)
+        observed.has_leftovers = True
+    await volume_manager.remove_volumes(pod_state.uid)
 
 
 async def clean_up_ended_pods(pod_states: Iterable[PodState], runtime: Runtime, volume_manager: VolumeManager) -> bool:

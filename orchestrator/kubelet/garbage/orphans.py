@@ -45,7 +45,7 @@ class OrphanRemover:
             raise RuntimeFailure("OrphanRemains", errors[0])
 
     async def _remove_if_unknown(self, uid: str, errors: list[str]) -> bool:
-        """An unexpected exception is added to ``errors``, so that the other orphans are still removed."""
+        """A failure is added to ``errors``, so that the other orphans are still removed."""
         if uid in self._known_uids or uid in self.removing:
             return False
         self.removing.add(uid)
@@ -53,8 +53,9 @@ class OrphanRemover:
             await self._runtime.remove_pod(uid)
             if uid not in self._known_uids:
                 await self._volume_manager.remove_volumes(uid)
-        except RuntimeFailure:
-            raise
+        except RuntimeFailure as failure:
+            errors.append(failure.message)
+            return False
         except Exception as error:
             errors.append(f"pod {uid}: {log_contained_exception(f'the deleted pod {uid}', error)}")
             return False

@@ -48,7 +48,7 @@ class KillContainer(Action, frozen=True):
 
 
 class RemoveContainer(Action, frozen=True):
-    """Remove an old attempt. The latest two are kept."""
+    """Remove an attempt that runs or may begin to run, and so must not exist beside the next attempt."""
 
     container_id: str
 

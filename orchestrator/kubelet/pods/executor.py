@@ -13,6 +13,7 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.container_config.sandbox import explain_unreachable_ports
+from orchestrator.kubelet.garbage.cleanup import remove_ended_pod
 from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.pods.action import (
     Action,
@@ -557,7 +558,7 @@ class ActionExecutor:
 
     async def _remove_attempt(self, observed: ObservedPod, container_id: str) -> None:
         if observed.is_lost(container_id):
-            observed.lost_containers = tuple(lost for lost in observed.lost_containers or () if lost.id != container_id)
+            observed.forget_lost_container(container_id)
         else:
             await self._runtime.remove_container(container_id)
 
@@ -574,12 +575,16 @@ class ActionExecutor:
         for name, container in pod_state.observed.containers.items():
             if container.id in action.container_ids:
                 pod_state.observed.container_state(name).next_attempt = container.attempt + 1
-        for container_id in action.container_ids:
-            await self._remove_attempt(pod_state.observed, container_id)
+        with contextlib.suppress(RuntimeFailure):  # The rest are now old containers, whose removal is retried.
+            for container_id in action.container_ids:
+                await self._remove_attempt(pod_state.observed, container_id)
 
     async def _remove_pod(self, pod_state: PodState, action: RemovePod) -> None:
-        if not pod_state.observed.object_deleted and (
-            self._runtime.does_io or self._reporter.is_detailed or _needs_last_status(pod_state)
+        # After a failed attempt, the containers from which the status was built may be gone.
+        if (
+            pod_state.final_status is None
+            and not pod_state.observed.object_deleted
+            and (self._runtime.does_io or self._reporter.is_detailed or _needs_last_status(pod_state))
         ):
             observed = pod_state.observed
             stopped = replace(observed, sandbox=observed.sandbox and replace(observed.sandbox, ready=False))
@@ -587,8 +592,7 @@ class ActionExecutor:
                 build_pod_status(pod_state.pod(), stopped, self._host, self._clock.time())
             )
         self._cancel_post_start_hooks(pod_state, pod_state.observed.container_states)
-        await self._runtime.remove_pod(pod_state.uid)
-        await self._volume_manager.remove_volumes(pod_state.uid)
+        await remove_ended_pod(pod_state, self._runtime, self._volume_manager)
         if pod_state.observed.object_deleted:
             pod_state.finished = True
 

@@ -120,6 +120,11 @@ class ObservedPod(msgspec.Struct, gc=False):
     down``, and the attempts that the kubelet has refused. None until the pod is first observed."""
     archived_containers: tuple[RuntimeContainer, ...] = ()
     """What the node's ``ContainerArchive`` has of the pod."""
+    old_containers: tuple[RuntimeContainer, ...] = ()
+    """The attempts that only wait for their removal: all but the latest two, and those before a restart of all
+    containers."""
+    has_leftovers: bool = False
+    """The pod has ended, but the runtime has refused to remove it."""
 
     def update_from_runtime(self, runtime_pod: RuntimePod | None) -> None:
         """Store the runtime's report. None: the runtime does not have the pod."""
@@ -131,12 +136,21 @@ class ObservedPod(msgspec.Struct, gc=False):
             attempts = tuple(unique[key] for key in sorted(unique))
         containers: dict[str, RuntimeContainer] = {}
         former: dict[str, RuntimeContainer] = {}
+        old: tuple[RuntimeContainer, ...] = ()
         for container in attempts:
-            before = containers.get(container.name)
-            if before is not None:
-                former[container.name] = before
-            containers[container.name] = container
-        self.containers, self.previous_containers = containers, former or NO_CONTAINERS
+            name = container.name
+            if name in self.container_states and container.attempt < self.container_states[name].next_attempt:
+                old += (container,)
+                continue
+            if name in former:
+                old += (former[name],)
+            if name in containers:
+                former[name] = containers[name]
+            containers[name] = container
+        self.containers, self.previous_containers, self.old_containers = containers, former or NO_CONTAINERS, old
+
+    def forget_lost_container(self, container_id: str) -> None:
+        self.lost_containers = tuple(lost for lost in self.lost_containers or () if lost.id != container_id)
 
     def is_lost(self, container_id: str) -> bool:
         return any(container.id == container_id for container in self.lost_containers or ())

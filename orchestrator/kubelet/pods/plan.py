@@ -71,7 +71,7 @@ def plan_pod(pod: Pod, observed: ObservedPod, now: float) -> PodPlan:
 
 
 def _plan_actions(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder) -> TerminationVerdict | None:
-    for former in observed.previous_containers.values():
+    for former in (*observed.old_containers, *observed.previous_containers.values()):
         if former.state is RunState.RUNNING:  # `docker restart` started an attempt that the kubelet has replaced.
             builder.actions.append(action.RemoveContainer(former.id))
     if _must_end(pod, observed):
@@ -121,7 +121,7 @@ def _plan_reset(pod: Pod, source: RuntimeContainer, observed: ObservedPod, now: 
         message = f"Container {alive[0]} is restarted with all others of the pod"
         plan_container_stop(alive[0], observed, now, now + MIN_GRACE_SECONDS, builder, message, runs_hook=False)
     else:
-        # The source comes last, so that it still asks for the restart if a removal fails.
+        # The source comes last, so that it still asks for the restart if the kubelet crashes in between.
         others = (attempt for attempt in observed.containers.values() if attempt is not source)
         all_attempts = (*observed.previous_containers.values(), *others, source)
         builder.actions.append(
@@ -274,9 +274,6 @@ def _plan_container_restart(
 
 
 def _plan_next_attempt(container: Container, observed: ObservedPod, now: float, builder: _PlanBuilder) -> None:
-    former = observed.previous_containers.get(container.name)
-    if former is not None:
-        builder.actions.append(action.RemoveContainer(former.id))
     _plan_container_start(container, observed, now, builder, observed.containers[container.name].attempt + 1)
 
 

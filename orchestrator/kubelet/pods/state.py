@@ -135,6 +135,7 @@ class PodState:
         """Let the pod go on after its deletion was undone. The next ``update_object`` counts as a change."""
         observed = self.observed
         observed.object_deleted, observed.terminating_since, self.conflicted = False, None, True
+        self.final_status = None
         for local_state in observed.container_states.values():
             if local_state.stopping is not None:
                 local_state.restart_reason = "The container was stopping when the deletion of its pod was undone"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import encode_part
+from orchestrator.kubelet.garbage.cleanup import remove_ended_pod
 from orchestrator.kubelet.pods.observed import StopProgress
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -22,8 +23,7 @@ async def tear_down_pod(pod_state: PodState, runtime: Runtime, volume_manager: V
         await _stop_containers(pod_state, runtime, now)
         pod_state.wake_at = now + POLL_SECONDS
     elif pod.deleting or observed.object_deleted:
-        await runtime.remove_pod(pod_state.uid)
-        await volume_manager.remove_volumes(pod_state.uid)
+        await remove_ended_pod(pod_state, runtime, volume_manager)
         if pod_state.final_status is None and not is_terminal(pod):  # A Job keeps its pod until the phase is final.
             pod_state.final_status = encode_part(pod.status | {"phase": "Failed"})
         pod_state.finished = True

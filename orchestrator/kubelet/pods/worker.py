@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from actors import Clock
 from actors.log import Log
 from orchestrator.health import BackgroundWork
+from orchestrator.kubelet.garbage.old_containers import OldContainerRemover
 from orchestrator.kubelet.metrics.definitions import POD_START_DURATION, POD_WORKER_DURATION
 from orchestrator.kubelet.node.shutdown import find_stop_verdict
 from orchestrator.kubelet.pods.archive import ContainerArchive, select_latest_attempts
@@ -64,6 +65,7 @@ class PodWorker:
         "_boundary",
         "_clock",
         "_executor",
+        "_old_containers",
         "_oom_kills",
         "_probes",
         "_runtime",
@@ -92,6 +94,7 @@ class PodWorker:
         self._probes = probes
         self._writer = writer
         self._clock = clock
+        self._old_containers = OldContainerRemover(runtime, clock, boundary, spawn)
         self.terminations = TerminationCounter()
         self._oom_kills: tuple[str, ...] = ()
         """The ids of the containers that an injected fault has killed for memory."""
@@ -238,6 +241,8 @@ class PodWorker:
         if self._archive is not None and (observed.archived_containers or has_final_exits(pod)):
             await self._archive_containers(self._archive, pod_state)
         self.terminations.count_exits(pod, before, observed)
+        if observed.old_containers:
+            self._old_containers.start_removals(pod_state)
         ending = observed.is_ending(pod)
         if observed.terminating_since is None and (ending or must_stop_sidecars(pod, observed)):
             observed.terminating_since = now

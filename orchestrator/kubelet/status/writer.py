@@ -172,6 +172,8 @@ class StatusWriter:
         observed = pod_state.observed
         if self._boundary.suspended and self._boundary.is_held(pod_state.uid):
             return
+        if pod_state.final_status is not None:
+            return  # The removal has begun, so the runtime no longer knows how the containers ended.
         if observed.object_deleted or (observed.stop_by is not None and not observed.containers):
             return
         pod = pod_state.pod()

@@ -96,9 +96,9 @@ def test_a_first_crash_restarts_at_once_and_a_second_waits_ten_seconds() -> None
     assert plan_pod(pod(), state, NOW).wake_at == NOW + 10
 
 
-def test_a_restart_removes_the_attempt_before_the_last() -> None:
+def test_a_restart_waits_for_no_removal() -> None:
     plan = plan_pod(pod(), observed(exited(attempt=0), exited(attempt=1)), NOW)
-    assert plan.actions == (RemoveContainer("app-0"), RunContainer("app", 2))
+    assert plan.actions == (RunContainer("app", 2),)
 
 
 def test_on_failure_does_not_restart_a_container_that_succeeded() -> None:
