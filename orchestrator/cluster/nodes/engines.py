@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import errno
 import os
-import socket
 from pathlib import Path
 from typing import NamedTuple
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
-from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, find_address
+from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, find_address, probe_socket
 
 
 class EngineProblem(NamedTuple):
@@ -83,19 +82,6 @@ def check_cri(endpoint: str) -> EngineProblem | None:
     if connect_error is None:
         return None
     return EngineProblem(f"{path}: {connect_error.strerror or connect_error}", "start it", True)
-
-
-def probe_socket(path: Path) -> OSError | None:
-    """The error of a connection to a Unix socket; None if a server listens there."""
-    with socket.socket(socket.AF_UNIX) as probe:
-        probe.setblocking(False)
-        try:
-            probe.connect(str(path))
-        except BlockingIOError:
-            return None  # The server's backlog is full.
-        except OSError as error:
-            return error
-    return None
 
 
 def _describe_group_remedy(path: Path) -> str:

@@ -9,5 +9,5 @@ In reading order:
 - ``session`` (exec and attach), ``localhost`` (port-forward), ``logs/``
 - ``images``, ``mirrors``, ``image_users``, ``unpacking`` (image volumes), ``pause`` (builds the image of sandboxes)
 - ``engine`` (the connection) with ``address``, ``limiter`` and ``group_lock``; ``tool`` (runs programs on its machine)
-- ``network/``, and ``cleanup`` (after a killed daemon)
+- ``podman`` (runs Podman's API service), ``network/``, and ``cleanup`` (after a killed daemon)
 """

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 import os
+import socket
 import ssl
 import stat
 from collections.abc import Mapping
@@ -57,6 +58,27 @@ def find_address(environment: Mapping[str, str] | None = None) -> EngineAddress:
         return EngineAddress(str(_read_json_object(file)["Endpoints"]["docker"]["Host"]), context)
     except (KeyError, TypeError) as failure:
         raise ValueError(f"Docker context {context!r}: {file} names no host") from failure
+
+
+def uses_default_socket() -> bool:
+    """Whether neither ``DOCKER_HOST`` nor a Docker context names another engine than that at the usual socket."""
+    try:
+        return find_address().socket == Path(DEFAULT_SOCKET)
+    except ValueError:
+        return False
+
+
+def probe_socket(path: Path) -> OSError | None:
+    """The error of a connection to a Unix socket; None if a server listens there."""
+    with socket.socket(socket.AF_UNIX) as probe:
+        probe.setblocking(False)
+        try:
+            probe.connect(str(path))
+        except BlockingIOError:
+            return None  # The server's backlog is full.
+        except OSError as error:
+            return error
+    return None
 
 
 def create_engine_tls_context(address: EngineAddress, environment: Mapping[str, str]) -> ssl.SSLContext | None:

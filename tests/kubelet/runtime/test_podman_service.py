@@ -1,0 +1,69 @@
+"""The life of Podman's API service, with a program that only listens. ``tests/e2e/test_podman.py`` uses Podman."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from orchestrator.kubelet.runtime.docker.address import probe_socket
+from orchestrator.kubelet.runtime.docker.podman import PodmanService, may_use_podman
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from tests.polling import block_until
+
+pytestmark = pytest.mark.medium
+
+LISTENER = f"""#!{sys.executable} -S
+import signal, socket, sys
+server = socket.socket(socket.AF_UNIX)
+server.bind(sys.argv[-1].removeprefix("unix://"))
+server.listen()
+signal.pause()
+"""
+
+
+@pytest.fixture
+def program(tmp_path, monkeypatch):
+    path = tmp_path / "podman"
+    path.write_text(LISTENER)
+    path.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    return path
+
+
+def test_the_service_returns_at_the_same_private_socket(program):
+    service = PodmanService()
+    path = service.address.socket
+    service.ensure_running()
+    path.unlink()
+    service.ensure_running()
+    assert probe_socket(path) is None
+    assert path.parent.stat().st_mode & 0o777 == 0o700
+    service.stop()
+    assert not path.parent.exists()
+
+
+def test_a_failed_start_reports_the_error_of_podman(program):
+    program.write_text("#!/bin/sh\necho a warning; echo 'Error: newuidmap not found' >&2; exit 125")
+    service = PodmanService()
+    with pytest.raises(RuntimeFailure, match="failed: newuidmap not found"):
+        service.ensure_running()
+    assert not service.address.socket.parent.exists()
+
+
+def test_the_service_ends_with_a_killed_owner(program):
+    script = (
+        f"from {PodmanService.__module__} import *; print(start_podman().socket, flush=True); os.kill(os.getpid(), 9)"
+    )
+    path = Path(subprocess.run([sys.executable, "-c", script], capture_output=True, text=True).stdout.strip())
+    assert path.name == "socket"
+    block_until(lambda: str(path) not in Path("/proc/net/unix").read_text(), description="the end of the service")
+    assert not path.parent.exists()
+
+
+def test_podman_does_not_replace_an_engine_that_the_user_has_named(program, monkeypatch):
+    monkeypatch.setenv("DOCKER_HOST", "unix:///var/run/docker.sock")
+    assert may_use_podman()
+    monkeypatch.setenv("DOCKER_HOST", f"unix://{program}.sock")
+    assert not may_use_podman()
