@@ -50,6 +50,7 @@ from orchestrator.controllers.registry import ControllerEntry
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.node.objects import KUBELET_PORT
 from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.pki.inspection import CertificateSpec
 from orchestrator.pki.keyring import CLUSTER_CA, create_entry
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
@@ -240,14 +241,18 @@ class ComponentFactory:
         return self._create_controller_factory(part)
 
     async def _wait_for_pod_isolation(self, pod: Pod, addresses: tuple[str, ...]) -> None:
-        """Wait until the NetworkPolicy rules cover a pod. After a timeout the pod starts anyway."""
+        """Wait until the NetworkPolicy rules cover a pod, or raise ``RuntimeFailure``.
+
+        After a timeout the pod starts anyway.
+        """
         if pod.spec.host_network:
             return
         meta = pod.metadata
-        message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses)
+        message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses, pod.uid)
         enforcer: Ref[IsolatePod] = self._system.ref("network/policies", self._home)
         with suppress(ActorError):
-            await enforcer.ask(message, ISOLATE_SECONDS)
+            if error := await enforcer.ask(message, ISOLATE_SECONDS):
+                raise RuntimeFailure("CreateContainerError", f"the NetworkPolicies cannot be applied: {error}")
 
     def _create_scheduler_factory(self) -> ActorFactory:
         client = self.client_for(build_component_identity("system:kube-scheduler"))

@@ -363,13 +363,10 @@ class ClusterNetwork:
         filter_ = self._create_rules_writer(POLICY_RULES, _create_pod_filter)
         if filter_ is None:
             return None
+        from orchestrator.network.proxy.policy.announcements import Announcements
+        from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 
-        def create_enforcer() -> NetworkPolicyEnforcer:
-            from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
-
-            return NetworkPolicyEnforcer(informers, recorder, filter_)
-
-        return create_enforcer
+        return partial(NetworkPolicyEnforcer, informers, recorder, filter_, Announcements())
 
     def create_restorer_factory(
         self, list_pod_steps: Callable[[], Iterable[RestoreStep]] | None

@@ -3,6 +3,7 @@
 | module, in reading order | contents |
 |---|---|
 | ``pod`` | pure: what the rules need to know of a pod |
+| ``announcements`` | pure: the addresses that kubelets have given to pods, before the statuses show them |
 | ``ports``, ``peers`` | pure: the matches of a policy rule's ports and peers |
 | ``rules`` | pure: the rules of one policy, and of one address |
 | ``compiler`` | pure: which of these rules a change of policies, pods and namespaces affects |

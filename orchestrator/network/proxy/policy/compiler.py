@@ -107,11 +107,14 @@ class PolicyCompiler:
             self._changed_addresses.update(self._addresses.get_values(key))
 
     def _compile_address(self, address: str) -> Ruleset | None:
-        pods = (self._pods[key] for key in self._addresses.get_keys(address))
-        memberships = [
-            (pod, group) for pod, labels in pods for group in self._group_index.find_selecting(labels, pod.namespace)
+        pods = [self._pods[key] for key in self._addresses.get_keys(address)]
+        best_claim = max((pod.claim for pod, _ in pods), default=None)
+        owners = [
+            (pod, list(self._group_index.find_selecting(labels, pod.namespace)))
+            for pod, labels in pods
+            if pod.claim is best_claim
         ]
-        return build_address_fragment(address, memberships) if memberships else None
+        return build_address_fragment(address, owners) if any(groups for _, groups in owners) else None
 
 
 def _has_ipv6(pod: PolicyPod) -> bool:

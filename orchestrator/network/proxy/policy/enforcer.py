@@ -23,6 +23,7 @@ from orchestrator.health import BackgroundWork
 from orchestrator.network.changes import ChangeLog
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.policy.announcements import Announcements
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.nftables.ruleset import Ruleset
@@ -34,8 +35,12 @@ if TYPE_CHECKING:
 DEBOUNCE_SECONDS = 0.01
 """The delay before the rules are updated, so that changes in quick succession are applied together."""
 RETRY_SECONDS = 5.0
-STARTING_SECONDS = 5.0
-"""How long a starting pod is remembered while it is missing from the pod cache, which can lag behind the kubelet."""
+STARTING_SECONDS = 300.0
+"""How long a starting pod is remembered before it appears in the pod cache, whose watch may have stalled."""
+UNWATCHED_STARTING_SECONDS = 5.0
+"""The same without a policy. The enforcer then ignores pods, so a missing pod has probably been deleted."""
+MAX_HOLD_SECONDS = 60.0
+"""How long containers wait if the kernel has outdated rules and refuses new rules. Afterwards they start anyway."""
 MAX_LOOP_POLICY_BYTES = 32 * 1024
 """Policies of a larger total size are compiled in a thread, because the whole cluster shares the event loop."""
 CHANGED = ("changed",)
@@ -66,7 +71,7 @@ class SyncRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Sync"):
 
 
 class RetryRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Retry"):
-    """Try again to load the rules that the kernel refused."""
+    """Try again to load the rules that the kernel refused, and look for pods that the cache lacked."""
 
 
 class NetworkPolicyEnforcer(Actor):
@@ -76,7 +81,14 @@ class NetworkPolicyEnforcer(Actor):
     computed or installed isolates its pods and allows nothing.
     """
 
-    def __init__(self, informers: Informers, recorder: EventRecorder, filter_: PacketFilter) -> None:
+    def __init__(
+        self,
+        informers: Informers,
+        recorder: EventRecorder,
+        filter_: PacketFilter,
+        announcements: Announcements | None = None,
+    ) -> None:
+        """``announcements`` outlives a restart of the actor."""
         self._informers = informers
         self._recorder = recorder
         self._filter = filter_
@@ -89,8 +101,8 @@ class NetworkPolicyEnforcer(Actor):
         self._compiler: PolicyCompiler | None = None
         self._sync_scheduled = self._retry_scheduled = False
         """Whether a ``SyncRules`` or ``RetryRules`` is on its way."""
-        self._starting_pods: dict[str, tuple[PolicyPod, float]] = {}
-        """Pods whose containers are about to start, by namespace/name, with the time of the announcement."""
+        self._announcements = announcements or Announcements()
+        self._failing_since: float | None = None
         self._reported: dict[str, str] = {}
         """For each policy that is not enforced, by uid, the reason that was last reported in an Event."""
 
@@ -115,7 +127,7 @@ class NetworkPolicyEnforcer(Actor):
                 self._retry_scheduled = False
                 await self._sync_rules()
             case IsolatePod():
-                await self._isolate_starting_pod(message)
+                return await self._isolate_starting_pod(message)
             case _:
                 assert_never(message)
         return None
@@ -135,15 +147,19 @@ class NetworkPolicyEnforcer(Actor):
         view = None if cache is None else cache.get_key(key.removeprefix(POD_PREFIX))
         return None if view is None else build_involved_object(kind, view)
 
-    async def _isolate_starting_pod(self, message: IsolatePod) -> None:
-        if await self._informers.synced(NETWORKPOLICIES):
-            from orchestrator.network.proxy.policy.pod import PolicyPod, sort_labels
+    async def _isolate_starting_pod(self, message: IsolatePod) -> str | None:
+        has_policies, now = bool(await self._informers.synced(NETWORKPOLICIES)), self.context.clock.monotonic()
+        expires_at = now + (STARTING_SECONDS if has_policies else UNWATCHED_STARTING_SECONDS)
+        for key in self._announcements.add(message, expires_at):
+            self._changes.add_key(POD_PREFIX + key)
+        if not has_policies:
+            return None
+        error = await self._sync_rules()
+        is_recent = self._failing_since is not None and now < self._failing_since + MAX_HOLD_SECONDS
+        return error if is_recent and self._rules.applied else None
 
-            pod = PolicyPod(message.namespace, sort_labels(message.labels), tuple(message.addresses))
-            self._starting_pods[f"{message.namespace}/{message.name}"] = (pod, self.context.clock.monotonic())
-            await self._sync_rules()
-
-    async def _sync_rules(self) -> None:
+    async def _sync_rules(self) -> str | None:
+        """Returns the error if the kernel refuses the rules."""
         await self._informers.synced(NETWORKPOLICIES)
         changed = await self._read_changes()
         self._boundary.retain(
@@ -155,12 +171,21 @@ class NetworkPolicyEnforcer(Actor):
         except RulesError as error:
             POLICY_RULES.report_failure(error)
             self._report_not_enforced(self._policies.list(), str(error))
-            if not self._retry_scheduled:
-                self._retry_scheduled = True
-                self.context.send_after(RETRY_SECONDS, RetryRules())
-        else:
-            POLICY_RULES.report_success()
-            self._reported.clear()
+            self._schedule_retry()
+            if self._failing_since is None:
+                self._failing_since = self.context.clock.monotonic()
+            return str(error)
+        POLICY_RULES.report_success()
+        self._reported.clear()
+        self._failing_since = None
+        if self._policy_parts and self._announcements.uncached:
+            self._schedule_retry()
+        return None
+
+    def _schedule_retry(self) -> None:
+        if not self._retry_scheduled:
+            self._retry_scheduled = True
+            self.context.send_after(RETRY_SECONDS, RetryRules())
 
     async def _read_changes(self) -> list[str] | None:
         """Bring the parts up to date. Returns the keys of the changed parts, or None for all parts."""
@@ -180,7 +205,7 @@ class NetworkPolicyEnforcer(Actor):
                 pod_keys.append(key.removeprefix(POD_PREFIX))
             else:
                 policy_keys.append(key)
-        pod_keys += self._starting_pods
+        pod_keys += self._announcements.uncached
         for key in policy_keys:
             self._read_policy(key)
         for key in pod_keys:
@@ -190,13 +215,17 @@ class NetworkPolicyEnforcer(Actor):
     async def _watch_pods(self) -> Cache:
         if self._pods is None:
             for kind, keys in (
-                (PODS, self._changes.wrap_keys(_pod_change_keys, POD_PREFIX)),
+                (PODS, self._changes.wrap_keys(self._list_pod_change_keys, POD_PREFIX)),
                 (NAMESPACES, self._changes.wrap_keys(_namespace_change_keys, NAMESPACE_PREFIX)),
             ):
                 await self._informers.subscribe(kind, self.context.ref, IdleFilteredKeys(self._is_idle, keys))
         await self._informers.synced(NAMESPACES)
         self._pods = await self._informers.synced(PODS)
         return self._pods
+
+    def _list_pod_change_keys(self, old: View | None, new: View | None) -> Iterable[str]:
+        view = new or old
+        return CHANGED if view and self._announcements.awaits_status(view.key) else _pod_change_keys(old, new)
 
     def _is_idle(self) -> bool:
         return not len(self._policies) and not self._changes.is_recording
@@ -211,13 +240,8 @@ class NetworkPolicyEnforcer(Actor):
 
     def _read_pod(self, key: str, view: View | None) -> None:
         """A pod has a part if it has addresses, or if it is starting and its status does not show them yet."""
-        pod = None if view is None else self._parse_pod(view)
-        if key in self._starting_pods:
-            starting_pod, announced_at = self._starting_pods[key]
-            if pod is None and (view is not None or announced_at > self.context.clock.monotonic() - STARTING_SECONDS):
-                pod = starting_pod
-            else:
-                del self._starting_pods[key]
+        reported = None if view is None else self._parse_pod(view)
+        pod = self._announcements.correct_pod(key, view, reported, self.context.clock.monotonic())
         if pod is None:
             self._pod_parts.pop(POD_PREFIX + key, None)
         else:

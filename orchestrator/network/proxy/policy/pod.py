@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from enum import IntEnum
 from typing import Any
 
 import msgspec
@@ -19,6 +20,16 @@ class NamedPort(msgspec.Struct, frozen=True, gc=False):
     number: int
 
 
+class AddressClaim(IntEnum):
+    """The evidence that a pod has its addresses. If several pods show one address, the highest claim counts."""
+
+    FORMER = 0
+    """The status shows the addresses, but also that the pod has lost its sandbox."""
+    REPORTED = 1
+    ANNOUNCED = 2
+    """A kubelet of this machine has given the addresses to this pod, and to no pod since."""
+
+
 class PolicyPod(msgspec.Struct, frozen=True):
     """A running pod with an address of its own."""
 
@@ -27,6 +38,7 @@ class PolicyPod(msgspec.Struct, frozen=True):
     """Sorted."""
     addresses: tuple[str, ...]
     ports: tuple[NamedPort, ...] = ()
+    claim: AddressClaim = AddressClaim.REPORTED
 
 
 def read_policy_pod(view: View) -> PolicyPod | None:
@@ -46,7 +58,9 @@ def read_pod_without_ports(view: View) -> PolicyPod | None:
         addresses = (status["podIP"],)
     if not addresses:
         return None
-    return PolicyPod(view.namespace, sort_labels(view.labels), addresses)
+    conditions = ((condition.get("type"), condition.get("status")) for condition in status.get("conditions") or ())
+    claim = AddressClaim.FORMER if ("PodReadyToStartContainers", "False") in conditions else AddressClaim.REPORTED
+    return PolicyPod(view.namespace, sort_labels(view.labels), addresses, claim=claim)
 
 
 def sort_labels(labels: Mapping[str, str]) -> tuple[tuple[str, str], ...]:

@@ -87,18 +87,25 @@ def build_base_fragment(versions: Sequence[int]) -> Ruleset:
     return Ruleset(hooks, chains, lookups)
 
 
-def build_address_fragment(address: str, memberships: Sequence[tuple[PolicyPod, PodGroup]]) -> Ruleset:
-    """``memberships`` has the groups of each pod with this address. Two pods can have one address for a moment."""
+def build_address_fragment(address: str, owners: Sequence[tuple[PolicyPod, Sequence[PodGroup]]]) -> Ruleset:
+    """``owners`` has each pod that may have this address, with its groups.
+
+    There are several pods while a status is out of date. The address then gets only the access that all of them have.
+    """
     version, chains, lookups = _ip_version(address), {}, dict[str, NftLookup]()
     for direction in PRIORITIES:
-        if policies := sorted({group.name for _, group in memberships if group.direction == direction}):
+        policies_by_pod = ({group.name for group in groups if group.direction == direction} for _, groups in owners)
+        if isolating := list(filter(None, policies_by_pod)):
+            policies = sorted(set.intersection(*isolating))
             name = f"isolated/{_short_hash(*policies)}"
             chains[name] = (*(f"jump {policy}" for policy in policies), "drop")
             lookups |= _build_isolation_lookups(direction, version, {address: f"jump {name}"})
-    elements: dict[PodGroup, list[str]] = {}
-    for pod, group in memberships:
-        if group.version == version:
-            elements.setdefault(group, []).extend(_list_set_elements(address, pod, group))
+    elements, *other_elements = (
+        {group: _list_set_elements(address, pod, group) for group in groups if group.version == version}
+        for pod, groups in owners
+    )
+    for other in other_elements:
+        elements = {group: [key for key in keys if key in other.get(group, ())] for group, keys in elements.items()}
     return Ruleset({}, chains, lookups | {group.name: _build_set(group, keys) for group, keys in elements.items()})
 
 
