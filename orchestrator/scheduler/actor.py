@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable
 from contextlib import suppress
+from itertools import islice
 from typing import TYPE_CHECKING, Any, assert_never
 
 from actors import Actor, Exit, Tell
@@ -19,7 +20,6 @@ from orchestrator.client import requests
 from orchestrator.client.boundary import log_contained_exception
 from orchestrator.client.cache import Cache
 from orchestrator.client.client import Client
-from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import (
     CSIDRIVERS,
@@ -47,28 +47,28 @@ from orchestrator.scheduler.binding_recovery import resolve_binding_results
 from orchestrator.scheduler.boundary import SchedulerBoundary
 from orchestrator.scheduler.metrics import SchedulerMetrics
 from orchestrator.scheduler.node_info import is_node_unchanged, node_info_from_view
-from orchestrator.scheduler.pod_info import POD_PREEMPTED, TERMINAL_PHASES, is_pod_unchanged, read_pod_info
+from orchestrator.scheduler.pod_info import TERMINAL_PHASES, is_pod_unchanged, read_pod_info
 from orchestrator.scheduler.writes import (
+    NO_RESPONSE,
     build_binding_request,
-    build_condition,
     build_nomination_patch,
     build_reserve_volume_patch,
     build_selected_node_patch,
-    build_status_patch,
-    build_unschedulable_status,
-    replace_condition,
+    has_succeeded,
+    send_batch,
 )
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.configuration import SchedulerConfiguration
     from orchestrator.scheduler.devices.feed import DeviceFeed
     from orchestrator.scheduler.engine import SchedulingEngine
-    from orchestrator.scheduler.outcome import CycleOutcome, UnschedulablePod, VolumeWork
+    from orchestrator.scheduler.outcome import CycleOutcome, VolumeWork
+    from orchestrator.scheduler.waiting.reports import PodReport
 
 MAX_BATCHES = 4
 """The most batches of bindings in flight. At this limit, pods stay in the queue."""
-NO_RESPONSE = 0
-"""Status code of a request that got no response."""
+REPUBLISH_SECONDS = 2.0
+"""The delay before a failed write of the node on which a pod waits for volumes or devices is repeated."""
 
 WATCHED_KINDS: tuple[Kind, ...] = (
     NAMESPACES,
@@ -351,7 +351,7 @@ class Scheduler(Actor):
 
     # writes
 
-    async def _write_outcome(self, outcome: CycleOutcome, reports: list[Request], started_at: float) -> None:
+    async def _write_outcome(self, outcome: CycleOutcome, reports: list[PodReport], started_at: float) -> None:
         """Sends all requests in one batch, bindings first. Pods keep their room until the results of their bindings are
         known."""
         # A kubelet may see a binding before the scheduler does, so the Events get their time beforehand.
@@ -369,30 +369,51 @@ class Scheduler(Actor):
             requests.attach_cause(build_nomination_patch(key, uid, node), key, self._pod_revision(key))
             for (key, uid), node in outcome.expected_nodes.items()
         ]
-        batch += reports
+        report_writes = [request for report in reports for request in report.writes]
+        batch += report_writes
         batch += [request for _, writes in volume_requests for request in writes]
-        try:
-            responses = await self._client.batch(batch)
-        except TransportError:
-            responses = [Response(NO_RESPONSE)] * len(batch)
-        codes = [response.code for response in responses[: len(outcome.assignments)]]
-        volume_responses = responses[len(batch) - sum(len(writes) for _, writes in volume_requests) :]
+        responses = iter(await send_batch(self._client, batch))
+        codes = [response.code for response in islice(responses, len(bindings))]
+        if unpublished := [pod for pod in outcome.expected_nodes if not has_succeeded(next(responses))]:
+            self.context.task(self._republish_expected_nodes(unpublished), "expected nodes")
+        if report_writes:
+            self.context.task(self._finish_reports(reports, list(islice(responses, len(report_writes)))), "reports")
         for work, writes in volume_requests:
-            work_responses, volume_responses = volume_responses[: len(writes)], volume_responses[len(writes) :]
-            failed_response = next((response for response in work_responses if not 200 <= response.code < 300), None)
+            work_responses = list(islice(responses, len(writes)))
+            failed_response = next((response for response in work_responses if not has_succeeded(response)), None)
             if failed_response is not None:
                 assignment = work.assignment
                 await self.context.ref.tell(
                     VolumesFailed(assignment.key, assignment.uid, assignment.node, f"{failed_response.code}")
                 )
         if NO_RESPONSE in codes:
-            codes = await resolve_binding_results(self._client, self.context.clock, outcome.assignments, bindings)
+            nodes = self._caches[NODES.label]
+            codes = await resolve_binding_results(
+                self._client, self.context.clock, nodes, outcome.assignments, bindings
+            )
         self._metrics.observe_bindings(outcome, codes, started_at, self.context.clock.monotonic())
         results = [
             (assignment.key, assignment.uid, assignment.node, code)
             for assignment, code in zip(outcome.assignments, codes, strict=True)
         ]
         await self.context.ref.tell(BindingResults(results, event_time))
+
+    async def _finish_reports(self, reports: list[PodReport], responses: list[Response]) -> None:
+        from orchestrator.scheduler.waiting.reports import finish_reports
+
+        assert self._engine is not None
+        for pod in await finish_reports(self._client, self._recorder, reports, responses):
+            self._engine.retry_pod(pod.key, pod.victims)
+            for displaced in pod.displaced:
+                self._engine.retry_pod(f"{displaced.namespace}/{displaced.name}")
+            self._request_cycle()
+
+    async def _republish_expected_nodes(self, pods: list[tuple[str, str]]) -> None:
+        assert self._engine is not None
+        await self.context.clock.sleep(REPUBLISH_SECONDS)
+        for key, uid in pods:
+            self._engine.republish_expected_node(key, uid)
+        self._request_cycle()
 
     def _on_binding_results(self, message: BindingResults) -> None:
         """Records an event for each bound pod and requeues the others, reading them again from the cache."""
@@ -448,47 +469,21 @@ class Scheduler(Actor):
         namespace, _, name = key.partition("/")
         return InvolvedObject("v1", "Pod", namespace, name, uid, self._pod_revision(key))
 
-    def _report_unschedulable_pods(self, engine: SchedulingEngine, outcome: CycleOutcome, now: float) -> list[Request]:
+    def _report_unschedulable_pods(
+        self, engine: SchedulingEngine, outcome: CycleOutcome, now: float
+    ) -> list[PodReport]:
+        from orchestrator.scheduler.waiting.reports import build_report
+
         timestamp, reports = rfc3339(self.context.clock.time()), []
         for pod in outcome.unschedulable:
             try:
-                reports += self._report_unschedulable(pod, timestamp)
+                reference = self._pod_reference(pod.key, pod.uid)
+                self._recorder.event(reference, WARNING, "FailedScheduling", pod.message, action="Scheduling")
+                reports.append(build_report(pod, self._caches[PODS.label], timestamp))
             except Exception as error:
                 engine.suspend_pod(pod.key, pod.uid, now)
                 self._report_exception(pod.key, pod.uid, error)
         return reports
-
-    def _report_unschedulable(self, unschedulable: UnschedulablePod, now: str) -> list[Request]:
-        """Records the FailedScheduling event, and returns the requests that patch the pod's status and that mark and
-        delete each preemption victim."""
-        reference = self._pod_reference(unschedulable.key, unschedulable.uid)
-        self._recorder.event(reference, WARNING, "FailedScheduling", unschedulable.message, action="Scheduling")
-        view = self._caches[PODS.label].get_key(unschedulable.key)
-        writes: list[Request] = []
-        if view is not None and view.uid == unschedulable.uid:
-            status = build_unschedulable_status(view.status, view.generation, unschedulable, now)
-            if status is not None:
-                writes.append(build_status_patch(view.namespace, view.name, unschedulable.uid, status))
-        for pod in unschedulable.displaced:
-            writes.append(build_status_patch(pod.namespace, pod.name, pod.uid, {"nominatedNodeName": None}))
-        for victim in unschedulable.victims:
-            if victim.terminating:
-                continue
-            scheduler_name = "default-scheduler" if view is None else view.spec.get("schedulerName")
-            text = f"{scheduler_name}: preempting to accommodate a higher priority pod"
-            victim_view = self._caches[PODS.label].get(victim.namespace, victim.name)
-            generation = victim_view.generation if victim_view is not None else 0
-            condition = build_condition("DisruptionTarget", "True", POD_PREEMPTED, text, now, generation)
-            conditions = replace_condition(
-                victim_view.status.get("conditions") if victim_view is not None else None, condition
-            )
-            writes.append(build_status_patch(victim.namespace, victim.name, victim.uid, {"conditions": conditions}))
-            writes.append(requests.delete(PODS, victim.name, victim.namespace, uid=victim.uid))
-            victim_reference = InvolvedObject("v1", "Pod", victim.namespace, victim.name, victim.uid)
-            self._recorder.event(
-                victim_reference, NORMAL, "Preempted", f"Preempted by pod {unschedulable.uid} on node {victim.node}"
-            )
-        return [requests.attach_cause(write, unschedulable.key, reference.revision) for write in writes]
 
 
 def _apply_storage_change(engine: SchedulingEngine, label: str, key: str, obj: Object | None, now: float) -> None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from actors import Clock
 from orchestrator.client import requests
+from orchestrator.client.cache import Cache
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
@@ -18,25 +19,27 @@ if TYPE_CHECKING:
 
 RETRY_SECONDS = 0.5
 """The delay before an unanswered binding is sent again."""
-CREATED = 201
+CREATED, NOT_FOUND = 201, 404
 
 
 async def resolve_binding_results(
-    client: Client, clock: Clock, assignments: Sequence[Assignment], bindings: Sequence[Request]
+    client: Client, clock: Clock, nodes: Cache, assignments: Sequence[Assignment], bindings: Sequence[Request]
 ) -> list[int]:
     """The final HTTP status code of each assignment. Sends the bindings again until the API server answers. A pod that
-    is on the requested node counts as bound, whichever request did it."""
+    is on the requested node counts as bound, whichever request did it. A binding to a deleted node is not repeated."""
     pod_reads = [requests.get(PODS, *reversed(assignment.key.split("/"))) for assignment in assignments]
     while True:
         await clock.sleep(RETRY_SECONDS)
+        repeated = [index for index, assignment in enumerate(assignments) if nodes.get_key(assignment.node) is not None]
         try:
-            responses = await client.batch(list(bindings))
+            responses = await client.batch([bindings[index] for index in repeated])
             pods = await client.batch(pod_reads)
         except TransportError:
             continue
+        codes = {index: response.code for index, response in zip(repeated, responses, strict=True)}
         return [
-            CREATED if _is_bound(pod, assignment) else response.code
-            for assignment, response, pod in zip(assignments, responses, pods, strict=True)
+            CREATED if _is_bound(pods[index], assignment) else codes.get(index, NOT_FOUND)
+            for index, assignment in enumerate(assignments)
         ]
 
 

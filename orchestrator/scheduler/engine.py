@@ -2,13 +2,16 @@
 
 A pod that was given a node is assumed to be there until the watch shows it bound or the caller reports that the binding
 failed. After a failure the pod is removed from the node and waits for its backoff.
+
+No method announces what it has done to pods, claims or volumes. The snapshot records its own changes, and
+``_requeue_for_changes`` derives the events from that record.
 """
 
 from __future__ import annotations
 
 import random
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Iterable, Mapping, Set
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -18,16 +21,17 @@ from orchestrator.scheduler.constraints.siblings import OwnerSelector, SiblingIn
 from orchestrator.scheduler.cycle import MAX_RUN, SchedulingRun
 from orchestrator.scheduler.decision import Diagnosis
 from orchestrator.scheduler.framework import Profile
-from orchestrator.scheduler.hints import ChangeKind, ClusterEvent
+from orchestrator.scheduler.hints import FOREIGN_TOPOLOGY, ChangeKind, ClusterEvent
 from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.outcome import Assignment, Attempt, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
+from orchestrator.scheduler.plugins.inter_pod_affinity import REASON_EXISTING
 from orchestrator.scheduler.plugins.volume_binding import plan_volumes
 from orchestrator.scheduler.pod_info import PodInfo
 from orchestrator.scheduler.profiles.builder import build_profiles
 from orchestrator.scheduler.queue import QueuedPod, QueueStatistics, SchedulingQueue
 from orchestrator.scheduler.shape import DEFAULT_SCHEDULER, Shape, resource_shape
 from orchestrator.scheduler.shapes import ShapeCache
-from orchestrator.scheduler.snapshot import Placed, Snapshot
+from orchestrator.scheduler.snapshot import Placed, Snapshot, find_node
 from orchestrator.scheduler.volumes.bindings import VolumeBindings
 from orchestrator.scheduler.volumes.info import ClaimInfo, StorageCapacityInfo, StorageClassInfo, VolumeInfo
 from orchestrator.scheduler.volumes.state import VolumePlan
@@ -101,10 +105,12 @@ class SchedulingEngine:
     # updates from the watch
 
     def update_node(self, name: str, info: NodeInfo | None, now: float) -> None:
-        column = self.snapshot.columns.get(name)
-        before = self.snapshot.facts[column] if column is not None else None
+        before = find_node(self.snapshot, name)
         if before == info:
             return
+        self._volume_bindings.report_change(name)
+        if self._claims is not None:
+            self._claims.waiting.report_change(name)
         if info is None:
             self.snapshot.remove_node(name)
             if self.snapshot.devices is not None:
@@ -112,11 +118,28 @@ class SchedulingEngine:
             self._requeue_on_event(ClusterEvent(ChangeKind.NODE_GONE, before=before), now)
         else:
             self.snapshot.set_node(info)
-            self._volume_bindings.report_change(name)
             self._requeue_on_event(ClusterEvent(ChangeKind.NODE, node=info, before=before), now)
 
     def _requeue_on_event(self, event: ClusterEvent, now: float) -> None:
         self._queue.requeue_on_event(event, now, self.snapshot.namespace_labels)
+
+    def _requeue_for_changes(self, now: float, *, early: bool = True) -> None:
+        if self._queue.has_unschedulable_pods:
+            from orchestrator.scheduler.waiting.state_changes import derive_events
+
+            for event in derive_events(self.snapshot):
+                self._queue.requeue_on_event(event, now, self.snapshot.namespace_labels, early=early)
+        self.snapshot.journal.is_recording = self._queue.has_unschedulable_pods
+        self.snapshot.journal.clear()
+        self.snapshot.volumes.changed_claims.clear()
+        self.snapshot.volumes.changed_reservations.clear()
+
+    def _add_unschedulable(self, pod: QueuedPod, plugins: Set[str], equivalence_key: Hashable, now: float) -> None:
+        """The pod has seen all changes so far. Other pods keep their backoff, because nominations that wake each other
+        could otherwise take turns without a pause."""
+        self._requeue_for_changes(now, early=False)
+        self._queue.add_unschedulable(pod, plugins, equivalence_key, now)
+        self.snapshot.journal.is_recording = True
 
     def update_service(self, key: str, selector: dict[str, str] | None) -> None:
         self._siblings.set_service(key, selector)
@@ -128,18 +151,11 @@ class SchedulingEngine:
     def update_claim(self, key: str, info: ClaimInfo | None, now: float) -> None:
         self.snapshot.volumes.set_claim(key, info)
         self._volume_bindings.report_change(key)
-        self._requeue_on_event(ClusterEvent(ChangeKind.CLAIM, claim=key), now)
 
     def update_volume(self, name: str, info: VolumeInfo | None, now: float) -> None:
-        """Records a volume. A volume that is or was reserved for a claim concerns only the pods of that claim."""
-        before = self.snapshot.volumes.volumes.get(name)
         self.snapshot.volumes.set_volume(name, info)
-        for claim_key in self.snapshot.volumes.claims_by_volume.iter_items([name]):
-            self._volume_bindings.report_change(claim_key)
-        if before is not None and before.claim and (info is None or info.claim != before.claim):
-            self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=before.claim), now)
-        if info is not None:
-            self._requeue_on_event(ClusterEvent(ChangeKind.VOLUME, claim=info.claim), now)
+        for key in (name, *self.snapshot.volumes.claims_by_volume.iter_items([name])):
+            self._volume_bindings.report_change(key)
 
     def update_storage_class(self, name: str, info: StorageClassInfo | None, now: float) -> None:
         if self.snapshot.volumes.classes.get(name) == info:
@@ -181,16 +197,16 @@ class SchedulingEngine:
             self._suspended.discard(key)
         known = self._known_pods.get(key)
         if known is not None and (info is None or info.uid != known[0]):
-            self._forget_pod(key, now)
+            self._forget_pod(key)
         elif known is not None and info is not None and known[2] and not info.node and info.uid not in self._assumed:
-            self._forget_pod(key, now)  # A bound pod loses its node when the state goes back.
+            self._forget_pod(key)  # A bound pod loses its node when the state goes back.
         if info is None:
             return
         if info.finished:
             if info.key in self._known_pods:
-                self._forget_pod(key, now)
+                self._forget_pod(key)
         elif info.node:
-            self._on_pod_bound(info, now)
+            self._on_pod_bound(info)
         else:
             self._on_pod_pending(info)
 
@@ -210,8 +226,7 @@ class SchedulingEngine:
         """Drops a pod that is not bound, until its next update."""
         known = self._known_pods.get(key)
         if known is not None and known[0] == uid and (not known[2] or uid in self._assumed):
-            self._volume_bindings.revert_binding(uid)
-            self._forget_pod(key, now)
+            self._forget_pod(key)
             self._suspended.add(key)
 
     def is_assumed(self, uid: str) -> bool:
@@ -221,26 +236,20 @@ class SchedulingEngine:
         """Whether the pod is suspended or waits for its next attempt."""
         return key in self._suspended or self._queue.is_active(key)
 
-    def _forget_pod(self, key: str, now: float) -> None:
+    def _forget_pod(self, key: str) -> None:
         uid, _, _ = self._known_pods.pop(key)
         self._queue.remove(key)
         self._assumed.pop(uid, None)
-        self._volume_bindings.forget_pod(uid)
+        self._volume_bindings.revert_binding(uid)
         if self._claims is not None:
             self._claims.forget_pod(uid)
         if uid in self.snapshot.nominated:
             self._nominations.withdraw_pod(uid)
-        if (placed := self.snapshot.remove(uid)) is not None:
-            self._requeue_for_freed_room(placed, now)
+        self.snapshot.remove(uid)
 
-    def _requeue_for_freed_room(self, pod: Placed, now: float) -> None:
-        column = self.snapshot.columns.get(pod.node)
-        host = None if column is None else self.snapshot.facts[column]
-        self._requeue_on_event(ClusterEvent(ChangeKind.POD_GONE, pod.shape, host=host), now)
-
-    def _on_pod_bound(self, info: PodInfo, now: float) -> None:
+    def _on_pod_bound(self, info: PodInfo) -> None:
         assumed = self._assumed.pop(info.uid, None)
-        self._volume_bindings.forget_pod(info.uid)
+        self._volume_bindings.revert_binding(info.uid)
         if self._claims is not None:
             self._claims.forget_pod(info.uid)
         if info.uid in self.snapshot.nominated:
@@ -257,11 +266,8 @@ class SchedulingEngine:
             before.started, before.preempted = info.started, info.preempted
             # Refer to the strings and bytes of the cache, so that no second copy stays in memory.
             before.namespace, before.name, before.rest = info.namespace, info.name, info.rest
-            starts_terminating = before.terminating != info.terminating
-            if starts_terminating:
+            if before.terminating != info.terminating:
                 self.snapshot.terminate(before)
-            if starts_terminating or assumed is not None:
-                self._requeue_on_event(ClusterEvent(ChangeKind.POD_PLACED, shape), now)
             return
         self.snapshot.place(
             Placed(
@@ -276,9 +282,6 @@ class SchedulingEngine:
                 rest=info.rest,
             )
         )
-        if before is not None and _requests_less(shape, before.shape):
-            self._requeue_for_freed_room(before, now)
-        self._requeue_on_event(ClusterEvent(ChangeKind.POD_PLACED, shape), now)
 
     def _resolve_shape(self, info: PodInfo, assumed: QueuedPod | None, before: Placed | None) -> Shape:
         """The shape of a placed pod. An unchanged pod keeps its shape even if a Service now selects other pods with
@@ -301,6 +304,8 @@ class SchedulingEngine:
             and (known[1] is shape or _is_same_shape_with_claims(known[1], shape))
             and not info.terminating
         ):
+            if info.nominated != self._get_nominated_node(info.uid):  # The last report may rest on an older status.
+                self._queue.retry_pod(info.key)
             return
         if known is not None:
             self._queue.remove(info.key)
@@ -310,6 +315,11 @@ class SchedulingEngine:
             if info.nominated or info.uid in self.snapshot.nominated:
                 self._nominations.nominate_node(queued_pod, info.nominated)
             self._queue.add(queued_pod)
+        elif info.uid in self.snapshot.nominated:
+            self._nominations.withdraw_pod(info.uid)
+
+    def _get_nominated_node(self, uid: str) -> str:
+        return self.snapshot.nominated[uid].node if uid in self.snapshot.nominated else ""
 
     # decisions
 
@@ -321,8 +331,11 @@ class SchedulingEngine:
             for assignment in self._claims.collect_finished(outcome, now, self._volume_bindings.is_waiting):
                 self._volume_bindings.revert_binding(assignment.uid)
                 self.on_binding_failed(assignment, now)
+        self._requeue_for_changes(now)
         for same_shape in self._queue.pop_runs(limit, now):
             for pod in same_shape:
+                if pod.nominated:  # Another pod may have displaced this pod.
+                    pod.nominated = self._get_nominated_node(pod.uid)
                 if pod.first_attempt is None:
                     pod.first_attempt = now
             remaining = deque(same_shape)
@@ -369,7 +382,7 @@ class SchedulingEngine:
                     outcome.unschedulable.append(
                         UnschedulablePod(pod.key, pod.uid, error, reason="SchedulerError", profile=shape.scheduler)
                     )
-                    self._queue.add_unschedulable(pod, run.diagnosis.plugins, shape.key, now)
+                    self._add_unschedulable(pod, run.diagnosis.plugins, shape.key, now)
                 pods.clear()
                 return
             if not columns:
@@ -440,6 +453,7 @@ class SchedulingEngine:
         """Pods of one shape share the diagnosis. Preemption is tried for each of them until it finds no node."""
         from orchestrator.scheduler.waiting.equivalence import build_equivalence_key
 
+        self._requeue_for_changes(now)
         message = diagnosis.message()
         equivalence_key = build_equivalence_key(pods[0].shape, diagnosis, self.snapshot)
         failed_preemption: PreemptionResult | None = None
@@ -466,14 +480,16 @@ class SchedulingEngine:
                     pod.uid,
                     text,
                     preemption.victims,
-                    preemption.nominated,
+                    pod.nominated,
                     displaced,
                     profile=pod.shape.scheduler,
                 )
             )
-            self._queue.add_unschedulable(
-                pod, diagnosis.plugins, pod.shape.key if preemption.is_specific else equivalence_key, now
-            )
+            pod.remaining_victims = ()
+            refused_by = diagnosis.plugins | preemption.refused_by
+            if REASON_EXISTING in text:
+                refused_by.add(FOREIGN_TOPOLOGY)
+            self._add_unschedulable(pod, refused_by, pod.shape.key if preemption.is_specific else equivalence_key, now)
             pods.popleft()
 
     def _try_preemption(self, pod: QueuedPod, diagnosis: Diagnosis, profile: Profile) -> PreemptionResult:
@@ -484,14 +500,14 @@ class SchedulingEngine:
         self._nominations.reserve_room(pod)
         return find_preemption(self.snapshot, pod, diagnosis.resolvable, profile, self.budgets, self._random)
 
-    # results of bindings
+    # results of writes
 
     def on_binding_failed(self, assignment: Assignment, now: float) -> None:
         """Removes the pod from its node and requeues it with backoff. No effect if the pod is gone."""
         pod = self._assumed.pop(assignment.uid, None)
         if pod is None:
             return
-        placed = self.snapshot.remove(assignment.uid)
+        self.snapshot.remove(assignment.uid)
         if pod.has_expected_node:
             pod.has_expected_node, pod.nominated = False, ""
             self._expected_nodes[pod.key, pod.uid] = ""
@@ -499,8 +515,16 @@ class SchedulingEngine:
             self._claims.release_pod_claims(pod)
         self._known_pods[pod.key] = (pod.uid, pod.shape, False)
         self._queue.add_failed(pod, now)
-        if placed is not None:
-            self._requeue_for_freed_room(placed, now)
+
+    def retry_pod(self, key: str, victims: Iterable[Placed] = ()) -> None:
+        """Gives a pending pod another attempt after its backoff, because a write for the pod has failed."""
+        if (pod := self._queue.retry_pod(key)) is not None:
+            pod.remaining_victims = tuple(dict.fromkeys([*pod.remaining_victims, *(victim.uid for victim in victims)]))
+
+    def republish_expected_node(self, key: str, uid: str) -> None:
+        """Repeats a failed write of ``expected_nodes`` if the pod still waits for volumes or devices."""
+        if uid in self._assumed and self._assumed[uid].has_expected_node:
+            self._expected_nodes[key, uid] = self.snapshot.placed[uid].node
 
     def on_volumes_failed(self, assignment: Assignment, now: float) -> None:
         """Reverts the volume decisions for the pod, and its placement."""
@@ -519,11 +543,11 @@ class SchedulingEngine:
 
         The caller must first pass the written claims to ``update_device_object``.
         """
-        self._ensure_claim_bindings().on_written(work, error)
-        if error:
+        if self._ensure_claim_bindings().on_written(work, error):
             self._requeue_on_event(ClusterEvent(ChangeKind.DEVICES), now)
 
     def seconds_until_next_cycle(self, now: float) -> float | None:
+        self._requeue_for_changes(now)
         if self._queue.ready or self._expected_nodes or self._queue.exceptions:
             return 0.0
         delay = self._queue.seconds_until_ready(now)
@@ -556,8 +580,3 @@ def _is_same_placement(before: Placed, info: PodInfo, shape: Shape) -> bool:
 def _is_same_shape_with_claims(before: Shape, shape: Shape) -> bool:
     """The shapes of pods with ResourceClaims are not shared, so equal ones are different objects."""
     return before.key == shape.key and before.device_claims == shape.device_claims
-
-
-def _requests_less(shape: Shape, before: Shape) -> bool:
-    """Whether a resized pod requests less of something than before."""
-    return any(shape.requests.get(name, 0) < amount for name, amount in before.requests.items())

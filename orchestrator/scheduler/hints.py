@@ -27,8 +27,8 @@ from orchestrator.scheduler.snapshot import PODS
 class ChangeKind(Enum):
     NODE = "a node came or changed"
     NODE_GONE = "a node is gone"
-    POD_PLACED = "a pod was placed or its labels changed"
-    POD_GONE = "a pod left its node"
+    POD_PLACED = "a pod was placed, or changed on its node"
+    POD_GONE = "a pod left its node or nominated node, or no longer has this shape"
     NAMESPACE_LABELS = "labels of a namespace changed"
     CLAIM = "a claim came or changed"
     VOLUME = "a volume came or changed"
@@ -56,7 +56,12 @@ class ClusterEvent:
     """The node before the change; None for a new one."""
     host: NodeInfo | None = None
     """The node that the pod has left."""
+    successor: Shape | None = None
+    """The new shape of a pod that has only changed, and is still on that node."""
 
+
+FOREIGN_TOPOLOGY = "the anti-affinity of a placed pod"
+"""Counts as a further filter that has rejected a pod, because the other pod's term may have any topology key."""
 
 CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
     "NodeName": frozenset({ChangeKind.NODE}),
@@ -67,15 +72,18 @@ CHANGES_BY_PLUGIN: dict[str, frozenset[ChangeKind]] = {
     "NodePorts": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE}),
     "NodeResourcesFit": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.DEVICE_CLASS}),
     "VolumeRestrictions": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.CLAIM}),
-    "NodeVolumeLimits": frozenset({ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.CLAIM, ChangeKind.VOLUME_LIMITS}),
+    "NodeVolumeLimits": frozenset(
+        {ChangeKind.NODE, ChangeKind.POD_GONE, ChangeKind.CLAIM, ChangeKind.VOLUME, ChangeKind.VOLUME_LIMITS}
+    ),
     "VolumeBinding": frozenset(
         {ChangeKind.NODE, ChangeKind.CLAIM, ChangeKind.VOLUME, ChangeKind.STORAGE_CLASS, ChangeKind.STORAGE_CAPACITY}
     ),
     "VolumeZone": frozenset({ChangeKind.NODE, ChangeKind.CLAIM, ChangeKind.VOLUME, ChangeKind.STORAGE_CLASS}),
     "PodTopologySpread": frozenset({ChangeKind.NODE, ChangeKind.NODE_GONE, ChangeKind.POD_PLACED, ChangeKind.POD_GONE}),
     "InterPodAffinity": frozenset(
-        {ChangeKind.NODE, ChangeKind.POD_PLACED, ChangeKind.POD_GONE, ChangeKind.NAMESPACE_LABELS}
+        {ChangeKind.NODE, ChangeKind.NODE_GONE, ChangeKind.POD_PLACED, ChangeKind.POD_GONE, ChangeKind.NAMESPACE_LABELS}
     ),
+    FOREIGN_TOPOLOGY: frozenset({ChangeKind.NODE}),
     "DynamicResources": frozenset(
         {ChangeKind.NODE, ChangeKind.DEVICE_CLAIM, ChangeKind.DEVICE_CLASS, ChangeKind.DEVICES}
     ),
@@ -134,12 +142,15 @@ def _node_ports_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLab
 def _resources_fit_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """A removed pod frees room. A node helps if the pod fits it and it is new or has more of a requested resource."""
     node, before = event.node, event.before
+    if event.pod is not None and event.successor is not None:
+        return any(event.successor.requests.get(name, 0) < amount for name, amount in event.pod.requests.items())
     if node is None:
         return event.change is ChangeKind.POD_GONE or (event.change is ChangeKind.DEVICE_CLASS and shape.extended)
     requested = {PODS: 1, **shape.requests}
-    if any(node.allocatable.get(name, 0) < amount for name, amount in requested.items()):
+    # A DeviceClass may provide an extended resource that the node lacks.
+    if any(node.allocatable.get(name, 0) < amount for name, amount in requested.items() if "/" not in name):
         return False
-    return before is None or any(node.allocatable[name] > before.allocatable.get(name, 0) for name in requested)
+    return before is None or any(node.allocatable.get(name, 0) > before.allocatable.get(name, 0) for name in requested)
 
 
 def _topology_spread_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
@@ -155,28 +166,37 @@ def _topology_spread_hint(event: ClusterEvent, shape: Shape, namespaces: Namespa
     has_keys = all(key in node.labels for key in keys)
     if before is None or had_keys != has_keys:
         return before is not None or has_keys
+    if (
+        len({matches_node(shape.node_selector, shape.node_terms, node.name, info.labels) for info in (before, node)})
+        > 1
+    ):
+        return has_keys  # Only the nodes that the pod selects count for the skew.
     return has_keys and (node.taints != before.taints or any(node.labels[key] != before.labels[key] for key in keys))
 
 
 def _pod_affinity_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
     """A placed pod can satisfy affinity. A removed pod can end a conflict with anti-affinity, its own or that of
-    ``shape``."""
+    ``shape``. It can also have been the last pod of a group with affinity to itself, which may then begin anywhere."""
     terms, pod = shape.terms, event.pod
     if event.change is ChangeKind.NAMESPACE_LABELS:
         return True
     if pod is not None:
         if event.change is ChangeKind.POD_PLACED:
             return _any_term_selects(terms.affinity, pod, namespaces)
-        return _any_term_selects(terms.anti_affinity, pod, namespaces) or _any_term_selects(
+        return _any_term_selects(terms.affinity + terms.anti_affinity, pod, namespaces) or _any_term_selects(
             pod.terms.anti_affinity, shape, namespaces
         )
     node, before = event.node, event.before
     if node is None:
-        return False
+        return event.change is ChangeKind.NODE_GONE
     if before is None:
-        return bool(terms.anti_affinity) or not terms or any(t.topology in node.labels for t in terms.affinity)
-    keys = {term.topology for term in (*terms.affinity, *terms.anti_affinity)}
-    return not keys or any(node.labels.get(key) != before.labels.get(key) for key in keys)
+        return not terms.affinity or any(term.topology in node.labels for term in terms.affinity)
+    keys = (term.topology for term in terms.affinity + terms.anti_affinity)
+    return any(node.labels.get(key) != before.labels.get(key) for key in keys)
+
+
+def _node_labels_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
+    return event.node is not None and (event.before is None or event.node.labels != event.before.labels)
 
 
 def _any_term_selects(terms: Iterable[PodTerm], pod: Shape, namespaces: NamespaceLabels) -> bool:
@@ -192,8 +212,7 @@ def _volume_binding_hint(event: ClusterEvent, shape: Shape, namespaces: Namespac
         case ChangeKind.CLAIM | ChangeKind.VOLUME if event.claim:
             return event.claim in list_claim_keys(shape)
         case ChangeKind.NODE:
-            node, before = event.node, event.before
-            return node is not None and (before is None or node.labels != before.labels)
+            return _node_labels_hint(event, shape, namespaces)
         case ChangeKind.VOLUME | ChangeKind.STORAGE_CLASS | ChangeKind.STORAGE_CAPACITY:
             return True
     return False
@@ -205,7 +224,9 @@ def _volume_limits_hint(event: ClusterEvent, shape: Shape, namespaces: Namespace
         return bool(event.pod.claims or event.pod.disks)
     if event.change is ChangeKind.VOLUME_LIMITS:
         return True
-    return event.change in (ChangeKind.NODE, ChangeKind.CLAIM) and _volume_binding_hint(event, shape, namespaces)
+    return event.change in (ChangeKind.NODE, ChangeKind.CLAIM, ChangeKind.VOLUME) and _volume_binding_hint(
+        event, shape, namespaces
+    )
 
 
 def _dynamic_resources_hint(event: ClusterEvent, shape: Shape, namespaces: NamespaceLabels) -> bool:
@@ -234,5 +255,6 @@ _HINTS: dict[str, Callable[[ClusterEvent, Shape, NamespaceLabels], bool]] = {
     "VolumeZone": _volume_binding_hint,
     "PodTopologySpread": _topology_spread_hint,
     "InterPodAffinity": _pod_affinity_hint,
+    FOREIGN_TOPOLOGY: _node_labels_hint,
     "DynamicResources": _dynamic_resources_hint,
 }

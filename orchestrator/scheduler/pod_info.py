@@ -158,6 +158,9 @@ def is_pod_unchanged(old: View, new: View) -> bool:
     if _may_be_resized(new) and _encode_occupied_spec(old) != _encode_occupied_spec(new):
         return False
     before, after = _read_status(old), _read_status(new)
-    if before.resourceClaimStatuses != after.resourceClaimStatuses:
+    if (
+        before.resourceClaimStatuses != after.resourceClaimStatuses
+        or before.nominatedNodeName != after.nominatedNodeName
+    ):
         return False
     return (before.phase in TERMINAL_PHASES) == (after.phase in TERMINAL_PHASES)

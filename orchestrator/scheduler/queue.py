@@ -48,6 +48,8 @@ class QueuedPod:
     first_attempt: float | None = None
     has_expected_node: bool = False
     """Whether the pod's ``nominatedNodeName`` announces a binding that waits for volumes or devices."""
+    remaining_victims: tuple[str, ...] = ()
+    """The uids of the victims of a preemption whose writes have failed."""
     group: _PodGroup | None = None
     """The pod's group while the pod is unschedulable."""
     topics: Iterable[Hashable] = ()
@@ -189,8 +191,19 @@ class SchedulingQueue:
         pod.last_attempt = now
         self._move_to_backoff(pod)
 
-    def requeue_on_event(self, event: ClusterEvent, now: float, namespaces: NamespaceLabels) -> None:
-        """Moves the pods that the event may help to backoff, or to active if their backoff is over."""
+    def retry_pod(self, key: str) -> QueuedPod | None:
+        """Makes sure that the pod gets another attempt after its backoff. Returns the pod if it is queued."""
+        if key in self._unschedulable_by_age:
+            self._move_to_backoff(self._take_from_group(self._unschedulable_by_age[key]))
+        return self._backoff[key][1] if key in self._backoff else self._active.get(key)
+
+    def requeue_on_event(
+        self, event: ClusterEvent, now: float, namespaces: NamespaceLabels, *, early: bool = True
+    ) -> None:
+        """Moves the pods that the event may help to backoff, or to active if their backoff is over.
+
+        With ``early``, these pods leave the backoff as soon as no pod is active.
+        """
         if not self._groups:
             return
         from orchestrator.scheduler.waiting.event_topics import list_event_topics
@@ -199,16 +212,16 @@ class SchedulingQueue:
         is_long = len(self._unschedulable_by_age) > MAX_SHORT_QUEUE
         for pod in dict.fromkeys(self._pods_by_topic.iter_items(topics)):
             if self._evaluate_hint(event, pod, namespaces):
-                self._requeue_pod(self._take_from_group(pod), now)
+                self._requeue_pod(self._take_from_group(pod), now, early)
         for group in dict.fromkeys(self._groups_by_topic.iter_items(topics)):
             may_help = None
             while may_help is None and group.pods:
                 may_help = self._evaluate_hint(event, group.pods[0], namespaces)
             if may_help and is_long:
-                self._requeue_pod(self._take_leader(group), now)
+                self._requeue_pod(self._take_leader(group), now, early)
             elif may_help:
                 while group.pods:
-                    self._requeue_pod(self._take_from_group(group.pods[-1]), now)
+                    self._requeue_pod(self._take_from_group(group.pods[-1]), now, early)
 
     def _evaluate_hint(self, event: ClusterEvent, pod: QueuedPod, namespaces: NamespaceLabels) -> bool | None:
         """Whether the event may help the pod. None: the hint has raised, and the pod has left the queue."""
@@ -230,6 +243,10 @@ class SchedulingQueue:
     def ready(self) -> bool:
         return bool(self._active or self._early)
 
+    @property
+    def has_unschedulable_pods(self) -> bool:
+        return bool(self._groups)
+
     def is_active(self, key: str) -> bool:
         return key in self._active
 
@@ -247,12 +264,13 @@ class SchedulingQueue:
             return 0.0
         return pod.last_attempt + min(self._first_seconds * 2.0 ** min(pod.attempts - 1, 30), self._max_seconds)
 
-    def _requeue_pod(self, pod: QueuedPod, now: float) -> None:
+    def _requeue_pod(self, pod: QueuedPod, now: float, early: bool) -> None:
         if self._backoff_until(pod) <= now:
             self._move_to_active(pod)
         else:
             self._move_to_backoff(pod)
-            self._early[pod.key] = None
+            if early:
+                self._early[pod.key] = None
 
     def _activate_before_backoff_ends(self) -> None:
         for key in self._early:

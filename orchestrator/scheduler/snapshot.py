@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import heapq
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -54,6 +54,44 @@ class Placed:
     assumed."""
     pods: PodClass | None = None
     """The ``PodClass`` (namespace and labels) under which the pod is counted while its node is in the snapshot."""
+
+
+class Room(NamedTuple):
+    """What the filters see of a pod that is on a node, or nominated for a node."""
+
+    node: str
+    shape: Shape
+    terminating: bool
+    nominated: bool
+
+
+class RoomJournal:
+    """Records which pods have changed in a snapshot, and what room they had before."""
+
+    def __init__(self, placed: Mapping[str, Placed], nominated: Mapping[str, Placed]) -> None:
+        self._placed = placed
+        self._nominated = nominated
+        self._earlier_rooms: dict[str, Room | None] = {}
+        self.is_recording = False
+        """False while no pod waits for a change."""
+
+    def record_pod(self, uid: str) -> None:
+        """Must precede every change of the pod's placement or nomination."""
+        if self.is_recording and uid not in self._earlier_rooms:
+            self._earlier_rooms[uid] = self._get_room(uid)
+
+    def iter_changes(self) -> Iterator[tuple[Room | None, Room | None]]:
+        """The old and the new room of each changed pod. The changes of a dry run cancel each other."""
+        for uid, before in self._earlier_rooms.items():
+            if (after := self._get_room(uid)) != before:
+                yield before, after
+
+    def clear(self) -> None:
+        self._earlier_rooms.clear()
+
+    def _get_room(self, uid: str) -> Room | None:
+        pod = self._nominated.get(uid) or self._placed.get(uid)
+        return None if pod is None else Room(pod.node, pod.shape, pod.terminating, uid in self._nominated)
 
 
 @dataclass(slots=True, eq=False)
@@ -103,6 +141,7 @@ class Snapshot:
         self.counters = PodCounters(FIRST_CAPACITY, self.namespace_labels)
         self.version = 0
         """Incremented with every change, so that cached results can be recognized as stale."""
+        self.journal = RoomJournal(self.placed, self.nominated)
         self._labels: dict[str, LabelColumn] = {}
         self._free_columns: list[int] = []
         self._orphans: dict[str, dict[str, Placed]] = {}
@@ -241,6 +280,7 @@ class Snapshot:
 
     def place(self, pod: Placed) -> None:
         """Puts the pod on its node, replacing any earlier entry with the same uid."""
+        self.journal.record_pod(pod.uid)
         if pod.uid in self.placed:
             self.remove(pod.uid)
         self.placed[pod.uid] = pod
@@ -253,12 +293,14 @@ class Snapshot:
 
     def terminate(self, pod: Placed) -> None:
         """Marks a placed pod as terminating. It still occupies its node."""
+        self.journal.record_pod(pod.uid)
         pod.terminating = True
         if pod.pods is not None and (column := self.columns.get(pod.node)) is not None:
             self.version += 1
             self.counters.terminate(pod.pods, column)
 
     def remove(self, uid: str) -> Placed | None:
+        self.journal.record_pod(uid)
         pod = self.placed.pop(uid, None)
         if pod is None:
             return None
@@ -310,3 +352,8 @@ class Snapshot:
     def pods_of(self, columns: Iterable[int]) -> Iterable[Placed]:
         for column in columns:
             yield from self.on_node[column].values()
+
+
+def find_node(snapshot: Snapshot, name: str) -> NodeInfo | None:
+    column = snapshot.columns.get(name)
+    return None if column is None else snapshot.facts[column]

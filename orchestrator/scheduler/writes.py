@@ -8,12 +8,28 @@ from typing import TYPE_CHECKING
 from orchestrator.api.volumes import BOUND_BY_CONTROLLER, SELECTED_NODE
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client import requests
+from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS
-from orchestrator.client.protocol import Request, ResponseDetail
+from orchestrator.client.protocol import Request, Response, ResponseDetail
 
 if TYPE_CHECKING:
     from orchestrator.scheduler.outcome import Assignment, UnschedulablePod
     from orchestrator.scheduler.volumes.info import ClaimInfo, VolumeInfo
+
+NO_RESPONSE = 0
+"""Status code of a request that got no response."""
+
+
+async def send_batch(client: Client, batch: list[Request]) -> list[Response]:
+    try:
+        return await client.batch(batch)
+    except TransportError:
+        return [Response(NO_RESPONSE)] * len(batch)
+
+
+def has_succeeded(response: Response) -> bool:
+    return 200 <= response.code < 300
 
 
 def build_binding_request(assignment: Assignment, *, copies_topology: bool = True) -> Request:

@@ -5,7 +5,7 @@ import pytest
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODDISRUPTIONBUDGETS, PODS
 from orchestrator.scheduler import actor, engine, queue, shapes
 from orchestrator.scheduler.volumes import info
-from orchestrator.scheduler.waiting import preemption
+from orchestrator.scheduler.waiting import preemption, reports
 from tests.planting import Plant, read_suspended
 from tests.scheduler.test_actor import start_scheduler
 
@@ -32,7 +32,7 @@ def is_bad(*arguments):
         (engine, "SchedulingRun", "1"),
         (engine.SchedulingEngine, "_assume_pod", "1"),
         (preemption, "find_preemption", "5"),
-        (actor, "build_unschedulable_status", "5"),
+        (reports, "build_unschedulable_status", "5"),
     ],
 )
 async def test_a_pending_pod_is_retried_with_back_off(monkeypatch, contained_exceptions, owner, function, cpu):

@@ -170,8 +170,8 @@ class TranscriptRunner:
         return lines
 
     def do_queue(self, name: str, arguments: Object) -> list[str]:
-        queue = self._engine.statistics().queue
         wake = self._engine.seconds_until_next_cycle(self._now)
+        queue = self._engine.statistics().queue
         when = "by events alone" if wake is None else f"in {wake:g} s"
         return [f"{queue.active} active, {queue.backoff} in back-off, {queue.unschedulable} unschedulable; {when}"]
 

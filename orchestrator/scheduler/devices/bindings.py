@@ -95,13 +95,19 @@ class ClaimBindings:
         outcome.claims.append(work)
         return True
 
-    def on_written(self, work: ClaimWork, error: str) -> None:
-        """Records that the writes of ``work`` have ended. The known claims must already include their effects."""
+    def on_written(self, work: ClaimWork, error: str) -> bool:
+        """Records that the writes of ``work`` have ended, and returns whether assumed devices may be free again.
+
+        The known claims must already include the effects of the writes.
+        """
         self.devices.forget(work.plan)
         binding = self._bindings.get(work.assignment.uid)
         if binding is not None and binding.work is work:
             binding.error = error
-            self.waiting.add_pod(work.assignment.uid, [work.assignment.uid, *work.claim_keys()], binding.deadline)
+            object_keys = [work.assignment.uid, work.assignment.node, *work.claim_keys()]
+            self.waiting.add_pod(work.assignment.uid, object_keys, binding.deadline)
+        claims = map(self.devices.claims.get, work.claim_keys())
+        return bool(error) or any(claim is None or claim.allocation is None for claim in claims)
 
     def is_waiting(self, uid: str) -> bool:
         return uid in self._bindings
@@ -152,6 +158,8 @@ class ClaimBindings:
         if binding.error:
             return binding.error
         work, ready = binding.work, True
+        if work.assignment.node not in self._snapshot.columns:
+            return f"node {work.assignment.node} got deleted in the meantime"
         for key in work.claim_keys():
             claim = self.devices.claims.get(key)
             if claim is None or work.assignment.uid not in claim.consumers:

@@ -42,6 +42,7 @@ class DeviceFeed:
         self._caches: dict[Kind, Cache] = {}
         self._written: list[tuple[int, ClaimWork, str]] = []
         """Finished writes that the cache may not show yet: the revision to wait for, the work, and its error."""
+        self._failed_releases: list[ClaimRelease] = []
         self.changed: dict[str, dict[str, None]] = {kind.label: {} for kind in DEVICE_KINDS}
         """The keys that the engine has not seen yet, by the label of their kind."""
         self._has_started = False
@@ -108,6 +109,8 @@ class DeviceFeed:
             keys.clear()
         for _, work, error in visible:
             engine.on_claims_written(work, error, now)
+        while self._failed_releases:
+            engine.retry_pod(self._failed_releases.pop().pod)
         engine.set_device_allocation_paused(not self._took_over, now)
 
     def start_writes(self, outcome: CycleOutcome) -> None:
@@ -134,6 +137,8 @@ class DeviceFeed:
             self._record_pod_event(
                 release.pod, release.pod_uid, WARNING, "FailedScheduling", f"release {release.key}: {error}"
             )
+            self._failed_releases.append(release)
+            self._wake()
 
     def _record_pod_event(self, key: str, uid: str, type: str, reason: str, message: str) -> None:
         namespace, _, name = key.partition("/")

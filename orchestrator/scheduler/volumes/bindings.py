@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from orchestrator.scheduler.constraints.node_selector import matches_node
 from orchestrator.scheduler.outcome import Assignment, VolumeWork
-from orchestrator.scheduler.snapshot import Snapshot
+from orchestrator.scheduler.snapshot import Snapshot, find_node
+from orchestrator.scheduler.volumes.info import ClaimInfo
 from orchestrator.scheduler.volumes.state import VolumePlan
 
 if TYPE_CHECKING:
@@ -36,25 +37,22 @@ class VolumeBindings:
         return WaitingPods()
 
     def report_change(self, key: str) -> None:
-        """``key`` names a changed node, or a claim that has changed or whose volume has changed."""
+        """``key`` names a changed node, volume or claim, or a claim whose volume has changed."""
         if self._bindings:
             self._waiting.report_change(key)
 
     def start_binding(self, work: VolumeWork, deadline: float) -> None:
         self._volumes.assume(work.plan, work.assignment.node)
         self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline)
-        self._waiting.add_pod(work.assignment.uid, [work.assignment.node, *_list_claim_keys(work.plan)], deadline)
+        volumes = [volume.name for volume, _ in work.plan.static_bindings]
+        object_keys = [work.assignment.node, *volumes, *_list_claim_keys(work.plan)]
+        self._waiting.add_pod(work.assignment.uid, object_keys, deadline)
 
     def is_waiting(self, uid: str) -> bool:
         return uid in self._bindings
 
-    def forget_pod(self, uid: str) -> None:
-        """Forgets a pod that is bound or gone. Claims and volumes that were written stay as they are."""
-        if self._bindings.pop(uid, None) is not None:
-            self._waiting.discard_pod(uid)
-
     def revert_binding(self, uid: str) -> bool:
-        """Reverts the volume decisions for the pod. False: there were none."""
+        """Reverts the volume decisions for the pod, except for what was written. False: there were none."""
         binding = self._bindings.pop(uid, None)
         if binding is not None:
             self._volumes.forget(binding.work.plan)
@@ -73,10 +71,10 @@ class VolumeBindings:
         failed: list[Assignment] = []
         for uid in self._waiting.take_due_pods(now) if self._bindings else ():
             binding = self._bindings[uid]
-            if self._has_distant_volume(binding.work):
+            if self._is_node_unusable(binding.work):
                 failed.append(binding.work.assignment)
             elif self._is_bound(binding.work.plan):
-                self.forget_pod(uid)
+                self.revert_binding(uid)  # A claim may have got another volume than the assumed volume.
                 bound.append(binding.work.assignment)
             elif binding.deadline <= now or self._has_failed(binding.work):
                 failed.append(binding.work.assignment)
@@ -86,26 +84,33 @@ class VolumeBindings:
         claims = (self._volumes.claim(key) for key in _list_claim_keys(plan))
         return all(claim is not None and claim.bound and claim.volume in self._volumes.volumes for claim in claims)
 
-    def _has_distant_volume(self, work: VolumeWork) -> bool:
-        """Whether a claim got a volume that the selected node cannot use, because its files exist elsewhere."""
-        column = self._snapshot.columns.get(work.assignment.node)
-        node = None if column is None else self._snapshot.facts[column]
+    def _is_node_unusable(self, work: VolumeWork) -> bool:
+        """Whether the selected node is gone, or a claim got a volume whose files exist elsewhere."""
+        node = find_node(self._snapshot, work.assignment.node)
         claims = filter(None, map(self._volumes.claim, _list_claim_keys(work.plan)))
         volumes = filter(None, (self._volumes.volumes.get(claim.volume) for claim in claims if claim.bound))
-        return node is not None and not all(
-            matches_node({}, volume.terms, node.name, node.labels) for volume in volumes
-        )
+        return node is None or not all(matches_node({}, volume.terms, node.name, node.labels) for volume in volumes)
 
     def _has_failed(self, work: VolumeWork) -> bool:
-        """Whether a claim is gone, or its provisioner gave up, which it reports by removing the selected node from the
-        claim."""
+        """Whether a claim or volume is gone or taken, or a provisioner gave up, which it reports by removing the
+        selected node from the claim."""
         volumes = self._volumes
-        if any(claim is None or claim.deleting for claim in map(volumes.claim, _list_claim_keys(work.plan))):
-            return True
+        for planned_claim in _list_claims(work.plan):
+            claim = volumes.claim(planned_claim.key)
+            if claim is None or claim.deleting or claim.lost or claim.uid != planned_claim.uid:
+                return True
+        for planned, planned_claim in work.plan.static_bindings:
+            volume = volumes.volumes.get(planned.name)
+            if volume is None or (volume.revision != planned.revision and volume.claim != planned_claim.key):
+                return True
         provisioned = [volumes.claim(claim.key) for claim in work.plan.to_provision]
         node = work.assignment.node
         return any(claim is not None and not claim.bound and claim.selected_node != node for claim in provisioned)
 
 
+def _list_claims(plan: VolumePlan) -> list[ClaimInfo]:
+    return [claim for _, claim in plan.static_bindings] + list(plan.to_provision)
+
+
 def _list_claim_keys(plan: VolumePlan) -> list[str]:
-    return [claim.key for _, claim in plan.static_bindings] + [claim.key for claim in plan.to_provision]
+    return [claim.key for claim in _list_claims(plan)]

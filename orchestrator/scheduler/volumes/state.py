@@ -80,6 +80,9 @@ class VolumeState:
     """Volumes that were assigned to a claim, until the watch confirms it."""
     assumed_nodes: dict[str, str] = field(default_factory=dict)
     """The node that was selected for a claim, until the watch confirms it."""
+    changed_claims: dict[str, None] = field(default_factory=dict)
+    changed_reservations: dict[str, None] = field(default_factory=dict)
+    """The keys of the claims whose volume has changed, and "" if a free volume has changed."""
 
     @cached_property
     def free_volumes(self) -> NodeStorage:
@@ -97,20 +100,22 @@ class VolumeState:
 
     def set_claim(self, key: str, claim: ClaimInfo | None) -> None:
         self._invalidate_users(key)
-        if key in self.claims:
-            self.claims_by_volume.remove(key, [self.claims[key].volume])
+        self.changed_claims[key] = None
+        if (before := self.claims.get(key)) is not None:
+            self.claims_by_volume.remove(key, [before.volume])
         if claim is None:
             self.claims.pop(key, None)
             self.assumed_nodes.pop(key, None)
             return
         self.claims[key] = claim
         self.claims_by_volume.add(key, [claim.volume])
-        if claim.selected_node or claim.volume:
+        if claim.selected_node or claim.volume or (before is not None and before.uid != claim.uid):
             self.assumed_nodes.pop(key, None)
 
     def set_volume(self, name: str, volume: VolumeInfo | None) -> None:
         for claim_key in self.claims_by_volume.iter_items([name]):
             self._invalidate_users(claim_key)
+            self.changed_reservations[claim_key] = None
         self._replace_volume(name, volume, self.assumed_volumes.get(name))
 
     def _replace_volume(self, name: str, volume: VolumeInfo | None, assumed: ClaimInfo | None) -> None:
@@ -118,6 +123,7 @@ class VolumeState:
         if before is not None:
             if claim_key := assumed_before.key if assumed_before else before.claim:
                 self.reservations.remove(name, [claim_key])
+                self.changed_reservations[claim_key] = None
             else:
                 self.free_volumes.remove(name, before)
         if volume is None:
@@ -129,6 +135,7 @@ class VolumeState:
             self.reservations.add(name, [claim_key])
         else:
             self.free_volumes.add(name, volume)
+        self.changed_reservations[claim_key] = None
 
     def _invalidate_users(self, claim_key: str) -> None:
         if claim_key in self.users:
@@ -173,6 +180,7 @@ class VolumeState:
             self._replace_volume(volume.name, self.volumes.get(volume.name), None)
         for claim in plan.to_provision:
             self.assumed_nodes.pop(claim.key, None)
+            self.changed_claims[claim.key] = None
 
     # queries of placement
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Set
 from orchestrator.scheduler.constraints.label_index import list_pod_anchors, list_selector_anchors
 from orchestrator.scheduler.constraints.node_selector import list_node_anchors, list_term_anchors
 from orchestrator.scheduler.constraints.terms import PodSelector
-from orchestrator.scheduler.hints import CHANGES_BY_PLUGIN, ChangeKind, ClusterEvent, list_claim_keys
+from orchestrator.scheduler.hints import CHANGES_BY_PLUGIN, FOREIGN_TOPOLOGY, ChangeKind, ClusterEvent, list_claim_keys
 from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.shape import Shape
 
@@ -27,6 +27,7 @@ NODE_FIELDS_BY_PLUGIN = {
     "NodeDeclaredFeatures": "features",
     "NodeResourcesFit": "allocatable",
     "VolumeBinding": "labels",
+    FOREIGN_TOPOLOGY: "labels",
 }
 
 
@@ -84,7 +85,9 @@ def _iter_plugin_topics(plugin: str, change: ChangeKind, shape: Shape, count: Co
             yield from [(change, NEW_NODE), (change, NODE_FIELDS_BY_PLUGIN[plugin])]
         case "PodTopologySpread", ChangeKind.NODE:
             yield from ((change, name) for name in (NEW_NODE, "taints", *(rule.topology for rule in shape.spreads)))
-        case "InterPodAffinity", ChangeKind.NODE if terms := shape.terms.affinity + shape.terms.anti_affinity:
+            yield from ((change, key) for key in (["labels"] if shape.node_terms else shape.node_selector))
+        case "InterPodAffinity", ChangeKind.NODE:
+            terms = shape.terms.affinity + shape.terms.anti_affinity
             yield from ((change, name) for name in (NEW_NODE, *(term.topology for term in terms)))
         case "NodePorts", ChangeKind.POD_GONE:
             yield from ((change, port) for _, _, port in shape.ports)
@@ -93,7 +96,8 @@ def _iter_plugin_topics(plugin: str, change: ChangeKind, shape: Shape, count: Co
         case "InterPodAffinity", ChangeKind.POD_PLACED:
             yield from _choose_selector_topics(change, (term.pods for term in shape.terms.affinity), count)
         case "InterPodAffinity", ChangeKind.POD_GONE:
-            yield from _choose_selector_topics(change, (term.pods for term in shape.terms.anti_affinity), count)
+            terms = shape.terms.affinity + shape.terms.anti_affinity
+            yield from _choose_selector_topics(change, (term.pods for term in terms), count)
             yield from ((NO_LONGER_AVOIDED, anchor) for anchor in list_pod_anchors(shape.namespace, shape.labels))
         case _:
             yield change, "" if change in CLAIM_CHANGES else None  # The event of a free volume has the claim "".

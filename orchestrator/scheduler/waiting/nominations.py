@@ -35,6 +35,7 @@ class Nominations:
 
     def withdraw_pod(self, uid: str) -> None:
         """Call this method before reading or changing the pod's placement in the snapshot."""
+        self._snapshot.journal.record_pod(uid)
         if uid in self._pods:
             pod = self._pods.pop(uid)
             self._by_node.remove(pod, [pod.node])

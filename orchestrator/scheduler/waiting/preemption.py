@@ -53,6 +53,8 @@ class PreemptionResult:
     nominated: str | None = None
     is_specific: bool = False
     """Whether preemption has failed for a reason that another pod with equal requests and ports may not have."""
+    refused_by: frozenset[str] = frozenset()
+    """The filters that reject a node even without its victims. Their events may let preemption succeed."""
 
 
 def find_preemption(
@@ -71,7 +73,9 @@ def find_preemption(
     if pod.shape.preemption_policy == "Never":
         return PreemptionResult(POLICY_NEVER_MESSAGE)
     if _has_terminating_victims(snapshot, pod, resolvable):
-        return PreemptionResult(VICTIMS_TERMINATING_MESSAGE)
+        neighbors = snapshot.on_node[snapshot.columns[pod.nominated]]
+        remaining = tuple(neighbors[uid] for uid in pod.remaining_victims if uid in neighbors)
+        return PreemptionResult(VICTIMS_TERMINATING_MESSAGE, victims=remaining)
     columns = np.flatnonzero(resolvable)
     first = source.randrange(max(1, len(columns)))
     if not len(columns) or all(priority >= pod.shape.priority for priority in snapshot.priorities):
@@ -82,7 +86,9 @@ def find_preemption(
     best = search.find_best_verdict(np.roll(columns, -first), min_candidates)
     if best is None:
         text = _format_failure(search.count_reasons(columns), snapshot.node_count, len(columns))
-        return PreemptionResult(text, nominated="", is_specific=bool(search.full_verdicts))
+        return PreemptionResult(
+            text, nominated="", is_specific=bool(search.full_verdicts), refused_by=search.refused_by
+        )
     node = best.victims[0].node
     count = len(best.victims)
     text = f"preemption: found a potential placement for pod on node {node}, preempting {count} victims"
@@ -136,8 +142,14 @@ class _CandidateSearch:
         self._needs_full_run = _find_rejectable_nodes(shape, Nodes(snapshot, shape), other_filters)
         key = (budgets, profile.scheduler, shape.priority, frozenset(shape.requests.items()), shape.ports)
         self._table = snapshot.node_results.get_table(key, VERDICT_DTYPE)
+        self._has_ports = bool(shape.ports)
         self._versions = snapshot.node_results.versions
         self.full_verdicts: dict[int, NodeVerdict] = {}
+
+    @property
+    def refused_by(self) -> frozenset[str]:
+        """A reused verdict does not name its filter, and a conflict of ports can hide a lack of resources."""
+        return frozenset(self._full_run.refused_by | ({NodeResourcesFit.name} if self._has_ports else set()))
 
     def find_best_verdict(self, columns: Ints, min_candidates: int) -> NodeVerdict | None:
         """The cheapest candidate among the first columns that hold enough candidates, of which at least one violates

@@ -104,6 +104,8 @@ class PreemptionDryRun:
         self._shape = shape
         self._filters = filters
         self._budgets = budgets
+        self.refused_by: set[str] = set()
+        """The filters that have rejected some node."""
         self._shares_verdicts = not budgets and all(type(plugin) is NodeResourcesFit for plugin in filters)
         self._verdicts: dict[tuple[object, ...], tuple[NodeVerdict, list[Placed]]] = {}
         self._resource_arrays = [
@@ -156,5 +158,6 @@ class PreemptionDryRun:
         nodes = Nodes(self._snapshot, self._shape, np.array([column], np.int64))
         for plugin in self._filters:
             if reasons := [block.reason for block in plugin.blocks(self._shape, nodes) if block.nodes[0]]:
+                self.refused_by.add(plugin.name)
                 return reasons
         return []

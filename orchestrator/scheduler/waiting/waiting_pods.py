@@ -32,7 +32,7 @@ class WaitingPods:
         self._due.update(dict.fromkeys(self._uids_by_object.iter_items([object_key])))
 
     def find_next_deadline(self) -> float | None:
-        return min(self._deadlines.values(), default=None)
+        return 0.0 if self._due else min(self._deadlines.values(), default=None)
 
     def take_due_pods(self, now: float) -> list[str]:
         """Each deadline makes its pod due only once."""
