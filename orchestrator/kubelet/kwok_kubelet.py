@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
+from collections.abc import Coroutine
 from typing import Any, Protocol
 
+from actors import Tell
+from orchestrator.client.reflector import ReflectorMessage
 from orchestrator.kubelet.kubelet import Kubelet
+from orchestrator.kubelet.messages import KubeletRequest, KubeletSignal
 from orchestrator.kubelet.pods.pod import decode_uid
 from orchestrator.kubelet.pods.state import PodState
+
+
+class NodeStatusChanged(Tell, wire_name="orchestrator.kubelet.messages.NodeStatusChanged"):
+    """The status of the Node has changed. Thousands of simulated nodes cannot afford to poll for that."""
 
 
 class StageOwnership(Protocol):
@@ -26,6 +34,14 @@ class KwokAwareKubelet(Kubelet):
     def __init__(self, stages: StageOwnership, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self._stages = stages
+
+    def receive(
+        self, message: NodeStatusChanged | KubeletRequest | KubeletSignal | ReflectorMessage
+    ) -> Coroutine[Any, Any, Any]:
+        return self._note_status_change() if isinstance(message, NodeStatusChanged) else super().receive(message)
+
+    async def _note_status_change(self) -> None:
+        self._node.may_have_changed = self._config.name not in self._stages.nodes
 
     def _store_pod(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> PodState | None:
         if self._stages.pods is None:

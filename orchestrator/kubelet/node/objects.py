@@ -186,7 +186,7 @@ def build_node_status(
     true.
     """
     before = before or {}
-    extended = {name: amount for name, amount in (before.get("capacity") or {}).items() if "/" in name}
+    extended = read_extended_capacity(before)
     status: Object = {
         "capacity": {**extended, **node_capacity(config, machine)},
         "allocatable": {**extended, **node_allocatable(config, machine)},
@@ -214,6 +214,21 @@ def build_node_status(
         },
     }
     return _keep_adopted_fields(before, status) if config.adopted else status
+
+
+def read_extended_capacity(status: Object) -> dict[str, str]:
+    return {name: amount for name, amount in (status.get("capacity") or {}).items() if "/" in name}
+
+
+def build_status_patch(status: Object, before: Object) -> Object:
+    """The merge patch that turns the status ``before`` into ``status``.
+
+    It leaves out unchanged extended capacity, which an administrator may be changing at the same time.
+    """
+    extended = read_extended_capacity(before)
+    capacity = {name: amount for name, amount in status["capacity"].items() if extended.get(name) != amount}
+    allocatable = {name: None for name in before.get("allocatable") or () if "/" in name} | status["allocatable"]
+    return {"status": {**status, "capacity": capacity, "allocatable": allocatable}}
 
 
 def _keep_adopted_fields(before: Object, status: Object) -> Object:

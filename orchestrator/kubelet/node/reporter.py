@@ -11,6 +11,7 @@ import msgspec
 
 from actors import Clock
 from actors.log import Log
+from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.status_error import is_admission_refusal
 from orchestrator.client import requests
@@ -28,8 +29,11 @@ from orchestrator.kubelet.node.objects import (
     build_lease,
     build_node,
     build_node_status,
+    build_status_patch,
     lease_renewal_patch,
+    read_extended_capacity,
 )
+from orchestrator.kubelet.node.status_digest import compute_status_digest
 from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import MachineInfo, Runtime
@@ -84,6 +88,8 @@ class NodeReporter:
             "_runtime",
             "_reported_device_version",
             "_had_outage",
+            "_status_digest",
+            "may_have_changed",
         ),
         *("_reported_pressure", "config", "devices", "pressure", "shutting_down", "silent", "uid", "watchdog"),
     )
@@ -113,6 +119,10 @@ class NodeReporter:
         self._missing_metadata: dict[str, Any] | None = None
         self._reported_device_version = 0
         # The version of the devices in the node's status.
+        self._status_digest = 0
+        # The digest of the stored status after the last write.
+        self.may_have_changed = False
+        """Whether the next heartbeat looks for others' changes of the status. With I/O, every heartbeat does."""
         self.uid = ""
         """The uid of the Node object; empty until the node is registered."""
 
@@ -145,6 +155,7 @@ class NodeReporter:
         node = build_node(self.config, machine, self._clock.time())
         stored, is_new = await self._find_or_create_node(node)
         self.uid = intern(stored["metadata"]["uid"])
+        self._status_digest = _compute_node_digest(stored)
         if not is_new:
             self._missing_metadata = self._find_missing_metadata(stored["metadata"], node["metadata"]["labels"])
         if not is_new or not (stored.get("status") or {}).get("conditions"):
@@ -180,7 +191,7 @@ class NodeReporter:
             self._missing_metadata = None
             METADATA_WRITING.report_success(subject=self.config.name)
 
-    async def _write_status(self, before: dict[str, Any] | None) -> None:
+    async def _write_status(self, before: dict[str, Any]) -> None:
         machine = await self._read_machine()
         self._reported_runtime_error = self._get_runtime_problem()
         config = self.config
@@ -197,13 +208,16 @@ class NodeReporter:
         )
         status = build_node_status(config, machine, before, self._clock.time(), not_ready_reason, self.pressure)
         self._reported_pressure = self.pressure
-        await self._client.patch(NODES, self.config.name, document={"status": status}, subresource="status")
+        patch = build_status_patch(status, before)
+        stored = await self._client.patch(NODES, self.config.name, document=patch, subresource="status")
+        is_complete = read_extended_capacity(stored["status"]) == read_extended_capacity(before)
+        self._status_digest = _compute_node_digest(stored) if is_complete else 0
         self._has_status_failed = False
         STATUS_WRITING.report_success(subject=self.config.name)
 
     async def heartbeat(self) -> bool:
         """Renew or create the lease. Write the status too after ``SILENCE_SECONDS`` without a lease, if the runtime
-        broke down or recovered, or if the last write of the status failed.
+        broke down or recovered, if the last write of the status failed, or if somebody else has changed the status.
 
         Returns True if the API server answers again after an outage."""
         try:
@@ -227,7 +241,19 @@ class NodeReporter:
         changed = changed or (self.devices is not None and self.devices.version != self._reported_device_version)
         if silence > SILENCE_SECONDS or self._get_runtime_problem() != self._reported_runtime_error or changed:
             await self.report_status()
+        elif self.may_have_changed or self._runtime.does_io:
+            await self._correct_status()
         return regained
+
+    async def _correct_status(self) -> None:
+        self.may_have_changed = False
+        try:
+            node = await self._client.get(NODES, self.config.name)
+        except (StatusError, TransportError):
+            self.may_have_changed = True
+            return
+        if _compute_node_digest(node) != self._status_digest:
+            await self.report_status(node)
 
     def skip_pause(self, resumed_at: float) -> int:
         """Do not count a pause of the heartbeats as silence. Returns the number of heartbeats that were left out."""
@@ -257,7 +283,7 @@ class NodeReporter:
             node = node or await self._client.get(NODES, self.config.name)
             if self._missing_metadata:
                 await self._write_missing_metadata()
-            await self._write_status(node.get("status"))
+            await self._write_status(node.get("status") or {})
         except (StatusError, TransportError, RuntimeFailure) as failure:
             log.warning("node status was not written", node=self.config.name, reason=str(failure))
             if isinstance(failure, StatusError) and failure.code == 404:
@@ -265,3 +291,7 @@ class NodeReporter:
                 self.has_lease = False
             self._has_status_failed = bool(self.uid)
             STATUS_WRITING.report_failure(failure, subject=self.config.name)
+
+
+def _compute_node_digest(node: dict[str, Any]) -> int:
+    return compute_status_digest(encode_part(node.get("status") or {}))
