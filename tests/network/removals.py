@@ -32,7 +32,7 @@ ip link set lo up; ip link add eth0 up type veth peer name other; ip link set ot
 ip address add 192.0.2.2/24 dev eth0; ip route add default via 192.0.2.1; ip link add pod0 up type veth peer name pod1
 """
 STATE = """
-nft --stateless list ruleset | grep -v '^#'; ip -4 route show table all; ip -4 -brief address
+nft --stateless list ruleset 2>&1 | grep -v '^#'; ip -4 route show table all; ip -4 -brief address
 ls /sys/class/net/$BRIDGE/brif; cat /proc/sys/net/ipv4/ip_forward
 """
 REMOVALS = [

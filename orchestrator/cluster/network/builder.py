@@ -33,7 +33,6 @@ from orchestrator.cluster.network.cleanup import DaemonMarker, remove_orphaned_n
 from orchestrator.cluster.network.degradations import (
     CONTAINER_DOWN,
     LOCAL_ADDRESSES,
-    NFTABLES_TABLES,
     NO_SERVICES,
     RESTART_REMEDY,
     describe_shared_range,
@@ -49,8 +48,8 @@ from orchestrator.cluster.network.nftables_rules import (
     LazyRulesWriter,
     RulesWriter,
     has_service_rules,
+    list_table_steps,
     release_rules,
-    restore_table,
 )
 from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
 from orchestrator.cluster.owner_labels import compute_owner_hash
@@ -138,7 +137,7 @@ class ClusterNetwork:
         """The networks of this machine's pods, if they are known. Known once the nodes are prepared."""
         self.router_step: RestoreStep | None = None
         """Restores the routes to other machines, once there is a router."""
-        self._table_steps: dict[str, RestoreStep] = {}
+        self._table_steps: dict[str, list[RestoreStep]] = {}
 
     @property
     def nameservers(self) -> tuple[str, ...]:
@@ -351,8 +350,9 @@ class ClusterNetwork:
             from orchestrator.network.proxy.nftables.kernel import NftablesTable
 
             table, bridges = NftablesTable(f"{name}{compute_owner_hash(data_dir)}", data_dir), BridgeNetfilter()
-            self._table_steps[name] = RestoreStep(NFTABLES_TABLES, partial(restore_table, table, bridges), table.name)
-            return make(table, bridges)
+            writer = make(table, bridges)
+            self._table_steps[name] = list_table_steps(table, bridges, writer)
+            return writer
 
         return LazyRulesWriter(data_dir, create_writer)
 
@@ -377,15 +377,18 @@ class ClusterNetwork:
         """
         if not self._has_real_nodes or not (self._config.kernel or self.contained):
             return None
+        from orchestrator.cluster.network.pod_rules import EGRESS_FLOWS, end_stale_egress_flows
 
         def list_steps() -> Iterator[RestoreStep]:
-            yield from list(self._table_steps.values())
+            for steps in list(self._table_steps.values()):
+                yield from steps
             if isinstance(self._addresses, RoutedAddresses) and self._reachable:
                 yield RestoreStep(LOCAL_ADDRESSES, self._addresses.restore, "Services")
             if list_pod_steps is not None:
                 yield RestoreStep(LOCAL_ADDRESSES, self._restore_node_settings, "nodes")
                 yield from list_pod_steps()
                 yield from filter(None, [self.router_step])
+                yield RestoreStep(EGRESS_FLOWS, end_stale_egress_flows)
 
         return lambda: KernelRestorer(list_steps, KernelChanges())
 

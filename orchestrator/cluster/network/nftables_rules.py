@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
 
 from actors.log import Log
+from orchestrator.cluster.network.degradations import NFTABLES_TABLES
+from orchestrator.network.restorer import RestoreStep
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
@@ -55,11 +57,23 @@ def has_service_rules(data_dir: Path) -> bool:
     return any((data_dir / RULES_DIRECTORY).glob(f"{SERVICE_RULES}*"))
 
 
-async def restore_table(table: NftablesTable, bridges: BridgeNetfilter) -> None:
-    """Put back a table, and the settings of bridges that its rules need. Raises ``RulesError``."""
-    if await table.restore_if_removed():
-        log.warning("restored an nftables table that another program changed", table=table.name)
-    bridges.restore()
+def list_table_steps(table: NftablesTable, bridges: BridgeNetfilter, writer: RulesWriter) -> list[RestoreStep]:
+    """The steps that put back a table, and repeat what ``writer`` does when it installs the table."""
+    from orchestrator.network.proxy.dnat_installer import FLOW_REMOVAL, NftablesDnatInstaller
+    from orchestrator.network.proxy.nftables.bridges import HAIRPIN_MODE
+
+    async def restore_table() -> None:
+        if await table.restore_if_removed():
+            log.warning("restored an nftables table that another program changed", table=table.name)
+        bridges.restore()
+
+    steps = [
+        RestoreStep(NFTABLES_TABLES, restore_table, table.name),
+        RestoreStep(HAIRPIN_MODE, bridges.restore_hairpin_mode),
+    ]
+    if isinstance(writer, NftablesDnatInstaller):
+        steps.append(RestoreStep(FLOW_REMOVAL, writer.end_stale_flows))
+    return steps
 
 
 async def release_rules(data_dir: Path) -> None:

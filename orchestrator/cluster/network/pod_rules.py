@@ -16,6 +16,7 @@ from orchestrator.kubelet.runtime.docker.network.pod_network import DOCKER_BRIDG
 from orchestrator.kubelet.runtime.process import firewall
 from orchestrator.machine_network.netlink import SERVICES_PROTOCOL, read_marked_routes
 from orchestrator.machine_network.ranges import derive_owner_number
+from orchestrator.network.proxy.nftables.flows import end_unmasqueraded_flows
 from orchestrator.network.restorer import RestoreStep
 
 if TYPE_CHECKING:
@@ -40,6 +41,9 @@ SERVICE_INPUT = BackgroundWork(
     "a firewall may keep pods from Services",
     "let the firewall accept packets from the pod bridge to the range of Services",
     min_seconds=0,
+)
+EGRESS_FLOWS = BackgroundWork(
+    "egress-flows", "UDP clients in pods may not reach other machines", "load the kernel module nf_conntrack_netlink"
 )
 ENGINE_RULES = BackgroundWork(
     "docker-rules", "pods with host ports may not start, and Docker's networks are not isolated", "restart Docker"
@@ -70,6 +74,13 @@ def list_cri_steps(runtimes: Iterable[Runtime]) -> Iterator[RestoreStep]:
     for folders in {runtime.cni_folders for runtime in runtimes if isinstance(runtime, CriRuntime)}:
         if folders is not None:
             yield build_firewall_step(POD_EGRESS, partial(restore_firewall_rules, folders))
+
+
+async def end_stale_egress_flows() -> None:
+    """End the UDP flows that began without masquerading. Run it after the rules are restored. Raises ``OSError``."""
+    for network in list(firewall.networks_with_stale_flows):
+        await asyncio.to_thread(end_unmasqueraded_flows, network)
+        firewall.networks_with_stale_flows.discard(network)
 
 
 def build_service_input_step(interface: str, service_ranges: Sequence[str]) -> RestoreStep:

@@ -94,15 +94,19 @@ class RoutedAddresses:
             else:
                 await self._replace_routes(wanted, keep_others=False)
             self._addresses, self._has_exact_routes = wanted, True
-            if external := [address for address in added if is_outside_range(address, self.cidr)]:
-                from orchestrator.network.proxy.announcer import announce_addresses
-
-                await asyncio.to_thread(announce_addresses, external)
+            await self._announce_addresses(added)
 
     async def restore(self) -> None:
         """Add the routes that are missing. Other routes stay: a proxy in a worker process may have added them."""
         async with self._lock:
-            await self._replace_routes(self._addresses, keep_others=True)
+            added = await self._replace_routes(self._addresses, keep_others=True)
+            await self._announce_addresses(route.partition("/")[0] for route in added)
+
+    async def _announce_addresses(self, added: Iterable[str]) -> None:
+        if external := [address for address in added if is_outside_range(address, self.cidr)]:
+            from orchestrator.network.proxy.announcer import announce_addresses
+
+            await asyncio.to_thread(announce_addresses, external)
 
     async def release(self) -> None:
         self._has_exact_routes = False
@@ -114,9 +118,11 @@ class RoutedAddresses:
         changes += [("del", _format_host_route(address), RTN_LOCAL, loopback) for address in removed]
         _send_route_changes(SERVICES_PROTOCOL, self._metric, changes)
 
-    async def _replace_routes(self, addresses: Collection[str], *, keep_others: bool) -> None:
+    async def _replace_routes(self, addresses: Collection[str], *, keep_others: bool) -> set[str]:
         destinations = map(_format_host_route, (*list_fixed_addresses(self.cidr), *addresses))
-        await asyncio.to_thread(replace_routes, SERVICES_PROTOCOL, self._metric, destinations, keep_others=keep_others)
+        return await asyncio.to_thread(
+            replace_routes, SERVICES_PROTOCOL, self._metric, destinations, keep_others=keep_others
+        )
 
 
 def list_fixed_addresses(cidr: str) -> list[str]:
@@ -139,11 +145,11 @@ def is_outside_range(address: str, cidr: str) -> bool:
 
 def replace_routes(
     protocol: int, metric: int, destinations: Iterable[str], *, keep_others: bool = False, interface: str = "lo"
-) -> None:
+) -> set[str]:
     """Add routes to the local table, and remove the others with this protocol and metric unless ``keep_others``.
 
     Routes to ``lo`` make their destinations local. Call it in a thread, because pyroute2 runs its own event loop.
-    Raises ``OSError``.
+    Returns the destinations that were missing. Raises ``OSError``.
     """
     wanted, existing = set(destinations), read_marked_routes(protocol, metric)
     kind = RTN_LOCAL if interface == "lo" else RTN_UNICAST
@@ -154,6 +160,7 @@ def replace_routes(
             ("del", text, existing[text].type, existing[text].interface_index) for text in existing.keys() - wanted
         ]
     _send_route_changes(protocol, metric, changes)
+    return wanted - existing.keys()
 
 
 def _send_route_changes(protocol: int, metric: int, changes: Collection[tuple[str, str, int, int]]) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping
 from dataclasses import replace
 
@@ -45,6 +46,9 @@ class NftablesDnatInstaller:
         self._unchecked: set[Frontend] = set()
         """The UDP frontends that may have stale flows."""
         self._fragments: dict[Frontend, tuple[ServicePort, Ruleset]] = {}
+        self._checked_replacements = 0
+        self._lock = asyncio.Lock()
+        """Keeps the rules and ``_allowed`` from changing while flows are checked."""
 
     async def install_rules(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
         """Install the rules of this plan.
@@ -58,8 +62,25 @@ class NftablesDnatInstaller:
         self._bridges.enable_for_pods(
             endpoint.address for port in plan.service_ports for endpoint in port.endpoints if endpoint.pod
         )
-        await self._table.update_rules(self._build_update(plan, pods))
-        await self._end_stale_flows(plan, pods)
+        async with self._lock:
+            await self._table.update_rules(self._build_update(plan, pods))
+            self._record_destinations(plan, pods)
+        try:
+            await self.end_stale_flows()
+        except OSError as error:
+            FLOW_REMOVAL.report_failure(error)  # The restorer notices the new rules, and tries again.
+        else:
+            FLOW_REMOVAL.report_success()
+
+    async def end_stale_flows(self) -> None:
+        """End the flows that began under other rules, or while the table was missing. Raises ``OSError``."""
+        async with self._lock:
+            if self._checked_replacements != self._table.replacements:
+                self._checked_replacements = self._table.replacements
+                self._unchecked.update(self._allowed)
+            if self._unchecked:
+                await self._end_flows({key: self._allowed.get(key, AllowedDestinations()) for key in self._unchecked})
+                self._unchecked.clear()
 
     def _build_update(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> RulesUpdate:
         """Each virtual address has a fragment, and so has each service port that does not depend on ``pods``."""
@@ -87,8 +108,8 @@ class NftablesDnatInstaller:
         plan = replace(plan, service_ports=plan.service_ports or [SAMPLE_PORT])
         await self._table.check_rules(build_service_ruleset(plan, pods, self._origin))
 
-    async def _end_stale_flows(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
-        """Check the flows of each UDP frontend that is new, has changed or is gone."""
+    def _record_destinations(self, plan: DnatPlan, pods: Mapping[str, Collection[str]]) -> None:
+        """Mark each UDP frontend that is new, has changed or is gone as unchecked."""
         allowed = {
             service_port.frontend: find_allowed_destinations(service_port, pods, self._origin.ranges)
             for service_port in plan.service_ports
@@ -97,12 +118,3 @@ class NftablesDnatInstaller:
         scope = plan.scope.frontends if plan.scope else self._allowed.keys() | allowed.keys()
         self._unchecked.update(frontend for frontend in scope if self._allowed.get(frontend) != allowed.get(frontend))
         replace_entries(self._allowed, allowed, scope)
-        changed = {frontend: self._allowed.get(frontend, AllowedDestinations()) for frontend in self._unchecked}
-        try:
-            if changed:
-                await self._end_flows(changed)
-        except OSError as error:
-            FLOW_REMOVAL.report_failure(error)
-        else:
-            self._unchecked.clear()
-            FLOW_REMOVAL.report_success()

@@ -36,6 +36,7 @@ class InstallerHarness:
     def __init__(self, folder: Path) -> None:
         self.commands: list[str] = []
         self.checks: list[Mapping[Frontend, AllowedDestinations]] = []
+        self.has_table = False
         self.bridges = FakeBridgeNetfilter()
         self.installer = NftablesDnatInstaller(NftablesTable("t", folder, self.load), self.bridges, self.end)
 
@@ -43,6 +44,9 @@ class InstallerHarness:
         self.checks.append(allowed)
 
     async def load(self, commands: str) -> None:
+        self.has_table |= commands.startswith("add table")
+        if not self.has_table:
+            raise RulesError("no such table")
         self.commands.append(commands)
 
 
@@ -58,6 +62,17 @@ async def test_flows_are_checked_when_a_udp_frontend_appears_changes_or_disappea
         {("10.0.0.2", 53)},
         set(),
     ]
+
+
+async def test_all_flows_are_checked_if_an_unrelated_update_finds_the_table_missing(tmp_path: Path) -> None:
+    harness = InstallerHarness(tmp_path)
+    udp_port = ServicePort(FRONTEND, "default/dns", (FIRST_ENDPOINT,))
+    await harness.installer.install_rules(DnatPlan([udp_port]), {})
+    harness.has_table = False
+    tcp_port = ServicePort(Frontend("TCP", "10.96.0.8", 80), "default/web", (FIRST_ENDPOINT,))
+    await harness.installer.install_rules(DnatPlan([udp_port, tcp_port]), {})
+    await harness.installer.end_stale_flows()
+    assert [list(check) for check in harness.checks] == [[FRONTEND]] * 2
 
 
 async def test_nothing_is_translated_if_answers_would_bypass_the_rules(tmp_path: Path) -> None:

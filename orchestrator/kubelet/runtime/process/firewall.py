@@ -19,10 +19,15 @@ from orchestrator.apimachinery.addresses import MASQUERADE_MARK
 
 IP_FORWARD_PATH = Path("/proc/sys/net/ipv4/ip_forward")
 COMMAND_SECONDS = 10.0
+MISSING_STATUSES = (1, 2)
+"""The exit statuses of iptables for a missing rule or chain, and for a missing target."""
 NETWORK_PATTERN = re.compile(r"[0-9a-f.:]+/\d+")
 
 IptablesRule = tuple[str, str, list[str]]
 """An iptables rule: table, chain and arguments."""
+
+networks_with_stale_flows: set[str] = set()
+"""The networks whose masquerading rule was missing. Flows from that time bypass the rule until they are ended."""
 
 
 def allow_egress(bridge: str, network: str) -> str:
@@ -76,7 +81,8 @@ def disallow_services(bridge: str, ranges: Sequence[str]) -> None:
     for network in ranges:
         program, _ = _program_and_family(network)
         for table, chain, rule in _service_input_rules(bridge, network) if shutil.which(program) else ():
-            _run_iptables("-t", table, "-D", chain, *rule, program=program)
+            with suppress(subprocess.SubprocessError):
+                _run_iptables("-t", table, "-D", chain, *rule, program=program)
 
 
 def list_allowed_service_ranges(bridge: str) -> list[str]:
@@ -109,6 +115,8 @@ def _add_rules_if_installed(network: str, wanted: Sequence[IptablesRule]) -> str
 def _add_missing_rules(program: str, wanted: Sequence[IptablesRule], action: str = "-I") -> None:
     for table, chain, rule in wanted:
         if not _has_rule(program, (table, chain, rule)):
+            if rule[-1] == "MASQUERADE":
+                networks_with_stale_flows.add(rule[rule.index("-s") + 1])
             _run_checked([program, "-w", "-t", table, action, chain, *rule])
 
 
@@ -185,10 +193,9 @@ def _jump_rules(bridge: str, network: str) -> list[IptablesRule]:
 def disallow_cluster_machines(bridge: str, network: str) -> None:
     """Remove the chains of ``allow_cluster_machines``, if they exist."""
     program, _ = _program_and_family(network)
-    jumps = _jump_rules(bridge, network)
-    for table in {
-        table for table, chain, rule in jumps if _run_iptables("-t", table, "-D", chain, *rule, program=program)
-    }:
+    for table, chain, rule in _jump_rules(bridge, network):
+        _run_iptables("-t", table, "-D", chain, *rule, program=program)
+    for table in ("filter", "nat"):
         _run_iptables("-t", table, "-F", bridge.upper(), program=program)
         _run_iptables("-t", table, "-X", bridge.upper(), program=program)
 
@@ -199,7 +206,8 @@ def remove_egress(bridge: str, network: str) -> None:
     try:
         if shutil.which(program):
             for table, chain, rule in egress_rules(bridge, network):
-                _run_iptables("-t", table, "-D", chain, *rule, program=program)
+                with suppress(subprocess.SubprocessError):
+                    _run_iptables("-t", table, "-D", chain, *rule, program=program)
             disallow_cluster_machines(bridge, network)
         elif shutil.which("nft"):
             _run_nft(f"add table {family} {bridge}\ndelete table {family} {bridge}\n")
@@ -244,8 +252,13 @@ def nftables_ruleset(bridge: str, network: str, others: Sequence[str] = ()) -> s
 
 
 def _run_iptables(*arguments: str, program: str = "iptables") -> bool:
-    command = [program, "-w", *arguments]
-    return subprocess.run(command, capture_output=True, timeout=COMMAND_SECONDS).returncode == 0
+    """Returns whether the rule or chain exists. Raises ``SubprocessError`` if iptables could not find that out."""
+    result = subprocess.run(
+        [program, "-w", *arguments], capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS
+    )
+    if result.returncode not in (0, *MISSING_STATUSES):
+        raise subprocess.SubprocessError(_describe_failure(result))
+    return result.returncode == 0
 
 
 def _list_nft_table(family: str, bridge: str) -> str:
@@ -256,6 +269,7 @@ def _list_nft_table(family: str, bridge: str) -> str:
 
 def _replace_nft_table(bridge: str, network: str, others: Sequence[str] = ()) -> None:
     table = f"table {_program_and_family(network)[1]} {bridge}"
+    networks_with_stale_flows.add(network)
     _run_nft(f"add {table}\ndelete {table}\n{nftables_ruleset(bridge, network, others)}")
 
 
@@ -269,8 +283,10 @@ def _run_checked(command: list[str], text: str = "") -> str:
         command, input=text, capture_output=True, text=True, errors="replace", timeout=COMMAND_SECONDS
     )
     if result.returncode:
-        reason = next(
-            (line for line in result.stderr.splitlines() if line and not line.startswith("#")), "no reason given"
-        )
-        raise OSError(f"{command[0]} failed: {reason}")
+        raise OSError(_describe_failure(result))
     return result.stdout
+
+
+def _describe_failure(result: subprocess.CompletedProcess[str]) -> str:
+    reason = next((line for line in result.stderr.splitlines() if line and not line.startswith("#")), "no reason given")
+    return f"{result.args[0]} failed: {reason}"

@@ -60,7 +60,11 @@ class BridgeNetfilter:
         for interface in self._interfaces:
             if (INTERFACES_DIR / interface / "bridge").exists():
                 _enable_bridge_netfilter(interface)
-        self._enable_hairpin_mode()
+
+    async def restore_hairpin_mode(self) -> None:
+        """Raises ``OSError``."""
+        if self._interfaces:
+            enable_hairpin_mode(self._interfaces)
 
     def _enable_hairpin_mode(self) -> None:
         try:

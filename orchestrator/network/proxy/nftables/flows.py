@@ -9,11 +9,15 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+
+IPS_SEEN_REPLY, IPS_NAT_MASK = 0x2, 0x30
+"""Bits of an entry's status, from linux/netfilter/nf_conntrack_common.h."""
 
 Destination = tuple[str, int]
 """The address and port of an endpoint."""
@@ -56,38 +60,56 @@ async def end_stale_flows(allowed: Mapping[Frontend, AllowedDestinations]) -> No
     await asyncio.to_thread(_delete_stale_entries, allowed)
 
 
+def end_unmasqueraded_flows(pod_range: str) -> None:
+    """Delete the entries that leave ``pod_range`` untranslated and have had no reply. Blocking. Raises ``OSError``."""
+    network, family = ip_network(pod_range), _get_family(pod_range)
+    with _open_conntrack(family) as conntrack:
+        for request, _, status in _list_udp_entries(conntrack, family):
+            is_outgoing = ip_address(request.saddr) in network and ip_address(request.daddr) not in network
+            if is_outgoing and not status & (IPS_SEEN_REPLY | IPS_NAT_MASK):
+                _delete_entry(conntrack, request)
+
+
 def _delete_stale_entries(allowed: Mapping[Frontend, AllowedDestinations]) -> None:
+    frontends_by_family: dict[socket.AddressFamily, list[Frontend]] = {}
+    for frontend in allowed:
+        frontends_by_family.setdefault(_get_family(frontend.address), []).append(frontend)
+    for family, frontends in frontends_by_family.items():
+        with _open_conntrack(family) as conntrack:
+            for frontend in frontends:
+                entries = _list_udp_entries(conntrack, family, daddr=frontend.address, dport=frontend.port)
+                for request, reply, _ in entries:
+                    if not allowed[frontend].allows(request.saddr, (reply.saddr, reply.sport)):
+                        _delete_entry(conntrack, request)
+
+
+def _get_family(address: str) -> socket.AddressFamily:
+    return socket.AF_INET6 if ":" in address else socket.AF_INET
+
+
+@contextmanager
+def _open_conntrack(family: int) -> Iterator[Any]:
     from pyroute2.netlink.exceptions import NetlinkError
     from pyroute2.netlink.nfnetlink.nfctsocket import NFCTSocket
 
-    frontends_by_family: dict[socket.AddressFamily, list[Frontend]] = {}
-    for frontend in allowed:
-        family = socket.AF_INET6 if ":" in frontend.address else socket.AF_INET
-        frontends_by_family.setdefault(family, []).append(frontend)
     try:
-        for family, frontends in frontends_by_family.items():
-            with NFCTSocket(nfgen_family=family) as conntrack:
-                for frontend in frontends:
-                    for request in _find_stale_entries(conntrack, family, frontend, allowed[frontend]):
-                        _delete_entry(conntrack, request)
+        with NFCTSocket(nfgen_family=family) as conntrack:
+            yield conntrack
     except NetlinkError as error:
         raise OSError(error.code, f"flows of UDP: {error}") from error
 
 
-def _find_stale_entries(conntrack: Any, family: int, frontend: Frontend, allowed: AllowedDestinations) -> list[Any]:
-    """The request tuples of the stale entries for one frontend."""
+def _list_udp_entries(conntrack: Any, family: int, **fields: object) -> list[tuple[Any, Any, int]]:
+    """The request tuple, the reply tuple and the status of each entry whose request has these ``fields``."""
     from pyroute2.netlink.nfnetlink.nfctsocket import NFCTAttrTuple
 
-    stale_requests = []
-    entry_filter = NFCTAttrTuple(family, daddr=frontend.address, proto=socket.IPPROTO_UDP, dport=frontend.port)
-    for entry in conntrack.dump(tuple_orig=entry_filter):
+    entries, fields = [], {"proto": socket.IPPROTO_UDP, **fields}
+    for entry in conntrack.dump(tuple_orig=NFCTAttrTuple(family, **fields)):
         request = NFCTAttrTuple.from_netlink(family, entry.get_attr("CTA_TUPLE_ORIG"))
-        reply = NFCTAttrTuple.from_netlink(family, entry.get_attr("CTA_TUPLE_REPLY"))
-        # Kernels before 5.8 ignore the filter.
-        matches = (request.proto, request.daddr, request.dport) == (socket.IPPROTO_UDP, frontend.address, frontend.port)
-        if matches and not allowed.allows(request.saddr, (reply.saddr, reply.sport)):
-            stale_requests.append(request)
-    return stale_requests
+        if all(getattr(request, name) == value for name, value in fields.items()):  # Kernels before 5.8 do not filter.
+            reply = NFCTAttrTuple.from_netlink(family, entry.get_attr("CTA_TUPLE_REPLY"))
+            entries.append((request, reply, entry.get_attr("CTA_STATUS")))
+    return entries
 
 
 def _delete_entry(conntrack: Any, request: Any) -> None:

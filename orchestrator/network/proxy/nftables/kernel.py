@@ -31,6 +31,8 @@ LoadCommands = Callable[[str], Awaitable[None]]
 """Executes commands as one transaction: all or none. Raises ``RulesError``."""
 NFPROTO_INET = NFTA_TABLE_NAME = NFTA_RULE_TABLE = 1
 NFTA_TABLE_HANDLE = 4
+UNCERTAIN_HANDLE = "uncertain"
+"""Matches no table, so the table is restored. A load that has failed, as by a timeout, may still have taken effect."""
 
 
 class TableSummary(NamedTuple):
@@ -118,6 +120,8 @@ class NftablesTable:
         """Whether ``_current`` is the content of the table. At first, an earlier daemon may have left other content."""
         self._handle = ""
         """The kernel's number for the table, which changes if the table is created again. Empty if unknown."""
+        self.replacements = 0
+        """How often the whole table was loaded. Before each time, the kernel may have lacked any of the rules."""
         self._lock = asyncio.Lock()
 
     async def restore_if_removed(self) -> bool:
@@ -155,6 +159,7 @@ class NftablesTable:
                     await self._load_change(before, after, had_rules=had_rules)
             except BaseException:
                 self._current.apply_update(reversal)
+                self._is_known &= had_rules  # The next update removes a table that this call may have created.
                 raise
             self._is_known = True
 
@@ -171,8 +176,10 @@ class NftablesTable:
             self._marker_file.unlink(missing_ok=True)
 
     async def _replace_table(self) -> None:
+        self._handle = UNCERTAIN_HANDLE
         await self._load(build_replace_commands(self.name, self._current.build_ruleset()))
         self._handle = ""
+        self.replacements += 1
 
 
 async def remove_tables(data_dir: Path) -> None:

@@ -94,3 +94,17 @@ async def test_a_refusal_does_not_make_the_next_change_replace_the_table(tmp_pat
         await table.set_rules(Ruleset(chains={"a": ("nonsense",)}))
     await table.set_rules(ACCEPT_RULES)
     assert "delete table" not in loader.commands[-1]
+
+
+async def test_a_failed_load_is_undone_because_it_may_have_taken_effect(tmp_path: Path) -> None:
+    async def inspect(name: str) -> TableSummary:
+        return TableSummary("7", 1)
+
+    loader = RecordingLoader()
+    table = NftablesTable("t", tmp_path, loader, inspect)
+    await table.set_rules(DROP_RULES)
+    loader.refuse = 2
+    with pytest.raises(RulesError, match="refused"):
+        await table.set_rules(ACCEPT_RULES)
+    assert await table.restore_if_removed()
+    assert loader.commands[-1] == loader.commands[0]
