@@ -15,7 +15,9 @@ from orchestrator.daemon import datadir, named_clusters
 
 COMMANDS_WITH_NAME = ("up", "down", "status", "reset", "kubeconfig", "doctor")
 """The commands that take the name of a cluster as their argument. All other commands need ``--cluster``."""
-SUGGESTED_COMMAND = re.compile(r"(?:^|(?<=`)|(?<=: )|(?<=; )|(?<=run ))(podium|kubectl) (?=([a-z-]+))")
+SUGGESTED_COMMAND = re.compile(r"(?:^|(?<=`)|(?<=: )|(?<=; )|(?<=\. )|(?<=run ))(podium|kubectl) (?=([a-z-]+))")
+REMEDY_BREAK = re.compile(r"""(`[^`]*`|"[^"]*"|(?<= )'[^']*')|(?<=\.) (?=[A-Z])| · |(?<=;) (?=then |or )""")
+"""The space between two remedies. The group matches quoted text, which stays on one line."""
 QUOTED_PODIUM = re.compile(r"`podium (?=[a-z])")
 
 
@@ -43,6 +45,12 @@ def adapt_advice(text: str, cluster_options: Sequence[str] = ()) -> str:
         return f"{find_program()} " if match[1] == "podium" else match[0]
 
     return SUGGESTED_COMMAND.sub(adapt_command, text)
+
+
+def format_remedies(advice: str) -> str:
+    """The lines that follow a cause: each sentence and each step of ``advice`` on a line of its own."""
+    lines = REMEDY_BREAK.sub(lambda match: match[1] or "\n        ", advice)
+    return f"  Next: {lines}"
 
 
 def format_podium_command(arguments: str, data_dir: Path) -> str:

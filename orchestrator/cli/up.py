@@ -59,7 +59,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--runtime",
         choices=RUNTIMES,
-        help="what runs containers (default auto: Docker, else containerd or CRI-O, else processes)",
+        help="what runs containers (default auto: Docker, else containerd or CRI-O, else Podman, else processes)",
     )
     add_data_dir_arguments(parser, positional=True, creates=True)
     parser.add_argument(
@@ -192,10 +192,7 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
     else:
         print(f"Podium is up already · {running.url} · pid {running.pid}{running.format_degradations()}")
         if names := find_unapplied_settings(config, running):
-            print(
-                f"it keeps its {', '.join(names)}: to change that, "
-                f"`{format_podium_command('down', config.data_dir)}` first"
-            )
+            print(describe_unapplied_settings(names, config, running))
     kubectl_command = connect_kubectl(config.data_dir)
     if options.demo:
         from orchestrator.cli.demo import run_demo
@@ -206,6 +203,24 @@ def start_daemon(options: argparse.Namespace, config: ClusterConfig) -> int:
         f"{format_podium_command('status', config.data_dir)} · {format_podium_command('down', config.data_dir)}"
     )
     return 0
+
+
+def describe_unapplied_settings(names: list[str], config: ClusterConfig, running: datadir.DaemonRecord) -> str:
+    """Advise stopping the daemon, unless the next start would refuse the settings."""
+    import asyncio
+
+    from orchestrator.daemon.runtime_choice import check_runtime_change
+    from orchestrator.daemon.setting_changes import check_changes_before_stop
+
+    assert config.data_dir is not None
+    kept = f"it keeps its {', '.join(names)}"
+    try:
+        check_changes_before_stop(config, running)
+        if "runtime" in names:
+            asyncio.run(check_runtime_change(config, running.runtime))
+    except StartError as refusal:
+        return f"{kept}: {refusal}"
+    return f"{kept}: to change that, `{format_podium_command('down', config.data_dir)}` first, and repeat this command"
 
 
 def warn_of_port_change(config: ClusterConfig) -> None:

@@ -4,13 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import os
+import shutil
 from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.network.nftables_rules import release_rules
 from orchestrator.cluster.network.service_range import read_stored_ranges
-from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY, NETWORK_DIRECTORY, compute_owner_hash
+from orchestrator.cluster.owner_labels import (
+    CONTAINERS_DIRECTORY,
+    CRI_DIRECTORY,
+    NETWORK_DIRECTORY,
+    PODMAN_MARKER,
+    compute_owner_hash,
+)
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -112,7 +119,10 @@ def find_docker_engine(directory: Path) -> DockerEngine | None:
     ):
         return None
     from orchestrator.kubelet.runtime.docker.engine import DockerEngine
+    from orchestrator.kubelet.runtime.docker.podman import start_podman
 
+    if (directory / PODMAN_MARKER).exists():
+        return DockerEngine(start_podman()) if shutil.which("podman") else None
     try:
         engine = DockerEngine()
     except ValueError as failure:

@@ -13,6 +13,8 @@ CRI_DIRECTORY = "cri"
 """The directory of a node that runs containers with containerd or CRI-O."""
 NETWORK_DIRECTORY = "network"
 """The directory of a cluster whose Services have their addresses in the network container."""
+PODMAN_MARKER = "uses-podman"
+"""An empty file in the data directory of a cluster whose daemon runs Podman's API service itself."""
 KIND_NAME_FILE = "kind-name"
 """The file with the name that ``podium kind`` has given to a cluster. Only the clusters of that command have it."""
 

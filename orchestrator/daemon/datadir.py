@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.cluster.degradation import Degradation
+from orchestrator.cluster.host.directories import default_data_dir as default_data_dir
 from orchestrator.daemon.progress import format_duration
 from orchestrator.private_files import open_private_file, restrict_to_owner
 
@@ -50,11 +51,6 @@ ADMIN_KUBECONFIG = "admin.kubeconfig"
 """The kubeconfig as the daemon has generated it. The user may edit the file ``kubeconfig``, but not this file."""
 PRIVATE_ENTRIES = ("daemon.log*", "options.json", "store", "pki", "joined", "nodes", "claims")
 """Patterns of the entries that an earlier release may have left open to other users."""
-
-
-def default_data_dir() -> Path:
-    """The default data directory: ``$PODIUM_DATA_DIR`` or ``~/.podium``."""
-    return Path(os.environ.get("PODIUM_DATA_DIR") or Path.home() / ".podium")
 
 
 def restrict_private_entries(data_dir: Path) -> list[Path]:

@@ -29,6 +29,7 @@ from orchestrator.cluster.members.state_file import (
     update_member_state,
     write_member_state,
 )
+from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.daemon.datadir import has_lost_log
 from orchestrator.daemon.restarts import AddressWatcher, RunControl
 from orchestrator.daemon.setting_changes import SettingChangeError
@@ -123,7 +124,10 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: Suc
     watcher = partial(_create_succession_watcher, cluster, check, control)
     cluster.guard_specs = [build_component_spec(watcher, "succession")]
     pods = None if config.member else config.pod_ipv4  # A member's group replaces a range that is taken.
-    gate = build_component_spec(lambda: ServiceRangeGate(cluster.store, config.service_cidr, pods), "range")
+    may_move = uses_network_container(config)
+    gate = build_component_spec(
+        lambda: ServiceRangeGate(cluster.store, config.service_cidr, pods, may_leave_loopback=may_move), "range"
+    )
     cluster.gate_specs = [gate]
     if peers is None:
         await cluster.__aenter__()

@@ -59,7 +59,6 @@ from orchestrator.daemon.memory.policy import DEDICATED
 from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.daemon.restarts import RunControl
-from orchestrator.daemon.runtime_choice import KEPT_PROCESS_NOTE
 from orchestrator.daemon.setting_changes import (
     check_setting_changes,
     describe_surplus_nodes,
@@ -104,10 +103,8 @@ def run_daemon(
             record_run(config.data_dir, control),
             keep_container_range_if_refused(config.data_dir),
         ):
-            is_automatic = config.runtime == "auto"
-            config = prepare_start(config, notifier, detached=ready_fd is not None)
+            config, note = prepare_start(config, notifier, detached=ready_fd is not None)
             log_as_daemon(config.runtime)
-            note = KEPT_PROCESS_NOTE if is_automatic and config.runtime == "process" else ""
             _run_until_stopped(config, ready_fd, start_time, on_started, notifier, control, note)
     except (StartError, OSError) as error:
         assert config.data_dir is not None

@@ -10,15 +10,25 @@ import os
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.network.degradations import find_service_degradation
-from orchestrator.cluster.network.service_range import DEFAULT_RANGE, read_stored_ranges, uses_network_container
-from orchestrator.cluster.nodes.engines import EngineProblem, check_cri, check_docker
-from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY
+from orchestrator.cluster.network.engine_range import query_used_ranges
+from orchestrator.cluster.network.service_range import (
+    DEFAULT_RANGE,
+    RangeArbiter,
+    has_loopback_range,
+    read_stored_ranges,
+    replace_loopback_range,
+    uses_network_container,
+)
+from orchestrator.cluster.nodes.engines import EngineProblem, check_cri, check_docker, check_podman
+from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon.datadir import read_process_id, read_record
+from orchestrator.daemon.named_clusters import list_other_data_dirs
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 RUNTIME_FILE = "runtime"
@@ -26,7 +36,6 @@ SIMULATED = "simulated"
 NODE_DIRECTORIES = {"docker": CONTAINERS_DIRECTORY, "cri": CRI_DIRECTORY, "process": "pods"}
 """The directory that each runtime creates for a node. It identifies the runtime of a release that recorded none."""
 ENGINE_NAMES = {"docker": "Docker", "cri": "containerd or CRI-O"}
-KEPT_PROCESS_NOTE = "as at the last start; for real containers, run `podium up NAME --runtime docker`"
 FOREGROUND_WAIT_SECONDS = 300.0
 DETACHED_WAIT_SECONDS = 40.0
 """Less than the time for which ``podium up --detach`` waits for the daemon."""
@@ -100,25 +109,55 @@ def _check_first_runtime(config: ClusterConfig) -> None:
         raise StartError(f"the docker runtime cannot be used: {problem.reason}; {problem.remedy}")
 
 
-async def _change_runtime(config: ClusterConfig, last_runtime: str) -> None:
-    """End the pods that the last runtime still runs. Raises ``StartError`` if the new runtime would not work fully."""
-    from orchestrator.cluster.cleanup import remove_orphaned_pods
+async def check_runtime_change(config: ClusterConfig, last_runtime: str) -> None:
+    """Raise ``StartError`` if the cluster would not work fully on the configured runtime."""
+    from orchestrator.kubelet.runtime.docker.podman import may_use_podman
 
-    assert config.data_dir is not None
-    refusal = f"this cluster cannot change from the {last_runtime} runtime to the {config.runtime} runtime"
+    refusal = _describe_refusal(config, last_runtime)
     if obstacle := _find_change_obstacle(config, last_runtime):
         raise StartError(
             f"{refusal}, because {obstacle}; `podium up NAME --runtime {config.runtime}` creates another cluster, "
             "and `podium reset` deletes a cluster"
         )
-    if problem := check_engine(config):
+    problem = check_engine(config)
+    if problem and config.runtime == "docker" and not (config.member or config.node_name) and may_use_podman():
+        problem = await check_podman()
+    elif not problem and _needs_new_range(config) and await asyncio.to_thread(query_used_ranges, config) is None:
+        problem = EngineProblem(
+            "the engine does not share this machine's kernel and files", "create another cluster with `podium up NAME`"
+        )
+    if problem:
         raise StartError(f"{refusal}: {problem.reason}; {problem.remedy}")
-    is_only_daemon = read_process_id(config.data_dir) in (None, os.getpid()) and read_record(config.data_dir) is None
-    if is_only_daemon and check_engine(replace(config, runtime=last_runtime)) is None:
+
+
+def _describe_refusal(config: ClusterConfig, last_runtime: str) -> str:
+    return f"this cluster cannot change from the {last_runtime} runtime to the {config.runtime} runtime"
+
+
+def _needs_new_range(config: ClusterConfig) -> bool:
+    """Whether the Services must leave their loopback range for the range of a network container."""
+    return config.runtime == "docker" and not config.kernel and not config.member and has_loopback_range(config)
+
+
+async def _change_runtime(config: ClusterConfig, last_runtime: str) -> None:
+    """End the pods that the last runtime still runs. Raises ``StartError`` if the new runtime would not work fully."""
+    from orchestrator.cluster.cleanup import remove_orphaned_pods
+
+    assert config.data_dir is not None
+    await check_runtime_change(config, last_runtime)
+    if read_process_id(config.data_dir) not in (None, os.getpid()) or read_record(config.data_dir) is not None:
+        return  # The start fails, because another daemon runs.
+    refusal = _describe_refusal(config, last_runtime)
+    had_podman = last_runtime == "docker" and (config.data_dir / PODMAN_MARKER).exists()
+    if had_podman or check_engine(replace(config, runtime=last_runtime)) is None:
         try:
             await remove_orphaned_pods(config.data_dir)
         except RuntimeFailure as failure:
             raise StartError(f"{refusal}, because its pods cannot be removed: {failure.message}") from failure
+    if _needs_new_range(config):
+        if not replace_loopback_range(config, RangeArbiter(partial(list_other_data_dirs, config.data_dir)).reserve):
+            raise StartError(f"{refusal}, because the engine has no free address range")
+        save_runtime(config.data_dir, config.runtime)  # If this start fails, the next start completes the move.
 
 
 def _find_change_obstacle(config: ClusterConfig, last_runtime: str) -> str:
@@ -126,7 +165,7 @@ def _find_change_obstacle(config: ClusterConfig, last_runtime: str) -> str:
     assert config.data_dir is not None
     if last_runtime == SIMULATED:
         return "its nodes, pods and volumes exist only in the simulation"
-    if config.runtime == SIMULATED:
+    if config.runtime == SIMULATED or _needs_new_range(config):
         return ""
     if config.service_cidr == DEFAULT_RANGE and (stored_ranges := read_stored_ranges(config.data_dir)):
         config = replace(config, service_cidr=",".join(stored_ranges))

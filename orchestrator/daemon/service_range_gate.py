@@ -33,7 +33,11 @@ RETRY_SECONDS = 0.2
 class ServiceRangeGate(Actor):
     """This actor's ``start`` updates the default ServiceCIDR to ``service_cidr``, or raises ``SettingChangeError``."""
 
-    def __init__(self, store: Ref[StoreRequest], service_cidr: str, pods: IPv4Network | None) -> None:
+    def __init__(
+        self, store: Ref[StoreRequest], service_cidr: str, pods: IPv4Network | None, *, may_leave_loopback: bool = False
+    ) -> None:
+        self._may_leave_loopback = may_leave_loopback
+        """Whether Services in a loopback range get new addresses, because their clients now run in containers."""
         self._pods = pods
         self._storage = StoreClient(store)
         self._service_cidr = service_cidr
@@ -59,6 +63,11 @@ class ServiceRangeGate(Actor):
         stored, wanted = to_encoded_object(value).decode(), list(map(str, parse_networks(self._service_cidr)))
         if all(old == new for old, new in zip(stored["spec"]["cidrs"], wanted, strict=False)):
             return  # The API server handles an IPv6 range that was added or removed.
+        if self._may_leave_loopback and (old := ip_network(stored["spec"]["cidrs"][0])).is_loopback:
+            await self._move_services(IPv4Network(old), IPv4Network(wanted[0]))
+            parts = encode(stored | {"spec": {"cidrs": wanted}}).parts()
+            await self._storage.commit([Change(DEFAULT_RANGE_KEY, parts, cause=encode_cause(None, "bootstrap"))])
+            return
         addresses = {
             service.key.removeprefix(SERVICES_PREFIX): list_cluster_ips(to_encoded_object(service).decode())
             for service in (await self._storage.range(SERVICES_PREFIX)).values
@@ -71,6 +80,31 @@ class ServiceRangeGate(Actor):
         elif check_range_change(stored["spec"]["cidrs"], wanted, addresses):
             parts = encode(stored | {"spec": {"cidrs": wanted}}).parts()
             await self._storage.commit([Change(DEFAULT_RANGE_KEY, parts, expect=value.mod_revision, cause=cause)])
+
+    async def _move_services(self, old: IPv4Network, new: IPv4Network) -> None:
+        """Give the Services in ``old`` addresses in ``new``. After an interruption, the next call moves the rest."""
+        values = (await self._storage.range(SERVICES_PREFIX)).values
+        services = {value.key: to_encoded_object(value).decode() for value in values}
+        moves = plan_address_moves([text for obj in services.values() for text in list_cluster_ips(obj)], old, new)
+        for key, service in services.items():
+            if address := moves.get(service["spec"].get("clusterIP")):
+                moved = service | {"spec": service["spec"] | {"clusterIP": address, "clusterIPs": [address]}}
+                await self._storage.commit([Change(key, encode(moved).parts(), cause=encode_cause(None, "bootstrap"))])
+
+
+def plan_address_moves(addresses: Sequence[str], old: IPv4Network, new: IPv4Network) -> dict[str, str]:
+    """The new address for each address in ``old``. Raises ``StartError`` if ``new`` is too small.
+
+    An address keeps its position in the range if possible, because the API server and DNS have fixed positions.
+    """
+    offsets = {text: int(ip_address(text)) - int(old[0]) for text in addresses if ip_address(text) in old}
+    moves = {text: str(new[offset]) for text, offset in offsets.items() if offset < new.num_addresses - 1}
+    taken = {*addresses, *moves.values()}
+    free = (text for offset in range(new.num_addresses - 2, 0, -1) if (text := str(new[offset])) not in taken)
+    moves.update(zip(sorted(offsets.keys() - moves.keys()), free, strict=False))
+    if len(moves) < len(offsets):
+        raise StartError(f"the Service range {new} is too small for {len(addresses)} Services")
+    return moves
 
 
 def check_pod_range(pods: IPv4Network, nodes: Iterable[Object]) -> None:

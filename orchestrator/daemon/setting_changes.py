@@ -13,11 +13,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.cluster.config import MAX_NODES, ClusterConfig
 from orchestrator.cluster.errors import StartError
-from orchestrator.cluster.network.service_range import RANGE_FILE
+from orchestrator.cluster.network.service_range import DEFAULT_RANGE, RANGE_FILE
 from orchestrator.cluster.owner_labels import CRI_DIRECTORY, NETWORK_DIRECTORY
-from orchestrator.daemon.datadir import DataDirKind, has_kept_pods, inspect_data_dir
+from orchestrator.daemon.datadir import DaemonRecord, DataDirKind, has_kept_pods, inspect_data_dir
 from orchestrator.kubelet.runtime.cri.address import find_socket
 from orchestrator.private_files import write_private_file
 
@@ -44,6 +45,19 @@ def check_setting_changes(config: ClusterConfig) -> None:
         _check_cluster_domain(config)
         _check_node_prefix(config, config.data_dir)
         _check_pod_range(config, config.data_dir)
+
+
+def check_changes_before_stop(config: ClusterConfig, running: DaemonRecord) -> None:
+    """Raise ``StartError`` for a change that the next start would refuse, as far as a command can know that."""
+    assert config.data_dir is not None
+    _check_cluster_domain(config)
+    _check_node_prefix(config, config.data_dir)
+    if config.store and inspect_data_dir(config.data_dir).list_logs():
+        raise StartError(f"the cluster's state is not in {config.store}; {NEW_CLUSTER_REMEDY}")
+    current = (running.settings or {}).get("serviceCIDR", DEFAULT_RANGE)
+    api_address = parse_networks(current)[0][1]
+    if config.service_cidr != DEFAULT_RANGE and parse_networks(config.service_cidr)[0][1] != api_address:
+        raise SettingChangeError("serviceCIDR", current, config.service_cidr, f"pods reach the API at {api_address}")
 
 
 def _check_cluster_domain(config: ClusterConfig) -> None:

@@ -14,6 +14,7 @@ from orchestrator.diagnostics.node import (
     PULL_REMEDY,
     choose_remedy,
 )
+from orchestrator.diagnostics.remedies.pull_errors import suggest_pull_remedy
 from orchestrator.diagnostics.search import RootCause, Search, State, is_missing, read_log, read_time
 from orchestrator.diagnostics.sources import explain_missing_source, iter_environment_sources, iter_volume_sources
 from orchestrator.diagnostics.text import (
@@ -46,8 +47,8 @@ HOOK_FAILED = "FailedPostStartHook"
 SETTLING_SECONDS, STABLE_SECONDS = 30.0, 600.0
 """The least and the most time that a container must run before its last failure no longer counts."""
 PROCESS_REMEDY = (
-    "The process runtime runs the programs of the machine, not those of the image. Correct the command, install the "
-    "program, or use a cluster with real containers: podium up containers -d --runtime docker"
+    "The process runtime runs the programs of the machine, not those of the image. Correct the command, or install "
+    "the program. Or see how this machine can run real containers: podium doctor"
 )
 PULL_SECONDS = 300.0
 """How long the pull of an image may take before it counts as a problem."""
@@ -211,14 +212,16 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
         )
     detail = BACK_OFF.sub("", to_clause(waiting.get("message", "")))
     if "the process runtime has no program" in detail:
+        _, has_steps, steps = detail.rpartition("; for real containers, ")
         return RootCause(
             f"{name}: the {where} cannot run, because the node has the process runtime, which runs no ordinary images",
             "Use the built-in image podium/web or podium/sh, or map the image to a program in the setting images. "
-            "With Docker installed, start a cluster that runs any image: "
-            "podium up containers -d --runtime docker",
+            f"For real containers, {steps if has_steps else 'choose the docker runtime'}.",
         )
     detail = f": {detail}" if detail else ""
-    for secret in pod["spec"].get("imagePullSecrets") or ():
+    remedy = suggest_pull_remedy(detail)
+    may_need_password = "password" in remedy or "name or tag" in remedy
+    for secret in (pod["spec"].get("imagePullSecrets") or ()) if may_need_password else ():
         if (yield from is_missing(SECRETS, secret["name"], pod["metadata"]["namespace"])):
             return RootCause(
                 f"{name}: the {where} cannot be pulled{detail}; secret/{secret['name']} (spec.imagePullSecrets) "
@@ -226,7 +229,6 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
                 f"kubectl create secret docker-registry{format_namespace_flag(pod)} {secret['name']} "
                 "--docker-server=HOST --docker-username=USER --docker-password=PASSWORD",
             )
-    remedy = "Correct the name or tag, or set imagePullSecrets if the registry wants a password."
     remedy = yield from choose_remedy(pod, remedy, f"Correct the name or tag. {PULL_REMEDY}")
     return RootCause(f"{name}: the {where} cannot be pulled{detail}", remedy)
 

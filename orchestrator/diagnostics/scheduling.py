@@ -33,7 +33,7 @@ from orchestrator.diagnostics.text import (
 )
 
 if TYPE_CHECKING:
-    from orchestrator.scheduler.rejections import Rejection, SchedulingExplanation
+    from orchestrator.scheduler.rejections import Rejection, SchedulingExplanation, Views
 
 CLUSTER_KINDS = (
     kinds.NODES,
@@ -98,7 +98,7 @@ def _evaluate_filters(pod: Object, reported: str) -> Search[RootCause]:
         return RootCause(sentence, "Wait, or check that the scheduler runs.", is_known=False)
     if not explanation.rejections or (reported and not any(text in reported for text in explanation.messages)):
         return _quote_scheduler(pod, reported)
-    return (yield from _report_rejections(pod, explanation, len(views["nodes"])))
+    return (yield from _report_rejections(pod, explanation, views))
 
 
 def _quote_scheduler(pod: Object, reported: str) -> RootCause:
@@ -110,12 +110,16 @@ def _quote_scheduler(pod: Object, reported: str) -> RootCause:
     return RootCause(f"{name} fits no node: {counts or reported}", COMPARE_ADVICE)
 
 
-def _report_rejections(pod: Object, explanation: SchedulingExplanation, node_count: int) -> Search[RootCause]:
+def _report_rejections(pod: Object, explanation: SchedulingExplanation, views: Views) -> Search[RootCause]:
+    from orchestrator.diagnostics.remedies.node_changes import choose_checked_remedy  # This import loads numpy.
+
     name, rejections = object_title(PODS, pod), explanation.rejections[:MAX_REJECTIONS]
-    clauses = [_format_rejection(rejection, node_count) for rejection in rejections]
+    clauses = [_format_rejection(rejection, len(views["nodes"])) for rejection in rejections]
     reasons = [rejection.reason for rejection in rejections]
     is_daemon_pod = any(owner["kind"] == "DaemonSet" for owner in pod["metadata"].get("ownerReferences") or ())
-    remedy = DAEMON_PORT_ADVICE if is_daemon_pod and reasons[0].field == "hostPort" else reasons[0].remedy
+    remedy = choose_checked_remedy(to_view(pod), views, rejections)
+    if is_daemon_pod and reasons[0].field == "hostPort":
+        remedy = DAEMON_PORT_ADVICE
     if explanation.preemption is not None:
         clauses.append(explanation.preemption.clause)
         reasons.append(explanation.preemption)

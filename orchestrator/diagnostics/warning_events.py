@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 
-from orchestrator.api.reason import MAX_LISTED
+from orchestrator.api.reason import MAX_LISTED, format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client import boundary
@@ -37,6 +37,8 @@ JUDGED_REASONS = frozenset(
 )
 """The reasons for which a diagnosis checks whether the cause still exists. All other warnings are quoted."""
 LISTEN_FAILURE = re.compile(r"cannot listen on \w+ (?P<address>\S+):(?P<port>\d+)(?=: )")
+LOOPBACK_CLUSTER_IP = re.compile(r"127\.(9[6-9]|10\d|11[01])\.")
+"""The addresses in 127.96.0.0/12."""
 LISTEN_FAILURE_SECONDS = 660.0
 """The proxy repeats the Event every five minutes while the port stays closed."""
 
@@ -52,7 +54,16 @@ def explain_warnings(kind: Kind, obj: Object) -> Search[RootCause | None]:
 
 
 def describe_warnings(kind: Kind, obj: Object) -> Search[list[str]]:
-    return list(quote_warnings(event for _, _, event in (yield from _list_chain_warnings(kind, obj))))
+    warnings = yield from _list_chain_warnings(kind, obj)
+    limits = describe_port_limits((owner, event) for owner_kind, owner, event in warnings if owner_kind == SERVICES)
+    return [*limits, *quote_warnings(event for _, _, event in warnings)]
+
+
+def describe_port_limits(warnings: Iterable[tuple[Object, Object]]) -> Iterator[str]:
+    """One note for all harmless limits among the pairs of a Service and its Event."""
+    titles = {object_title(SERVICES, service) for service, event in warnings if is_harmless_port_limit(service, event)}
+    if titles:
+        yield f"without root, ports below 1024 stay closed at the ClusterIP of {format_names(sorted(titles))}"
 
 
 def quote_warnings(events: Iterable[Object]) -> Iterator[str]:
@@ -90,6 +101,8 @@ def _explain_listen_failure(service: Object, event: Object) -> Search[RootCause 
     if (
         match is None
         or int(match["port"]) not in ports
+        or is_harmless_port_limit(service, event)
+        or _has_left_address(service, match["address"])
         or (yield from _has_listen_failure_ended(service, event, match[0]))
     ):
         return None
@@ -98,6 +111,23 @@ def _explain_listen_failure(service: Object, event: Object) -> Search[RootCause 
         f"{object_title(SERVICES, service)} does not answer at {place}, because the proxy {to_clause(failure)}",
         f"{remedy[:1].upper()}{remedy[1:]}." if remedy else "Give the Service another port.",
     )
+
+
+def _has_left_address(service: Object, address: str) -> bool:
+    """Whether ``address`` is the loopback ClusterIP from the time before the cluster moved to containers."""
+    return bool(LOOPBACK_CLUSTER_IP.match(address)) and not service["spec"].get("clusterIP", "").startswith("127.")
+
+
+def is_harmless_port_limit(service: Object, event: Object) -> bool:
+    """Whether the Event is about a ClusterIP's port that only root may open, and that clients have a way around.
+
+    Pods call the API server directly, and a Service of type NodePort answers at its node ports.
+    """
+    meta, spec, message = service["metadata"], service["spec"], event.get("message", "")
+    match = LISTEN_FAILURE.match(message)
+    if match is None or match["address"] != spec.get("clusterIP") or ": Permission denied" not in message:
+        return False
+    return spec.get("type") == "NodePort" or (meta["namespace"], meta["name"]) == ("default", "kubernetes")
 
 
 def _has_listen_failure_ended(service: Object, failure: Object, text: str) -> Search[bool]:

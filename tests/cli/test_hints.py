@@ -7,7 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.hints import adapt_advice, adapt_quoted_commands, format_kubeconfig_export, format_podium_command
+from orchestrator.cli.hints import (
+    adapt_advice,
+    adapt_quoted_commands,
+    format_kubeconfig_export,
+    format_podium_command,
+    format_remedies,
+)
 from orchestrator.cli.main import main
 
 
@@ -65,3 +71,12 @@ def test_a_command_that_is_not_on_the_path_is_named_as_it_was_typed(
 )
 def test_advice_reaches_the_cluster_that_was_asked(advice: str, adapted: str) -> None:
     assert adapt_advice(advice, ["--cluster=dev"]) == adapted
+
+
+def test_each_remedy_gets_a_line_and_commands_stay_whole():
+    assert format_remedies("Wait. Run `echo a. B`; then read: podium logs a · Or go back.").splitlines() == [
+        "  Next: Wait.",
+        "        Run `echo a. B`;",
+        "        then read: podium logs a",
+        "        Or go back.",
+    ]

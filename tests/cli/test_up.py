@@ -34,7 +34,7 @@ def running(tmp_path: Path) -> Path:
         ([], ""),
         (["--nodes", "2", "--runtime", "simulated"], ""),
         (["--nodes", "3"], "it keeps its nodes: "),
-        (["--runtime", "process", "--listen", "127.0.0.1:7002"], "it keeps its runtime, listen: "),
+        (["--nodes", "3", "--listen", "127.0.0.1:7002"], "it keeps its nodes, listen: "),
     ],
 )
 def test_up_says_which_settings_do_not_change(
@@ -44,6 +44,16 @@ def test_up_says_which_settings_do_not_change(
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].startswith("Podium is up already")
     assert (lines[1].startswith(kept) and f"podium down --data-dir {running}" in lines[1]) if kept else len(lines) == 2
+
+
+@pytest.mark.parametrize("setting", ["runtime: process", "serviceCIDR: 10.200.0.0/16", "nodePrefix: other"])
+def test_up_advises_no_stop_for_a_change_that_the_next_start_would_refuse(running, capsys, setting):
+    (running / "nodes/node-1").mkdir(parents=True)
+    (running / "podium.yaml").write_text(setting)
+    main(["up", "--detach", "--data-dir", str(running), "--config", str(running / "podium.yaml")])
+    advice = capsys.readouterr().out.splitlines()[1]
+    assert "cannot change from" in advice
+    assert "podium down" not in advice
 
 
 @pytest.fixture

@@ -76,7 +76,6 @@ def engine(engine_path: str) -> Iterator[None]:
 @pytest.mark.parametrize(
     ("last", "requested", "services", "cause"),
     [
-        ("process", "docker", "127.96.0.0/18", "neither Services nor DNS"),
         ("process", "cri", "127.96.0.0/18", "neither Services nor DNS"),
         ("docker", "process", "10.160.0.0/19", "neither Services nor DNS"),
         ("simulated", "process", "10.96.0.0/12", "only in the simulation"),

@@ -47,3 +47,18 @@ async def test_a_surge_pod_that_waits_for_its_host_port_needs_another_strategy()
         answer = await cluster.why("daemonset/web")
         assert "set maxSurge to 0" in answer
         assert "add a node" not in answer
+
+
+async def test_the_advice_names_a_node_that_meets_the_other_constraints() -> None:
+    taint = {"taints": [{"key": "gpu", "effect": "NoSchedule"}]}
+    async with Cluster(nodes=2, clock="virtual") as cluster:
+        await cluster.client.patch(NODES, "node-1", "", {"spec": taint})
+        await cluster.apply(pod(spec="nodeSelector: {disk: ssd}"))
+        await cluster.advance(seconds=20)
+        assert "kubectl label node node-2 disk=ssd" in await cluster.why("pod/web")
+        for name in ("node-1", "node-2"):
+            await cluster.client.patch(NODES, name, "", {"spec": {"unschedulable": True}})
+        await cluster.apply(pod("plain"))
+        await cluster.advance(seconds=20)
+        assert "kubectl uncordon node-2" in await cluster.why("pod/plain")
+        assert "That alone is not enough" in await cluster.why("pod/web")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
-from orchestrator.client.kinds import EVENTS, NODES
+from orchestrator.client.kinds import EVENTS, NODES, SERVICES
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.diagnostics.survey.problems import MAX_ENTRIES
 from orchestrator.ui.reasons import build_problems_response
@@ -132,3 +132,14 @@ async def test_a_port_that_the_proxy_cannot_open_is_a_problem_until_that_ends(cl
     elif end == "other port":
         await cluster.apply(service(port="port: 8080"))
     assert (await survey_after(cluster, seconds=700 if end == "not repeated" else 1))["problems"] == []
+
+
+@pytest.mark.parametrize(("service_type", "problems"), [("NodePort", 0), ("ClusterIP", 1)])
+async def test_a_port_that_needs_root_is_a_note_if_the_service_answers_elsewhere(cluster, service_type, problems):
+    await survey_after(cluster, pod(), service())
+    await cluster.client.patch(SERVICES, "web", "default", {"spec": {"type": service_type}})
+    web = await cluster.get("service/web")
+    message = f"cannot listen on TCP {web['spec']['clusterIP']}:80: Permission denied; ask root"
+    await record_warning(cluster, web, "ListenFailed", message)
+    survey = await survey_after(cluster)
+    assert (len(survey["problems"]), len(survey["notes"])) == (problems, 1 - problems)

@@ -13,6 +13,7 @@ BLOCK = re.compile(
 EXPECTED_OUTPUT = {
     "installation.md": [r"^node-1 +Ready"],
     "tour.md": [
+        r"^no problem found in the cluster$",
         r"^pod/crasher condition met\npod/stuck condition met$",
         r"^Hello from (web-\S+) .*\nHello from (?!\1)",
         r"^pod/client condition met\nHello from web-",

@@ -1,6 +1,7 @@
 """Each page of Getting started works as written, with the Podium of this source tree."""
 
 import os
+import re
 import shlex
 import shutil
 import sys
@@ -45,4 +46,9 @@ def test_the_tour_works_without_docker_and_root():
         shutil.copytree(ROOT / "examples", user.home / "examples")
         podium = f'podium() {{ {shlex.quote(user.python)} -m orchestrator.cli.main "$@"; }}\n'
         script = podium + build_script(TOUR, install=False)
-        check_output(TOUR, run_script(script, user.home, user.environment, user=UID, group=UID, extra_groups=[]))
+        script = script.replace("podium reset tour", "cat ~/.podium/clusters/tour/daemon.log; podium reset tour")
+        output = run_script(script, user.home, user.environment, user=UID, group=UID, extra_groups=[])
+    check_output(TOUR, output)
+    assert 'event="daemon stopped"' in output
+    warnings = set(re.findall(r'level=(?:warning|error) event="([^"]*)"(?! pod=)', output))
+    assert not warnings, "only the pods that fail on purpose may cause warnings"

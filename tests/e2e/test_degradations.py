@@ -43,7 +43,11 @@ def test_a_failing_renewal_shows_everywhere_until_it_succeeds(tmp_path, newest_k
         with launch_chromium() as browser:
             page = open_page(browser)
             page.goto(daemon.podium("ui", "--print", "--kubeconfig", str(daemon.kubeconfig)).strip())
-            expect(page.get_by_test_id("degradation")).to_contain_text(f"{entry['problem']}Next: {entry['remedy']}")
+            row, (before, command, _) = page.get_by_test_id("degradation"), entry["remedy"].split("`", 2)
+            expect(row).to_contain_text(f"{entry['problem']}Next: {before}{command}")
+            page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+            row.get_by_role("button", name=f"Copy {command}").click()
+            assert page.evaluate("navigator.clipboard.readText()") == command
             assert list_accessibility_violations(page) == []
             keyring.unlink()
             expect(page.get_by_text("No problem was found.")).to_be_visible()

@@ -10,7 +10,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.incarnation.record import RECORD_FILE
 from orchestrator.cluster.membership import NODE_NAMES_FILE
-from orchestrator.cluster.owner_labels import KIND_NAME_FILE
+from orchestrator.cluster.owner_labels import KIND_NAME_FILE, PODMAN_MARKER
 from orchestrator.daemon import datadir, encryption_key
 from orchestrator.daemon.api_port import PORT_FILE
 from orchestrator.daemon.log_file import LOG_FILES
@@ -27,7 +27,7 @@ CLUSTER_FILES = (
     *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE, RECORD_FILE),
     *(datadir.STOP_MARKER, datadir.LAST_RUN_FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.
-    *(KIND_SETTINGS_FILE, KIND_NAME_FILE),
+    *(KIND_SETTINGS_FILE, KIND_NAME_FILE, PODMAN_MARKER),
 )
 """The files and folders that a cluster creates in its data directory."""
 

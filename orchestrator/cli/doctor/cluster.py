@@ -23,6 +23,8 @@ from orchestrator.cli.status_view import (
     is_renewal_degraded,
     name_actors_for_people,
 )
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.nodes.engines import describe_way_to_containers
 from orchestrator.daemon import datadir, kubeconfig_files, named_clusters
 from orchestrator.daemon.api_port import find_reusable_port, read_last_port
 from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
@@ -103,9 +105,9 @@ def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:
         yield report_warning("version", f"the daemon is {record.version}, but this command is {__version__}", remedy)
     if record.runtime == "process":
         message = "pods run as processes, so ordinary images such as nginx do not start"
-        yield report_warning(
-            "runtime", message, "for real containers, install Docker and run `podium up containers -d --runtime docker`"
-        )
+        is_single = datadir.inspect_data_dir(data_dir).kind not in (DataDirKind.NODE, DataDirKind.MEMBER)
+        remedy = describe_way_to_containers(ClusterConfig(data_dir if is_single else None))
+        yield report_warning("runtime", message, remedy)
 
 
 def check_api(daemon_dir: Path) -> Iterator[Finding]:

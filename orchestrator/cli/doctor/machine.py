@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import shutil
 import sys
@@ -12,11 +13,13 @@ from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, r
 from orchestrator.cli.status_view import format_bytes
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
 from orchestrator.cluster.host.privileges import may_change_network
-from orchestrator.cluster.nodes.engines import check_cri, check_docker
+from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
+from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.daemon import datadir
 from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import is_installed
+from orchestrator.kubelet.runtime.docker.podman import may_use_podman
 
 LOW_DISK_BYTES = 1024**3
 MIN_OPEN_FILES = 4096
@@ -42,7 +45,7 @@ def check_machine(data_dir: Path) -> Iterator[Finding]:
     daemon_dirs = datadir.inspect_data_dir(data_dir).daemon_dirs if os.access(data_dir, os.X_OK) else ()
     runtime = next(filter(None, map(read_last_runtime, daemon_dirs)), "")
     if runtime != "simulated":
-        yield from _check_runtime(runtime)
+        yield from _check_runtime(runtime, uses_podman=os.path.exists(data_dir / PODMAN_MARKER))
         yield _check_network(runtime)
     yield from _check_file_limit()
 
@@ -62,9 +65,13 @@ def _check_data_dir(data_dir: Path) -> Iterator[Finding]:
         yield report_ok("data directory", message)
 
 
-def _check_runtime(runtime: str) -> Iterator[Finding]:
+def _check_runtime(runtime: str, *, uses_podman: bool) -> Iterator[Finding]:
     """Check the engines. ``runtime`` is the runtime of the cluster, or "" if there is no cluster yet."""
     docker_problem = check_docker(allow_remote=runtime == "docker")
+    engine, success = "Docker", "the engine accepts connections"
+    would_use_podman = runtime in ("", "process") and docker_problem and may_use_podman()
+    if would_use_podman or (runtime == "docker" and uses_podman):
+        engine, success, docker_problem = "Podman", "it runs containers", asyncio.run(check_podman())
     if runtime == "cri":
         if not is_installed():
             yield report_error(
@@ -73,11 +80,11 @@ def _check_runtime(runtime: str) -> Iterator[Finding]:
         elif problem := check_cri(""):
             yield report_warning("containerd", problem.reason, problem.remedy)
     elif docker_problem is None:
-        yield report_ok("Docker", "the engine accepts connections")
+        yield report_ok(engine, success)
     elif runtime == "docker":
-        yield report_error("Docker", docker_problem.reason, docker_problem.remedy)
+        yield report_error(engine, docker_problem.reason, docker_problem.remedy)
     else:
-        yield report_warning("Docker", docker_problem.reason, f"for real containers, {docker_problem.remedy}")
+        yield report_warning(engine, docker_problem.reason, f"for real containers, {docker_problem.remedy}")
     if runtime == "process" or (not runtime and docker_problem):
         from orchestrator.kubelet.runtime.process.isolation.kernel_support import detect_kernel_support
 

@@ -48,9 +48,11 @@ def open_image_source(reference: str, *, exported: bool) -> Iterator[Path]:
 
 
 async def _fetch_engine_identity(name: str) -> str:
+    from orchestrator.kubelet.runtime.docker.images import identify_image_store
+
     async with _connect_to_engine(name) as docker:
         await docker.images.inspect(name)
-        return f"docker {(await docker.system.info())['ID']}"
+        return identify_image_store(await docker.system.info())
 
 
 async def _export_image(name: str, file: IO[bytes]) -> None:
@@ -61,11 +63,13 @@ async def _export_image(name: str, file: IO[bytes]) -> None:
 
 @asynccontextmanager
 async def _connect_to_engine(name: str) -> AsyncIterator[aiodocker.Docker]:
+    from orchestrator.cluster.nodes.engines import check_docker
     from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
+    from orchestrator.kubelet.runtime.docker.podman import may_use_podman, start_podman
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
     try:
-        docker = DockerEngine().connect()
+        docker = DockerEngine(start_podman() if check_docker() and may_use_podman() else None).connect()
         try:
             with translate_engine_errors("ExportFailed"):
                 yield docker

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.hints import adapt_advice
+from orchestrator.cli.hints import adapt_advice, format_remedies
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
@@ -69,7 +69,12 @@ def _print_lasting_cause(session: CommandSession, path: str, reported_advice: se
         and (advice := cause["next"].replace(" --previous", "")) not in reported_advice
     ):
         reported_advice.add(advice)
-        print(f"{cause['sentence']}. Next: {adapt_advice(cause['next'], session.cluster_options)}", file=sys.stderr)
+        print(
+            cause["sentence"],
+            format_remedies(adapt_advice(cause["next"], session.cluster_options)),
+            sep="\n",
+            file=sys.stderr,
+        )
 
 
 def find_first_result(states: Iterator[Object | None], evaluate: Callable[[Object | None], T | None]) -> T | None:

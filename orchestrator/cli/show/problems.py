@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
+from orchestrator.cli.hints import format_remedies
 from orchestrator.cli.status_view import format_count
 from orchestrator.cluster.degradation import Degradation
 
@@ -21,12 +22,12 @@ def format_problems(
     yield f"{format_count(count, 'problem')} {scope}" if count else f"no problem found {scope}"
     for degradation in degradations:
         yield from ("", "the cluster is degraded", f"  {degradation.problem}")
-        yield f"  Next: {adapt_commands(degradation.remedy)}"
+        yield format_remedies(adapt_commands(degradation.remedy))
     for entry in survey["problems"]:
         affected = f" (also affects {_format_objects(entry['affected'])})" if entry["affected"] else ""
         yield from ("", _format_objects([entry]) + affected, f"  {entry['sentence']}")
         if entry["next"]:
-            yield f"  Next: {adapt_commands(entry['next'])}"
+            yield format_remedies(adapt_commands(entry["next"]))
     remarks = [
         *(f"in progress: {entry['sentence']}" for entry in survey["inProgress"]),
         *(f"note: {note}" for note in survey["notes"]),

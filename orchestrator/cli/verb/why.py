@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from orchestrator.api.reason import EXPLAINING_MANAGER
 from orchestrator.apimachinery.encoded import EncodedObject, encode
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.hints import adapt_advice, adapt_quoted_commands
+from orchestrator.cli.hints import adapt_advice, adapt_quoted_commands, format_remedies
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
@@ -80,7 +80,11 @@ def run(options: argparse.Namespace) -> int:
         if root_cause is None and (kind.group, kind.resource) in CONNECTED_KINDS:
             root_cause, facts, address = _check_traffic(session, subject)
         if root_cause is not None and not options.json:
-            print(replace(root_cause, next=adapt_advice(root_cause.next, session.cluster_options)).line, flush=True)
+            advice = adapt_advice(root_cause.next, session.cluster_options)
+            if advice and not options.short:
+                print(root_cause.sentence, format_remedies(advice), sep="\n", flush=True)
+            else:
+                print(replace(root_cause, next=advice).line, flush=True)
         elif not options.json:
             print(facts or search(summarize_object(kind, name, namespace), read), flush=True)
             if address and not options.short:

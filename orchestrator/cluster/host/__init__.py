@@ -2,5 +2,5 @@
 
 In reading order: ``addresses``, ``ports``, ``reservations``, ``privileges``, ``cores``, ``loop`` (the event loop),
 ``gc_thresholds`` (of Python's garbage collector), ``shutdown_request`` (tells a daemon that its machine shuts down),
-``disk_reserve``.
+``disk_reserve``, ``directories``.
 """

@@ -102,6 +102,20 @@ def assign_service_range(
     return replace(config, service_cidr=service_range)
 
 
+def has_loopback_range(config: ClusterConfig) -> bool:
+    """Whether Podium has chosen a Service range that only processes reach."""
+    stored = read_stored_ranges(config.data_dir) if config.data_dir and config.service_cidr == DEFAULT_RANGE else []
+    return any(text.startswith("127.") for text in stored)
+
+
+def replace_loopback_range(config: ClusterConfig, is_available: Callable[[str], bool]) -> bool:
+    """Store a range for the network container as the Service range. Returns False if there is no such range."""
+    assert config.data_dir is not None
+    if services := _allocate_container_range(config, config.data_dir, is_available):
+        _save_range(config.data_dir / RANGE_FILE, services)
+    return bool(services)
+
+
 def is_new_cluster(data_dir: Path) -> bool:
     """Whether no daemon has run in ``data_dir``, and no backup was restored into it."""
     return not any(any(data_dir.glob(pattern)) for pattern in ("store", "nodes", "member-*/store"))

@@ -2,7 +2,7 @@
 
 In reading order:
 
-- ``engines`` (chooses the runtime)
+- ``engine_advice``, ``podman_choice``, ``engines`` (chooses the runtime)
 - ``factory`` and ``runtimes`` (a kubelet with its runtime) with ``node_settings``, ``pod_isolation``,
   ``image_disks`` and ``kubelet_ports``
 - ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``

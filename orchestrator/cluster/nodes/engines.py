@@ -2,15 +2,28 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
 import os
+import shutil
 from pathlib import Path
 from typing import NamedTuple
 
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.nodes.engine_advice import describe_installation, format_move_command
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
 from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, find_address, probe_socket
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
+
+PODMAN_REMEDIES = {
+    '"newuidmap"': "install newuidmap, which Debian and Ubuntu have in the package uidmap",
+    "/dev/net/tun": "load the kernel module tun, and let this user open /dev/net/tun",
+    "could not find slirp4netns": "install the package slirp4netns",
+    "could not find pasta": "install the package passt",
+    "subordinate IDs": "give this user a range in /etc/subuid and /etc/subgid; then run `podman system migrate`",
+}
+"""What a user can do, by a part of Podman's error."""
 
 
 class EngineProblem(NamedTuple):
@@ -31,19 +44,47 @@ def choose_runtime(config: ClusterConfig) -> tuple[str, str]:
     try:
         cri_socket = find_socket(config.container_runtime_endpoint)
     except ValueError as error:
-        return "process", describe_process_fallback(str(error))
+        return "process", describe_process_fallback(config, str(error))
     if cri_socket is None:
-        return "process", describe_process_fallback()
+        return "process", describe_process_fallback(config)
     if not is_installed():
-        return "process", describe_process_fallback(f"{cri_socket} needs `{format_install_command('cri')}`")
+        return "process", describe_process_fallback(config, f"{cri_socket} needs `{format_install_command('cri')}`")
     return "cri", f"{docker_problem.reason}; using {cri_socket}"
 
 
-def describe_process_fallback(cri_problem: str = "") -> str:
+def describe_process_fallback(config: ClusterConfig, cri_problem: str = "") -> str:
     """Why pods run as processes, and how to get real containers."""
-    reason, remedy, _ = check_docker() or EngineProblem("Docker has started only now", "keep it running")
+    reason = problem.reason if (problem := check_docker()) else "Docker has started only now"
     reasons = f"{reason}, and {cri_problem}" if cri_problem else reason
-    return f"{reasons}; for real containers, {remedy}, then create a cluster with `podium up NAME`"
+    return f"{reasons}; {describe_way_to_containers(config)}"
+
+
+def describe_way_to_containers(config: ClusterConfig) -> str:
+    """The steps after which a cluster of processes runs real containers."""
+    from orchestrator.kubelet.runtime.docker.podman import may_use_podman
+
+    problem = check_docker()
+    if config.data_dir is None or config.member or config.node_name:
+        steps = ["start Docker" if problem else "", "choose the docker runtime for this node"]
+    else:
+        steps = [
+            problem.remedy if problem and not may_use_podman() else "",
+            f"run `{format_move_command(config.data_dir)}`",
+        ]
+    return f"for real containers, {'; then '.join(filter(None, steps))}"
+
+
+async def check_podman() -> EngineProblem | None:
+    """Start Podman's API service, and say why Podman cannot run a container; None if it can."""
+    from orchestrator.kubelet.runtime.docker.podman import run_test_container, start_podman
+
+    try:
+        await run_test_container(await asyncio.to_thread(start_podman))
+    except RuntimeFailure as failure:
+        error = " ".join(failure.message.split())
+        remedies = (remedy for text, remedy in PODMAN_REMEDIES.items() if text in error)
+        return EngineProblem(f"Podman cannot run a container: {error}", next(remedies, "make `podman run` work"))
+    return None
 
 
 def check_docker(*, allow_remote: bool = False) -> EngineProblem | None:
@@ -63,7 +104,7 @@ def check_docker(*, allow_remote: bool = False) -> EngineProblem | None:
             f"no permission to use Docker's socket {address.socket}", _describe_group_remedy(address.socket)
         )
     if connect_error.errno == errno.ENOENT and str(address.socket) == DEFAULT_SOCKET:
-        return EngineProblem("no Docker engine found", "install and start Docker", is_temporary=True)
+        return EngineProblem("no Docker engine found", _describe_missing_engine_remedy(), is_temporary=True)
     reason = f"Docker does not answer at {address.socket}: {connect_error.strerror or connect_error}"
     return EngineProblem(reason, "start Docker", is_temporary=True)
 
@@ -82,6 +123,12 @@ def check_cri(endpoint: str) -> EngineProblem | None:
     if connect_error is None:
         return None
     return EngineProblem(f"{path}: {connect_error.strerror or connect_error}", "start it", True)
+
+
+def _describe_missing_engine_remedy() -> str:
+    if shutil.which("podman"):
+        return "start Docker"
+    return f"start Docker, or {describe_installation()}" if shutil.which("dockerd") else describe_installation()
 
 
 def _describe_group_remedy(path: Path) -> str:

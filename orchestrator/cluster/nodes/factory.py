@@ -128,7 +128,7 @@ class NodeFactory:
         socket = find_socket(self._config.container_runtime_endpoint)
         error = await check_socket(socket) if socket is not None else "its socket is gone"
         if error:
-            self.runtime, self.note = "process", describe_process_fallback(error)
+            self.runtime, self.note = "process", describe_process_fallback(self._config, error)
 
     def list_restore_steps(self) -> Iterator[RestoreStep]:
         """The steps that put back the bridge and the firewall rules of the pods."""

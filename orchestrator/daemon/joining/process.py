@@ -48,7 +48,7 @@ def run_joined_node(data_dir: Path, ready_fd: int | None = None) -> int:
         )
         check_not_abandoned(data_dir, ready_fd)
         with register_process(data_dir), record_run(data_dir, control):
-            config = prepare_start(config, notifier, detached=ready_fd is not None)
+            config, _ = prepare_start(config, notifier, detached=ready_fd is not None)
             log_as_daemon(config.runtime)
             with asyncio.Runner(loop_factory=create_event_loop) as runner:
                 while not control.stop_signal:

@@ -21,6 +21,18 @@ from orchestrator.occurrences import enable_occurrence_log
 STANDARD_STREAMS = (1, 2)
 SUMMARY_CHECK_SECONDS = 10.0
 
+SESSION_MESSAGES = frozenset(
+    f"orchestrator.client.node.{name}"
+    for name in ("Output", "Finished", "Input", "InputEnd", "Resize", "Credit", "Hangup")
+)
+"""The wire names of the messages within a session of logs, exec, attach or port-forward."""
+
+
+def is_late_session_message(entry: Entry) -> bool:
+    """Either side may end a session at any time, so a message that finds the other side gone is no problem."""
+    is_receiver_gone = entry.get("event") == "dead letter" and entry.get("reason") in ("stopped", "missing")
+    return is_receiver_gone and entry.get("message") in SESSION_MESSAGES
+
 
 class _RepeatProcessor:
     """The structlog processor that withholds repetitions. A thread writes their summaries, also if the loop is busy."""
@@ -33,6 +45,8 @@ class _RepeatProcessor:
         self._thread: threading.Thread | None = None
 
     def __call__(self, logger: object, method: str, entry: Entry) -> Entry:
+        if is_late_session_message(entry):
+            raise self._drop_event
         with self._lock:
             if self.filter.admit(entry):
                 return entry

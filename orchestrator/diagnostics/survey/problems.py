@@ -19,7 +19,7 @@ from orchestrator.diagnostics.search import RootCause, Search, State, Subject
 from orchestrator.diagnostics.survey.snapshot import MAX_OBJECTS, Snapshot
 from orchestrator.diagnostics.text import name_workload
 from orchestrator.diagnostics.traffic.connection import is_port_probed, list_tcp_targets
-from orchestrator.diagnostics.warning_events import quote_warnings
+from orchestrator.diagnostics.warning_events import describe_port_limits, quote_warnings
 
 CLUSTER_KINDS = (
     *(kinds.PERSISTENTVOLUMES, kinds.APISERVICES, kinds.CUSTOMRESOURCEDEFINITIONS, kinds.NAMESPACES),
@@ -175,11 +175,11 @@ def _list_notes(snapshot: Snapshot, idle: list[Subject]) -> Iterator[str]:
     reserved = {Subject(kinds.NODES, "", node.name) for node in nodes if has_only_control_plane_taint(node.object)}
     if titles := [subject.full_title for subject in idle if subject not in reserved]:
         yield f"held back by a setting, which may be intended: {format_names(titles)}"
+    services, warnings = _list_views(snapshot, kinds.SERVICES), snapshot.warnings or {}
+    yield from describe_port_limits((view.object, event) for view in services for event in warnings.get(view.uid, ()))
     existing = {view.uid for index in snapshot.indexes.values() for view in index.views}
     existing |= {node.name for node in nodes}
-    yield from quote_warnings(
-        event for uid, events in (snapshot.warnings or {}).items() if uid in existing for event in events
-    )
+    yield from quote_warnings(event for uid, events in warnings.items() if uid in existing for event in events)
 
 
 def _encode_entry(entry: Entry) -> Object:

@@ -1,12 +1,15 @@
 """A repeated message appears once and later with its count, and no event can flood the log."""
 
 from collections import Counter
+from typing import get_args
 
 import pytest
 
+from actors.message import type_name
 from orchestrator.client.errors import TransportError
+from orchestrator.client.nodes.sessions import OpenLog, SessionInput, SessionOutput
 from orchestrator.daemon.log.repeats import MAX_MESSAGES, REAL_BUDGET, SIMULATION_BUDGET, LineBudget, RepeatFilter
-from orchestrator.daemon.log.setup import format_line
+from orchestrator.daemon.log.setup import format_line, is_late_session_message
 from orchestrator.occurrences import CHANGE_MARK
 
 
@@ -120,3 +123,11 @@ def test_the_count_of_a_message_is_written_when_newer_messages_displace_it():
 def test_text_of_users_stays_within_its_field_and_its_line():
     line = format_line({"timestamp": "t", "level": "info", "event": "e", "reason": 'a"\nb=c\r\x1b[2J\udcff'})
     assert line == r'timestamp=t level=info event=e reason="a\"\nb=c\r\x1b[2J\udcff"'
+
+
+def test_only_session_messages_for_an_ended_session_are_left_out():
+    for message in (*get_args(SessionInput), *get_args(SessionOutput)):
+        entry = {"event": "dead letter", "message": type_name(message), "reason": "stopped"}
+        assert is_late_session_message(entry)
+    assert not is_late_session_message(entry | {"reason": "full"})
+    assert not is_late_session_message(entry | {"message": type_name(OpenLog)})

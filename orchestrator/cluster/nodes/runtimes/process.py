@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import hashlib
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ from actors import Clock
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
+from orchestrator.cluster.nodes.engines import describe_way_to_containers
 from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy, build_strictness_policy
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime, PodBridge
 from orchestrator.cluster.nodes.stopping import PodStopOptions
@@ -82,8 +84,9 @@ class ProcessNodeFactory(HostNodeFactory):
 
     def _create_runtime(self, config: NodeConfig, folder: Path) -> NodeRuntime:
         programs = {image: Program(tuple(command)) for image, command in self.config.images.items()}
+        images = ImagePrograms(programs, partial(describe_way_to_containers, self.config))
         return NodeRuntime(
-            ProcessRuntime(folder / "pods", ImagePrograms(programs), self._network, self._isolation),
+            ProcessRuntime(folder / "pods", images, self._network, self._isolation),
             strictness=build_strictness_policy(self.config, config.settings, self._isolation.kernel),
             api_address=self._find_api_address(),
         )

@@ -39,6 +39,7 @@ async def remove_containers(docker_engine: DockerEngine, owner: str) -> int:
                         docker, container.id, network_names(container["NetworkSettings"])
                     )
                 else:
+                    await docker_engine.prepare_removal(docker, container.id)
                     with translate_engine_errors("RemoveFailed", ignore_missing=True):
                         await container.delete(force=True, v=True)
 

@@ -69,6 +69,7 @@ class DockerEngine:
         self.starts = asyncio.Semaphore(MAX_STARTS)
         self._network_turns = GroupLock(MAX_NETWORKS)
         self._leave_lock = asyncio.Lock()
+        self._is_podman: bool | None = None
         self.stops = ConcurrencyLimiter(MAX_STOPS, STOP_SECONDS)
 
     def connect(self) -> aiodocker.Docker:
@@ -105,6 +106,14 @@ class DockerEngine:
         async with self._network_turns.hold("leave"), self._leave_lock:
             yield
 
+    async def prepare_removal(self, docker: aiodocker.Docker, container_id: str) -> None:
+        """A forced removal on Podman sends SIGTERM and waits ten seconds, so the container is killed first."""
+        with contextlib.suppress(RuntimeFailure), translate_engine_errors("KillFailed"):
+            if self._is_podman is None:
+                self._is_podman = "Podman" in str(await docker.version())
+            if self._is_podman:
+                await docker.containers.container(container_id).kill(signal="SIGKILL")
+
     async def remove_sandbox(self, docker: aiodocker.Docker, sandbox_id: str, networks: Iterable[str]) -> None:
         """Remove a sandbox that is in ``networks``. Raises ``RuntimeFailure``.
 
@@ -113,6 +122,7 @@ class DockerEngine:
         import aiodocker
 
         sandbox = docker.containers.container(sandbox_id)
+        await self.prepare_removal(docker, sandbox_id)
         with translate_engine_errors("RemoveFailed", ignore_missing=True):
             async with self.leaving_network():
                 try:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import asyncio
+import base64
+import json
+import re
 from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +19,7 @@ from orchestrator.kubelet.runtime.runtime import FindLogins, Login
 
 PULL_SILENCE_SECONDS = 300.0
 """A pull without progress for this long is given up, as in containerd."""
+LOOPBACK_REGISTRY = re.compile(r"(localhost|127(\.\d+){3})(:\d+)?/")
 NO_TAG = "<none>:<none>"
 CONTAINERD_STORE = "io.containerd.snapshotter.v1"
 LOADED_PREFIX = "Loaded image"
@@ -71,6 +75,13 @@ def read_pulled_names(inspected: Mapping[str, Any], engine_info: Mapping[str, An
     return list(inspected.get("RepoDigests") or ())
 
 
+def identify_image_store(engine_info: Mapping[str, Any]) -> str:
+    """Podman invents another ID for each response, so its store is identified by its place."""
+    if "BuildahVersion" in engine_info:
+        return f"podman {engine_info['Name']}:{engine_info['DockerRootDir']}"
+    return f"docker {engine_info['ID']}"
+
+
 async def find_repo_digest(docker: aiodocker.Docker, image: str, image_id: str) -> str:
     """The image's name with its digest, preferably in the repository of ``image``; "" if the image has no digest."""
     with translate_engine_errors("CreateContainerError"):
@@ -89,10 +100,28 @@ async def _pull_image(docker: aiodocker.Docker, name: str, login: Login | None) 
     with translate_engine_errors("ErrImagePull"):
         try:
             async with asyncio.timeout(PULL_SILENCE_SECONDS) as deadline:
-                async for _ in docker.images.pull(name, auth=auth, stream=True):
+                progress: AsyncIterator[object]
+                if LOOPBACK_REGISTRY.match(name) and "Podman" in str(await docker.version()):
+                    progress = _pull_without_tls(docker, name, auth)
+                else:
+                    progress = docker.images.pull(name, auth=auth, stream=True)
+                async for _ in progress:
                     deadline.reschedule(asyncio.get_running_loop().time() + PULL_SILENCE_SECONDS)
         except TimeoutError as failure:
             raise RuntimeFailure("ErrImagePull", f"no progress for {PULL_SILENCE_SECONDS:g} s") from failure
+
+
+async def _pull_without_tls(docker: aiodocker.Docker, name: str, auth: Mapping[str, Any] | None) -> AsyncIterator[None]:
+    """Let Podman pull from a registry on this machine, from which Docker and containerd demand no TLS either."""
+    headers = {"X-Registry-Auth": base64.urlsafe_b64encode(json.dumps(auth).encode()).decode()} if auth else {}
+    params = {"reference": name, "tlsVerify": "false"}
+    async with open_request(
+        docker, "libpod/images/pull", "POST", params=params, headers=headers, timeout=None
+    ) as reply:
+        async for line in reply.content:
+            if error := json.loads(line).get("error"):
+                raise RuntimeFailure("ErrImagePull", error)
+            yield
 
 
 async def _tag_with_original_name(docker: aiodocker.Docker, name: str, image: str) -> str:

@@ -21,7 +21,7 @@ from pathlib import Path
 from actors import Actor
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.docker.address import UNIX_SCHEME, EngineAddress, probe_socket, uses_default_socket
-from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, request_json, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -39,8 +39,6 @@ exec podman system service --time=0 "unix://$1/socket" 3<&-
 """Standard input is a pipe from this process, so the service and its directory go away even after a SIGKILL."""
 SYSTEMD_VARIABLES = ("NOTIFY_SOCKET", "LISTEN_FDS", "LISTEN_PID")
 """With these variables, Podman would take over the role of this process in a systemd unit."""
-TEST_USER = "65534:65534"
-"""A rootless Podman without subordinate IDs has no user but root, and cannot even unpack most images."""
 
 SERVING = BackgroundWork(
     "podman-service", "Podman's API service does not start", "check that `podman info` works", min_seconds=0
@@ -130,10 +128,14 @@ def start_podman() -> EngineAddress:
 async def run_test_container(address: EngineAddress) -> None:
     """Start and remove a container that needs what a pod needs. Raises ``RuntimeFailure`` with the engine's error."""
     docker = DockerEngine(address).connect()
-    spec = {"Image": PAUSE_IMAGE, "User": TEST_USER, "StopSignal": "SIGKILL", "HostConfig": {"NetworkMode": "bridge"}}
+    spec = {"Image": PAUSE_IMAGE, "StopSignal": "SIGKILL", "HostConfig": {"NetworkMode": "bridge"}}
     try:
         with translate_engine_errors("EngineFailed"):
             async with asyncio.timeout(START_SECONDS):
+                host = (await request_json(docker, "libpod/info"))["host"]
+                if host["security"]["rootless"] and len(host["idMappings"]["uidmap"] or ()) < 2:
+                    # Containers would have no user but root, and most images could not even be unpacked.
+                    raise RuntimeFailure("EngineFailed", "this user has no subordinate IDs")
                 container = await create_pause_container(docker, spec)
                 try:
                     await container.start()

@@ -332,15 +332,13 @@ class DockerRuntime:
                 await self.kill_container(inspected["Id"])
 
     async def _remove_sandbox_or_container(self, inspected: parsing.InspectResult) -> None:
-        if self._is_podman and inspected["State"]["Running"]:
-            # A forced removal on Podman sends SIGTERM and waits ten seconds, even for a sandbox, which ignores SIGTERM.
-            with contextlib.suppress(RuntimeFailure):
-                await self.kill_container(inspected["Id"])
         if parsing.is_sandbox(inspected["Config"]["Labels"]):
             await self._engine.remove_sandbox(
                 self._docker_client, inspected["Id"], parsing.network_names(inspected["NetworkSettings"])
             )
         else:
+            if inspected["State"]["Running"]:
+                await self._engine.prepare_removal(self._docker_client, inspected["Id"])
             await self._delete_container(inspected["Id"])
 
     async def network_pid(self, pod_uid: str) -> int | None:
@@ -561,7 +559,7 @@ class DockerRuntime:
     async def image_store_id(self) -> str:
         if not self._info:
             await self.machine()
-        return f"docker {self._info['ID']}"
+        return images.identify_image_store(self._info)
 
     async def images(self) -> list[NodeImage]:
         return await images.list_images(self._docker_client)

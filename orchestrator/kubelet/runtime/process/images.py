@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from shutil import which
 
@@ -49,9 +49,14 @@ BUILT_IN: Mapping[str, Program] = {
 
 class ImagePrograms:
     """The programs by image name. A lookup tries the full name first, then the name without tag or digest, then without
-    the default registry."""
+    the default registry. ``advise`` says how the node gets to real containers."""
 
-    def __init__(self, programs: Mapping[str, Program] | None = None) -> None:
+    def __init__(
+        self,
+        programs: Mapping[str, Program] | None = None,
+        advise: Callable[[], str] = lambda: "for real containers, choose the docker runtime",
+    ) -> None:
+        self._advise = advise
         self._programs = {**BUILT_IN, **(programs or {})}
 
     def programs(self) -> list[tuple[str, tuple[str, ...]]]:
@@ -75,8 +80,8 @@ class ImagePrograms:
         raise ImageFailure(
             "ErrImagePull",
             f'the process runtime has no program for image "{image}": register one in the configuration '
-            f"(images: {{{_candidate_names(image)[-1]}: [program, argument]}}), use a built-in image ({built_in}), "
-            "or run the node with the docker runtime",
+            f"(images: {{{_candidate_names(image)[-1]}: [program, argument]}}), or use a built-in image ({built_in}); "
+            f"{self._advise()}",
         )
 
 

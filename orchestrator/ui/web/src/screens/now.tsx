@@ -9,6 +9,7 @@ import type { Entry, Named, Survey } from "../api/why";
 import type { Health } from "../model/health";
 import { count, quantity } from "../model/text";
 import { Badge, Link, Loading, Problem } from "../parts/common";
+import { Remedies } from "../parts/remedies";
 import { addressOfPath, listAddress, screen, usePlace } from "../router";
 
 const COUNT_MS = 3000;
@@ -102,7 +103,7 @@ function Row({ entry, health }: { entry: Entry; health: Health }) {
       <div>
         {renderObjectLink(entry)}
         <p>{sentence}</p>
-        {next && <p class="quiet">Next: {next}</p>}
+        {next && <Remedies advice={next} />}
         {affected.length > 0 && (
           <p class="quiet">
             Also affects {affected.slice(0, MAX_AFFECTED).map((other, index) => [index ? ", " : "", renderObjectLink(other)])}
@@ -121,7 +122,7 @@ function DegradationRow({ problem, remedy }: Degradation) {
       <div>
         <strong>Cluster</strong>
         <p>{problem}</p>
-        <p class="quiet">Next: {remedy}</p>
+        <Remedies advice={remedy} />
       </div>
     </li>
   );

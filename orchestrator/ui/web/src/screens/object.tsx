@@ -11,6 +11,7 @@ import { type Health, healthOf } from "../model/health";
 import { Overview } from "../overview";
 import { Chain } from "../parts/chain";
 import { Action, Age, Badge, Link, Loading, Problem, Refusal, Tabs, messageOf, useLoaded } from "../parts/common";
+import { Remedies } from "../parts/remedies";
 import { Events } from "../parts/events";
 import { NodeFaults } from "../parts/faults";
 import { PodLogs, PodTable } from "../parts/pods";
@@ -72,7 +73,8 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
       <main>
         <h1>{title}</h1>
         {feed?.state === "refused" ? <Refusal feeds={[feed]} /> : <Problem text={`${namespace ? `${namespace}/` : ""}${name} does not exist, or no longer.`} />}
-        {feed?.state !== "refused" && why?.sentence && <p>{`${why.sentence}. ${why.next}`}</p>}
+        {feed?.state !== "refused" && why?.sentence && <p>{why.sentence}</p>}
+        {feed?.state !== "refused" && why?.next && <Remedies advice={why.next} />}
         <Link to={listAddress(kind)}>All {kind.resource}</Link>
         {feed?.state !== "refused" && <Chain path={path} version="" />}
       </main>
@@ -106,7 +108,7 @@ function Shown({ kind, namespace, name }: { kind: Kind; namespace: string; name:
       </header>
       <section class={why?.sentence ? "why" : "why well"} aria-label="Why">
         <p>{why?.sentence ? <strong>{why.sentence}</strong> : why?.facts}</p>
-        {why?.next && <p>{why.next}</p>}
+        {why?.next && <Remedies advice={why.next} />}
         {why?.address && <Address {...why.address} />}
         {why && why.path.length > 1 && <p class="quiet">{why.path.join(" → ")}</p>}
       </section>

@@ -1,0 +1,82 @@
+"""An ordinary user who has only Podman gets real containers."""
+
+import json
+import os
+import re
+
+import pytest
+
+from tests.e2e.podman_machine import start_podman_machine
+from tests.e2e.registry import PASSWORD, USER
+from tests.e2e.workloads import pod, service
+
+pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")]
+
+CLAIM = {
+    "apiVersion": "v1",
+    "kind": "PersistentVolumeClaim",
+    "metadata": {"name": "data"},
+    "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
+}
+FETCH = "podium exec web -- busybox timeout 5 busybox wget -qO- http://web.default.svc.cluster.local/page"
+
+
+def build_pod(name, image, *command, **spec):
+    container = {"name": "c", "image": image, "command": command, "ports": [{"name": "http", "containerPort": 8080}]}
+    container["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    return pod(name, container, volumes=[{"name": "data", "persistentVolumeClaim": {"claimName": "data"}}], **spec)
+
+
+def deploy_web_server(machine):
+    login = f"--docker-server={machine.registry} --docker-username={USER} --docker-password={PASSWORD}"
+    machine.run(f"podium create secret docker-registry login {login}")
+    command = ("busybox", "httpd", "-f", "-p", "8080", "-h", "/data")
+    server = build_pod("web", f"{machine.registry}/web:1", *command, imagePullSecrets=[{"name": "login"}])
+    machine.apply(CLAIM, server, service("web", ports=[{"port": 80, "targetPort": 8080}]))
+
+
+def kill_daemon(machine):
+    machine.run(f"kill -9 {json.loads((machine.data_dir / 'daemon.json').read_text())['pid']}")
+
+
+def test_a_new_cluster_runs_on_podman_and_its_pods_outlive_the_service_and_the_daemon():
+    with start_podman_machine() as machine:
+        assert "docker runtime (Podman)" in machine.run("podium up -d")
+        machine.run("podman run -d --name foreign --network none podium.dev/pause:2")
+        deploy_web_server(machine)
+        machine.wait("podium exec web -- busybox sh -c 'echo hello | busybox tee /data/page'")
+        assert machine.wait(FETCH) == "hello\n"
+        containers = machine.run("podman ps -q --filter name=k8s_")
+        machine.run("kill -9 $(pgrep -f '^podman system service')")
+        assert machine.wait(FETCH) == "hello\n"
+        kill_daemon(machine)
+        machine.run("podium up -d")
+        assert machine.wait(FETCH) == "hello\n"
+        assert machine.run("podman ps -q --filter name=k8s_") == containers
+        kill_daemon(machine)
+        machine.run("podium reset --yes")
+        assert machine.run("podman ps -a --format '{{.Names}} {{.Exited}}'") == "foreign false\n"
+        assert "system service" not in machine.run("ps ax")
+
+
+@pytest.mark.nightly
+def test_the_advice_moves_a_cluster_of_processes_to_containers_with_its_objects_and_volumes():
+    with start_podman_machine() as machine:
+        machine.run("podium up dev -d --runtime process")
+        deploy_web_server(machine)
+        script = "echo kept >$PODIUM_ROOT/data/page"
+        machine.apply(build_pod("writer", "podium/sh", "sh", "-c", script, restartPolicy="Never"))
+        machine.wait("podium get pod writer | grep Completed")
+        [move] = re.findall("`(.*?)`", machine.wait("podium why pod/web | grep 'real containers'"))
+        [stop] = re.findall("`(.*?)` first", machine.run(move))
+        machine.run(f"{stop}; {move}")
+        assert machine.wait(FETCH) == "kept\n"
+        assert machine.run("podium why").startswith("no problem")
+
+
+def test_a_podman_that_cannot_run_containers_leads_to_processes_and_stops_no_cluster():
+    with start_podman_machine(subordinate_ids="") as machine:
+        assert re.search(r"process runtime \(Podman cannot run a container: .*/etc/subuid", machine.run("podium up -d"))
+        refusal = machine.run("podium up -d --runtime docker")
+        assert "Podman cannot run a container" in refusal
+        assert "` first" not in refusal
