@@ -231,6 +231,7 @@ class Kubelet(Reflector):
             boundary=boundary,
             spawn=spawn,
             request_sync=request_sync,
+            request_orphan_search=self._schedule_orphan_search,
             images=create_image_provider(self._runtime, self._images),
             max_restart_seconds=self._config.settings.max_restart_seconds,
             cluster_domain=self._config.cluster_domain,
@@ -258,6 +259,8 @@ class Kubelet(Reflector):
                 self._start_housekeeping()
             case ManifestsChanged():
                 await self._sync_pods(self._admit_static_changes())
+            case FindOrphans() if not self._listed:  # Until then, every pod looks like an orphan.
+                self.context.send_after(REFRESH_SECONDS, message)
             case FindOrphans():
                 self._is_orphan_search_due = False
                 await self._run_apart(self._try_remove_orphans(set()), "orphan removal")
@@ -780,8 +783,6 @@ class Kubelet(Reflector):
     def _forget_pod(self, pod_state: PodState) -> None:
         if self._pod_states.get(pod_state.uid) is pod_state:
             del self._pod_states[pod_state.uid]
-            if pod_state.observed.has_leftovers and self._listed:  # Before a list, every pod looks like an orphan.
-                self._schedule_orphan_search()
             if self._pod_services is not None and self._pod_services.boundary.suspended:
                 self._pod_services.boundary.forget_pod(pod_state.uid)
                 self._drop_unread_pod(pod_state.uid)

@@ -101,7 +101,7 @@ class CsiVolumes:
         self._ready: set[PodVolumeKey] = set()
         self._staged: set[tuple[str, str]] = set()
         self._locks: dict[tuple[str, str], asyncio.Lock] = {}
-        self._reported_in_use: list[str] = []
+        self._reported_in_use: list[str] | None = []
         """The list that was last written to the Node's ``volumesInUse``."""
         self._is_report_pending = False
         """Whether that list has to be written again, because a write failed."""
@@ -437,6 +437,7 @@ class CsiVolumes:
         volumes = self._ledger.attached_volume_names()
         if volumes == self._reported_in_use:
             return
+        self._reported_in_use = None  # A write that fails may have taken effect.
         try:
             await self._csi_node.set_volumes_in_use(volumes)
         except (StatusError, TransportError) as failure:

@@ -22,21 +22,22 @@ POD_REMOVAL = BackgroundWork(
 log = Log(name="orchestrator.kubelet")
 
 
-async def remove_ended_pod(pod_state: PodState, runtime: Runtime, volume_manager: VolumeManager) -> None:
+async def remove_ended_pod(pod_state: PodState, runtime: Runtime, volume_manager: VolumeManager) -> bool:
     """Remove a deleted pod in which no container runs. Raises ``RuntimeFailure``.
 
     Exited containers that cannot be removed do not delay the deletion, for which a successor of the pod may wait.
-    The kubelet removes them later as orphans.
+    The result is then False, and the kubelet must remove them later as orphans.
     """
-    observed = pod_state.observed
+    observed, is_removed = pod_state.observed, True
     try:
         await runtime.remove_pod(pod_state.uid)
     except RuntimeFailure:
         if any(container.state is not RunState.EXITED for container in observed.containers.values()):
             raise
         await runtime.stop_sandbox(pod_state.uid)
-        observed.has_leftovers = True
+        is_removed = False
     await volume_manager.remove_volumes(pod_state.uid)
+    return is_removed
 
 
 async def clean_up_ended_pods(pod_states: Iterable[PodState], runtime: Runtime, volume_manager: VolumeManager) -> bool:

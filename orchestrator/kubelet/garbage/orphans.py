@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Mapping
 
 from actors.log import Log
 from orchestrator.client.boundary import log_contained_exception
+from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Notify, Runtime
 from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
@@ -14,20 +15,20 @@ log = Log(name="orchestrator.kubelet")
 
 
 class OrphanRemover:
-    """Removes the orphans of one node. ``known_uids`` has the kubelet's current pods, which are never orphans.
+    """Removes the orphans of one node. A pod of ``pod_states`` is no orphan until the kubelet has finished with it.
 
     A pod can come back during its removal, as after a restore. The kubelet must not sync a pod of ``removing``, and
     gets a call of ``request_sync`` when the removal has ended.
     """
 
-    __slots__ = ("_known_uids", "_request_sync", "_runtime", "_volume_manager", "removing")
+    __slots__ = ("_pod_states", "_request_sync", "_runtime", "_volume_manager", "removing")
 
     def __init__(
-        self, runtime: Runtime, volume_manager: VolumeManager, known_uids: Container[str], request_sync: Notify
+        self, runtime: Runtime, volume_manager: VolumeManager, pod_states: Mapping[str, PodState], request_sync: Notify
     ) -> None:
         self._runtime = runtime
         self._volume_manager = volume_manager
-        self._known_uids = known_uids
+        self._pod_states = pod_states
         self._request_sync = request_sync
         self.removing: set[str] = set()
 
@@ -46,12 +47,12 @@ class OrphanRemover:
 
     async def _remove_if_unknown(self, uid: str, errors: list[str]) -> bool:
         """A failure is added to ``errors``, so that the other orphans are still removed."""
-        if uid in self._known_uids or uid in self.removing:
+        if self._is_known(uid) or uid in self.removing:
             return False
         self.removing.add(uid)
         try:
             await self._runtime.remove_pod(uid)
-            if uid not in self._known_uids:
+            if not self._is_known(uid):
                 await self._volume_manager.remove_volumes(uid)
         except RuntimeFailure as failure:
             errors.append(failure.message)
@@ -61,6 +62,9 @@ class OrphanRemover:
             return False
         finally:
             self.removing.remove(uid)
-            if uid in self._known_uids:
+            if self._is_known(uid):
                 self._request_sync(uid)
         return True
+
+    def _is_known(self, uid: str) -> bool:
+        return uid in self._pod_states and not self._pod_states[uid].finished

@@ -28,6 +28,12 @@ class RunContainer(Action, frozen=True):
     attempt: int
 
 
+class ConfirmStart(Action, frozen=True):
+    """Complete a ``RunContainer`` whose container has started although the runtime reported a failure."""
+
+    name: str
+
+
 class StopContainer(Action, frozen=True):
     """Begin to stop the container: the preStop hook, then the stop signal. It is killed at ``deadline``."""
 

@@ -17,6 +17,7 @@ from orchestrator.kubelet.garbage.cleanup import remove_ended_pod
 from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.pods.action import (
     Action,
+    ConfirmStart,
     CreateSandbox,
     DeletePod,
     KillContainer,
@@ -117,6 +118,7 @@ class ActionExecutor:
         "_post_start_hooks",
         "_pulls",
         "_reporter",
+        "_request_orphan_search",
         "_request_sync",
         "_resizer",
         "_runtime",
@@ -138,6 +140,7 @@ class ActionExecutor:
         boundary: PodBoundary,
         spawn: SpawnTask,
         request_sync: RequestSync,
+        request_orphan_search: Callable[[], None],
         images: ImageProvider,
         max_restart_seconds: float,
         cluster_domain: str,
@@ -160,6 +163,7 @@ class ActionExecutor:
         self._host = host
         self._spawn = spawn
         self._request_sync = request_sync
+        self._request_orphan_search = request_orphan_search
 
     async def execute_actions(self, pod_state: PodState, actions: tuple[Action, ...]) -> None:
         """Execute the actions in order. The first failure is recorded and ends the run, as does a deletion of the pod
@@ -180,7 +184,7 @@ class ActionExecutor:
     async def tear_down(self, pod_state: PodState) -> None:
         """Take the next step to end a suspended pod. Raises ``RuntimeFailure``."""
         self._cancel_post_start_hooks(pod_state, pod_state.observed.container_states)
-        await tear_down_pod(pod_state, self._runtime, self._volume_manager, self._clock.time())
+        await tear_down_pod(pod_state, self._runtime, self._remove_from_node, self._clock.time())
 
     def _is_pod_ending(self, pod_state: PodState) -> bool:
         """Whether the pod was deleted or evicted, or its node was stopped, while it waited for its start."""
@@ -191,7 +195,7 @@ class ActionExecutor:
         if isinstance(action, RunContainer):
             title, reason = pod_state.title, failure.reason
             log_occurrence("container cannot start", warning=True, pod=title, container=action.name, reason=reason)
-            self._record_container_failure(pod_state, action.name, failure, now)
+            self._record_container_failure(pod_state, action, failure, now)
             return
         reason, observed = FAILURE_REASONS.get(type(action), failure.reason), pod_state.observed
         if isinstance(action, START_ACTIONS):
@@ -201,7 +205,10 @@ class ActionExecutor:
             observed.retries = add_retry(observed.retries or {}, action, now)
         self._reporter.warning(pod_state, reason, failure.message)
 
-    def _record_container_failure(self, pod_state: PodState, name: str, failure: RuntimeFailure, now: float) -> None:
+    def _record_container_failure(
+        self, pod_state: PodState, action: RunContainer, failure: RuntimeFailure, now: float
+    ) -> None:
+        name = action.name
         local_state = pod_state.observed.container_state(name)
         if isinstance(failure, ImageFailure):
             local_state.image_backoff = increase_backoff(local_state.image_backoff, now)
@@ -217,7 +224,9 @@ class ActionExecutor:
                 self._reporter.normal(pod_state, "BackOff", f'Back-off pulling image "{image}"', name)
                 self._reporter.warning(pod_state, "Failed", f"Error: {backoff_reason}", name)
             return
-        local_state.failure = StartFailure(failure.reason, failure.message, now, retry_at=now + RETRY_SECONDS)
+        local_state.failure = StartFailure(
+            failure.reason, failure.message, now, retry_at=now + RETRY_SECONDS, attempt=action.attempt
+        )
         self._reporter.warning(pod_state, "Failed", f"Error: {failure.message}", name)
 
     def report_verdict(self, pod_state: PodState, verdict: TerminationVerdict) -> None:
@@ -303,8 +312,15 @@ class ActionExecutor:
             raise RuntimeFailure(reason, f"the {self._runtime.name} runtime does not support {'; '.join(unsupported)}")
 
     async def _stop_sandbox(self, pod_state: PodState, action: StopSandbox) -> None:
-        await self._runtime.stop_sandbox(pod_state.uid)
         self._cancel_post_start_hooks(pod_state, pod_state.observed.container_states)
+        try:
+            await self._runtime.stop_sandbox(pod_state.uid)
+        except RuntimeFailure:  # If the call has taken effect, no plan repeats this action.
+            await self._release_volumes(pod_state)
+            raise
+        await self._release_volumes(pod_state)
+
+    async def _release_volumes(self, pod_state: PodState) -> None:
         if isinstance(self._volume_manager, DeviceProvider):
             await self._volume_manager.release(pod_state.uid)
 
@@ -358,11 +374,22 @@ class ActionExecutor:
             self._resizer.record_actuated(pod_state, resize, action.name, size)
         self._reporter.normal(pod_state, "Started", "Container started", action.name)
         if local_state is not None and local_state.post_start:
-            run_hook = partial(self._run_post_start_hook, pod_state, container, container_id)
-            self._post_start_hooks[pod_state.uid, action.name] = self._spawn(
-                self._boundary.run_with_retries(pod_state, f"postStart of {container_id}", run_hook),
-                f"post-start {pod_state.title} {action.name}",
-            )
+            self._start_post_start_hook(pod_state, container, container_id)
+
+    async def _confirm_start(self, pod_state: PodState, action: ConfirmStart) -> None:
+        container, current = pod_state.pod().container(action.name), pod_state.observed.containers[action.name]
+        local_state = pod_state.observed.container_state(action.name)
+        local_state.failure = None
+        local_state.post_start &= current.state is not RunState.EXITED
+        if container is not None and local_state.post_start:
+            self._start_post_start_hook(pod_state, container, current.id)
+
+    def _start_post_start_hook(self, pod_state: PodState, container: Container, container_id: str) -> None:
+        run_hook = partial(self._run_post_start_hook, pod_state, container, container_id)
+        self._post_start_hooks[pod_state.uid, container.name] = self._spawn(
+            self._boundary.run_with_retries(pod_state, f"postStart of {container_id}", run_hook),
+            f"post-start {pod_state.title} {container.name}",
+        )
 
     def _record_refused_attempt(
         self, pod_state: PodState, container: Container, config: ContainerConfig, error: StartError
@@ -444,7 +471,7 @@ class ActionExecutor:
             local_state.unhealthy_attempt = attempt - 1
         # As in Kubernetes, the first restart does not count if the kubelet itself has stopped the container.
         was_stopped = 0 in (local_state.replaced_attempt, local_state.unhealthy_attempt)
-        if attempt not in (0, local_state.next_attempt) and not (attempt == 1 and was_stopped):
+        if attempt not in (0, local_state.next_attempt, local_state.attempt) and not (attempt == 1 and was_stopped):
             local_state.backoff = increase_backoff(local_state.backoff, self._clock.time(), self._max_restart_seconds)
         local_state.failure = local_state.stopping = local_state.probing = None
         local_state.restart_reason = ""
@@ -592,9 +619,13 @@ class ActionExecutor:
                 build_pod_status(pod_state.pod(), stopped, self._host, self._clock.time())
             )
         self._cancel_post_start_hooks(pod_state, pod_state.observed.container_states)
-        await remove_ended_pod(pod_state, self._runtime, self._volume_manager)
+        await self._remove_from_node(pod_state)
         if pod_state.observed.object_deleted:
             pod_state.finished = True
+
+    async def _remove_from_node(self, pod_state: PodState) -> None:
+        if not await remove_ended_pod(pod_state, self._runtime, self._volume_manager):
+            self._request_orphan_search()
 
     async def _delete_pod(self, pod_state: PodState, action: DeletePod) -> None:
         pod_state.finished = True
@@ -621,6 +652,7 @@ ACTION_HANDLERS: dict[type[Action], Callable[[ActionExecutor, PodState, Any], Co
     CreateSandbox: ActionExecutor._create_sandbox,
     StopSandbox: ActionExecutor._stop_sandbox,
     RunContainer: ActionExecutor._run_container,
+    ConfirmStart: ActionExecutor._confirm_start,
     StopContainer: ActionExecutor._stop_container,
     SignalContainer: ActionExecutor._signal_container,
     KillContainer: ActionExecutor._kill_container,

@@ -28,6 +28,8 @@ class StartFailure(msgspec.Struct, frozen=True, gc=False):
     at: float
     backoff_reason: str = ""
     retry_at: float = 0.0
+    attempt: int = -1
+    """The attempt whose start has failed, and may have taken effect nevertheless."""
 
 
 class StopProgress(msgspec.Struct, frozen=True, gc=False):
@@ -123,8 +125,6 @@ class ObservedPod(msgspec.Struct, gc=False):
     old_containers: tuple[RuntimeContainer, ...] = ()
     """The attempts that only wait for their removal: all but the latest two, and those before a restart of all
     containers."""
-    has_leftovers: bool = False
-    """The pod has ended, but the runtime has refused to remove it."""
 
     def update_from_runtime(self, runtime_pod: RuntimePod | None) -> None:
         """Store the runtime's report. None: the runtime does not have the pod."""
@@ -195,7 +195,7 @@ class ObservedPod(msgspec.Struct, gc=False):
         if container is None or sandbox is None or not sandbox.ready:
             return False
         state = self.container_states.get(name)
-        if state is not None and state.sandbox_id:
+        if state is not None and state.sandbox_id and state.attempt <= container.attempt:
             return state.sandbox_id == sandbox.id
         # The creation time of a pruned container is known only in whole seconds.
         return container.state is not RunState.EXITED or container.created_at >= int(sandbox.created_at)

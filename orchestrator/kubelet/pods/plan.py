@@ -74,6 +74,9 @@ def _plan_actions(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBui
     for former in (*observed.old_containers, *observed.previous_containers.values()):
         if former.state is RunState.RUNNING:  # `docker restart` started an attempt that the kubelet has replaced.
             builder.actions.append(action.RemoveContainer(former.id))
+    for name, local_state in observed.container_states.items():
+        if local_state.failure is not None and _has_begun(observed.containers.get(name), local_state.failure.attempt):
+            builder.actions.append(action.ConfirmStart(name))
     if _must_end(pod, observed):
         plan_termination(pod, observed, now, builder)
         return None
@@ -91,6 +94,12 @@ def _plan_actions(pod: Pod, observed: ObservedPod, now: float, builder: _PlanBui
     else:
         _plan_running(pod, observed, now, builder)
     return None
+
+
+def _has_begun(container: RuntimeContainer | None, attempt: int) -> bool:
+    if container is None or container.attempt != attempt:
+        return False
+    return container.starting or container.state is not RunState.CREATED
 
 
 def _has_lost_initialization(pod: Pod, observed: ObservedPod) -> bool:
@@ -234,7 +243,7 @@ def _plan_container(
         _plan_container_restart(pod, container, observed, now, builder, init=init)
     elif current.state is RunState.RUNNING:
         _plan_running_container(pod, container, observed, now, builder, init=init)
-    elif not current.starting:  # A previous kubelet died after it created the container and before it started it.
+    elif not current.starting:  # The start has failed, or a previous kubelet died before the start.
         builder.actions.append(action.RemoveContainer(current.id))
         _plan_container_start(container, observed, now, builder, current.attempt)
 

@@ -94,7 +94,7 @@ def next_restart_time(local_state: ContainerState | None, ended: RuntimeContaine
 
     A container that failed a probe has served its back-off if it ran for as long.
     """
-    if local_state is None:
+    if local_state is None or local_state.attempt > ended.attempt:  # A start that has failed has served its back-off.
         return 0.0
     backoff, probing = local_state.backoff, local_state.probing
     if probing is not None and probing.unhealthy is not None and ended.finished_at >= backoff.updated + backoff.seconds:

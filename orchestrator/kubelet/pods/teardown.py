@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
+
 from orchestrator.apimachinery.encoded import encode_part
-from orchestrator.kubelet.garbage.cleanup import remove_ended_pod
 from orchestrator.kubelet.pods.observed import StopProgress
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import RunState, Runtime
 from orchestrator.kubelet.status.phase import is_terminal
-from orchestrator.kubelet.volumes.volume_manager import VolumeManager
 
 POLL_SECONDS = 1.0
 
 
-async def tear_down_pod(pod_state: PodState, runtime: Runtime, volume_manager: VolumeManager, now: float) -> None:
+async def tear_down_pod(
+    pod_state: PodState, runtime: Runtime, remove_pod: Callable[[PodState], Awaitable[None]], now: float
+) -> None:
     """Take the next step, and set ``wake_at`` if another must follow. Raises ``RuntimeFailure``."""
     pod, observed = pod_state.pod(), pod_state.observed
     observed.lost_containers = observed.lost_containers or ()
@@ -23,7 +25,7 @@ async def tear_down_pod(pod_state: PodState, runtime: Runtime, volume_manager: V
         await _stop_containers(pod_state, runtime, now)
         pod_state.wake_at = now + POLL_SECONDS
     elif pod.deleting or observed.object_deleted:
-        await remove_ended_pod(pod_state, runtime, volume_manager)
+        await remove_pod(pod_state)
         if pod_state.final_status is None and not is_terminal(pod):  # A Job keeps its pod until the phase is final.
             pod_state.final_status = encode_part(pod.status | {"phase": "Failed"})
         pod_state.finished = True

@@ -62,6 +62,7 @@ class StatusWriter:
         "_forget",
         "_has_refusals",
         "_host",
+        "_refused",
         "_spawn",
         "_store_static",
     )
@@ -89,6 +90,8 @@ class StatusWriter:
         self._spawn = spawn
         self._forget = forget
         self._dirty: dict[str, PodState] = {}
+        self._refused: dict[str, PodState] | None = None
+        """The pods that wait for the retry of a write."""
         self._flushing = False
         self._has_refusals = False
         """Whether a write was ever refused. Until then, no success has to be reported."""
@@ -172,15 +175,15 @@ class StatusWriter:
         observed = pod_state.observed
         if self._boundary.suspended and self._boundary.is_held(pod_state.uid):
             return
-        if pod_state.final_status is not None:
-            return  # The removal has begun, so the runtime no longer knows how the containers ended.
         if observed.object_deleted or (observed.stop_by is not None and not observed.containers):
             return
         pod = pod_state.pod()
         if pod.status.get("phase") in ("Succeeded", "Failed") and not observed.containers:
             pod_state.drop_decoded_view()  # the pod has ended and its containers are removed: its last status is final
             return
-        status: Object = build_pod_status(pod, observed, self._host, now)
+        # Once the removal has begun, the runtime no longer knows how the containers ended.
+        final_status = pod_state.final_status
+        status: Object = decode_part(final_status) if final_status else build_pod_status(pod, observed, self._host, now)
         if self._devices is not None:
             self._devices.add_health_to_status(pod_state.uid, status)
         update = pod_state.build_status_update(status)
@@ -203,16 +206,18 @@ class StatusWriter:
             pod_state.record_status_write(write.part, response.revision)
         elif response.code == 409:
             if pod_state.revision > write.revision:
-                self.mark_dirty(
-                    pod_state
-                )  # The newer object has arrived already. Otherwise its watch event marks the pod.
+                self.mark_dirty(pod_state)  # The newer object has arrived already.
+            else:
+                self._retry_later(pod_state)  # Usually, the watch event of the newer object comes first.
             pod_state.conflicted = True
         elif response.code != 404:
             self._log_and_retry_later(pod_state, response)
 
     def _handle_delete_response(self, pod_state: PodState, response: Response) -> None:
-        if response.code in (404, 409):
-            self._forget(pod_state)  # the pod was deleted, and perhaps replaced by one of the same name
+        if response.code == 404:
+            self._forget(pod_state)
+        elif response.code == 409:  # If another pod has taken the name, the watch reports the deletion of this pod.
+            self._retry_later(pod_state)
         elif response.code >= 400:
             self._log_and_retry_later(pod_state, response)
 
@@ -221,10 +226,19 @@ class StatusWriter:
         log.warning("a write was refused", pod=pod_state.title, code=response.code, reason=message)
         STATUS_WRITING.report_failure(message or f"code {response.code}", subject=pod_state.title)
         self._has_refusals = True
-        self._clock.call_later(REFUSED_SECONDS, lambda: self._retry_write(pod_state))
+        self._retry_later(pod_state)
 
-    def _retry_write(self, pod_state: PodState) -> None:
-        self.mark_dirty(pod_state)
+    def _retry_later(self, pod_state: PodState) -> None:
+        if self._refused is None:
+            self._refused = {}
+            self._spawn(self._retry_writes(self._refused), "status retry")
+        self._refused[pod_state.uid] = pod_state
+
+    async def _retry_writes(self, refused: dict[str, PodState]) -> None:
+        await self._clock.sleep(REFUSED_SECONDS)
+        self._refused = None
+        for pod_state in refused.values():
+            self.mark_dirty(pod_state)
         self.flush_soon()
 
 
