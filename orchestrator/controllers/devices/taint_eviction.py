@@ -154,7 +154,9 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
                 outcome = requeue_after(RECHECK_SECONDS)
             elif not view.deleting and not get_pod_info(view).finished:
                 self.event(PODS, view, "DeviceTaintManagerEviction", "Marking for deletion")
-                await self.write(key, PODS, [build_disruption_patch(view, REASON, MESSAGE, now)])
+                marking = await self._write_or_retry(key, PODS, build_disruption_patch(view, REASON, MESSAGE, now))
+                if marking.retry:
+                    return marking
                 responses = await self.write(key, PODS, [delete(PODS, view.name, view.namespace, uid=view.uid)])
                 if (failures := list_failed_writes(responses)) and failures[0][1] != "NotFound":
                     return retry(failures[0][2])

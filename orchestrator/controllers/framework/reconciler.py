@@ -35,10 +35,10 @@ from orchestrator.client.protocol import Request, Response
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
 from orchestrator.client.subscription import no_keys
 from orchestrator.client.view import View
-from orchestrator.client.workqueue import QueueStatistics, WorkItem, WorkQueue
+from orchestrator.client.workqueue import BACKOFF_MAX_SECONDS, QueueStatistics, WorkItem, WorkQueue
 from orchestrator.controllers.framework.freshness import STALE_SECONDS, FreshnessTracker
 from orchestrator.controllers.framework.keys import WatchedKind
-from orchestrator.controllers.framework.outcome import DONE, Outcome, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pace import Pace
 from orchestrator.controllers.framework.status_pacer import StatusPacer
 from orchestrator.controllers.framework.time_slice import TimeSlice
@@ -48,6 +48,8 @@ BUSY_BACKLOG = 16
 """A controller for which this many keys wait is under load."""
 SHORT_DELAY_SECONDS = 1.0
 """A requeue with a shorter delay counts as the same work, postponed, so its trace keeps the original causes."""
+REFUSED_WRITE_SECONDS = 1.0
+"""The first delay after a failed write that the reconcile has tolerated. After a conflict, an event comes sooner."""
 MAX_QUIET_FAILURES = 3
 """A key's failures are logged once it has failed more than this many times in a row."""
 
@@ -93,6 +95,8 @@ class Reconciler(Actor):
         self._pace = Pace(self.pace_seconds, self._burst)
         self._reported_generations: dict[str, tuple[str, int]] = {}
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
+        self._refused_since: dict[str, float] = {}
+        """The keys whose latest reconcile had a failed write, each with the time at which such failures began."""
         self._running_workers = 0
         self._required_caches: tuple[Cache, ...] = ()
         """The caches from before the first reconcile. Workers run only while all of them are complete."""
@@ -132,7 +136,11 @@ class Reconciler(Actor):
         return self.context.system.clock_jumps.correct_timestamp(timestamp)
 
     async def write(self, key: str, kind: Kind, writes: list[Request]) -> list[Response]:
-        """Send writes of one kind as one batch; the next reconcile of ``key`` waits until the cache contains them."""
+        """Send writes of one kind as one batch; the next reconcile of ``key`` waits until the cache contains them.
+
+        After a failed write, ``key`` is reconciled again whatever the outcome of this reconcile. ``NotFound`` and
+        ``AlreadyExists`` do not count as failures.
+        """
         started_at = self.context.clock.monotonic()
         try:
             responses = await self.client.batch(writes)
@@ -141,7 +149,15 @@ class Reconciler(Actor):
             raise
         self.status_pacer.record_write_duration(self.context.clock.monotonic() - started_at)
         self.expect(key, kind, max((get_committed_revision(response) for response in responses), default=0))
+        if refusals := [response for response in responses if response.code >= 400]:
+            self._record_refusals(key, refusals)
         return responses
+
+    def _record_refusals(self, key: str, refusals: list[Response]) -> None:
+        if any(response.code >= 500 for response in refusals):  # The server may have failed after the commit.
+            self._freshness.record_lost_response(key)
+        if any(reason not in ("NotFound", "AlreadyExists") for _, reason, _ in list_failed_writes(refusals)):
+            self._refused_since.setdefault(key, self.context.clock.monotonic())
 
     def expect(self, key: str, kind: Kind, revision: int) -> None:
         """Delay the next reconcile of ``key`` until the cache of ``kind`` has reached ``revision``.
@@ -252,7 +268,10 @@ class Reconciler(Actor):
                 if self.pace_seconds:
                     self._pace.record_run(key, self.context.clock.monotonic())
                 self.context.cause = self._build_trace(item)
+                refused_since = self._refused_since.pop(key, None)
                 self._requeue_by_outcome(item, await self._reconcile_catching_errors(key))
+                if key in self._refused_since:
+                    self._requeue_after_refusal(key, refused_since)
             else:
                 self.queue.add_after(key, STALE_SECONDS, item.causes)
         finally:
@@ -303,6 +322,14 @@ class Reconciler(Actor):
         if outcome.after_seconds is not None:
             postponed = outcome.after_seconds < SHORT_DELAY_SECONDS
             self.queue.add_after(key, outcome.after_seconds, item.causes if postponed else ())
+
+    def _requeue_after_refusal(self, key: str, earlier_refusal_at: float | None) -> None:
+        """Repeat a reconcile that had a failed write, unless its outcome has asked for a retry already."""
+        if earlier_refusal_at is not None:
+            self._refused_since[key] = earlier_refusal_at
+        if not self.queue.failures(key):
+            seconds = REFUSED_WRITE_SECONDS + self.context.clock.monotonic() - self._refused_since[key]
+            self.queue.add_after(key, min(seconds, BACKOFF_MAX_SECONDS))
 
     def _build_trace(self, item: WorkItem) -> Trace:
         """The trace of the writes that follow: the change that caused this reconcile, or a timer."""

@@ -15,7 +15,7 @@ from orchestrator.client.requests import delete
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind
-from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
+from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after
 from orchestrator.controllers.framework.pods import BY_NODE, get_pod_info, index_by_node
 from orchestrator.controllers.nodes.disruption_target import build_disruption_patch
 from orchestrator.controllers.nodes.taints import compute_toleration_seconds, list_no_execute_taints
@@ -88,6 +88,8 @@ class TaintEvictionController(Controller, kind=PODS):
 
     async def _evict_pod(self, key: str, view: View) -> Outcome:
         self.event(PODS, view, "TaintManagerEviction", f"Marking for deletion Pod {key}")
-        await self.client.batch([build_disruption_patch(view, REASON, MESSAGE, self.now())])
-        (response,) = await self.client.batch([delete(PODS, view.name, view.namespace, uid=view.uid)])
-        return retry(f"delete answered {response.code}") if response.code >= 400 and response.code != 404 else DONE
+        # Without the condition, a Job would count the eviction as a failure of its pod.
+        outcome = await self._write_or_retry(key, PODS, build_disruption_patch(view, REASON, MESSAGE, self.now()))
+        if outcome.retry:
+            return outcome
+        return await self._write_or_retry(key, PODS, delete(PODS, view.name, view.namespace, uid=view.uid))

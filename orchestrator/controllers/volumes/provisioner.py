@@ -155,6 +155,8 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     ) -> None:
         super().__init__(*args, **options)
         self._base_path = base_path.rstrip("/")
+        self._placed_volumes: set[str] = set()
+        """The volumes that have just got their node affinity, until their misplaced pods are deleted."""
         self._ask_node = ask_node
         self._serves_local_path = serves_local_path
         self._started_at = started_at
@@ -297,12 +299,15 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     async def _reconcile_volume(self, name: str) -> Outcome:
         volume = self.cache(PERSISTENTVOLUMES).get_key(name)
         if volume is None:
+            self._placed_volumes.discard(name)
             return DONE
         reclaim = should_reclaim(volume)
         try:
             if reclaim:
                 return await self._reclaim_volume(volume)
-            return await self._place_volume(volume) if needs_placement(volume) else DONE
+            if needs_placement(volume):
+                return await self._place_volume(volume)
+            return await self._delete_misplaced_pods(volume) if name in self._placed_volumes else DONE
         except PlacementError as failure:
             reason = "VolumeFailedDelete" if reclaim else "VolumeFailedPlacement"
             self.event(PERSISTENTVOLUMES, volume, reason, str(failure), warning=True)
@@ -322,13 +327,10 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         if directory is None or not directory.nodes:
             return DONE
         change = {"metadata": {"uid": volume.uid}, "spec": {"nodeAffinity": build_node_affinity(directory.nodes)}}
-        failures = list_failed_writes(
-            await self.write(volume.key, PERSISTENTVOLUMES, [patch(PERSISTENTVOLUMES, volume.name, "", change)])
+        self._placed_volumes.add(volume.name)
+        return await self._write_or_retry(
+            volume.key, PERSISTENTVOLUMES, patch(PERSISTENTVOLUMES, volume.name, "", change)
         )
-        if failures:
-            return retry(failures[0][2])
-        await self._delete_misplaced_pods(claim_key, directory.nodes)
-        return DONE
 
     async def _find_earlier_directory(self, claim: View | None, path: str) -> VolumeDirectory | None:
         """The directory that the claim got before the state went back; None if there is none. Raises
@@ -370,15 +372,18 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             raise PlacementError(f"no node has the volume's directory; restore or create {paths[0]}")
         return None
 
-    async def _delete_misplaced_pods(self, claim_key: str, nodes: tuple[str, ...]) -> None:
+    async def _delete_misplaced_pods(self, volume: View) -> Outcome:
         """Let controllers replace the pods that were scheduled to other machines before the volume had a place."""
-        await self.client.batch(
-            [
-                delete(PODS, pod.name, pod.namespace, uid=pod.uid, want=ResponseDetail.REVISION)
-                for pod in self._list_consumers(claim_key)
-                if pod.owner is not None and get_pod_info(pod).node not in nodes and get_pod_info(pod).phase == PENDING
-            ]
-        )
+        nodes = list_volume_nodes(volume.spec)
+        for pod in self._list_consumers(_get_claim_key(volume)):
+            if pod.owner is not None and get_pod_info(pod).node not in nodes and get_pod_info(pod).phase == PENDING:
+                outcome = await self._write_or_retry(
+                    volume.key, PODS, delete(PODS, pod.name, pod.namespace, uid=pod.uid)
+                )
+                if outcome.retry:
+                    return outcome
+        self._placed_volumes.discard(volume.name)
+        return DONE
 
     async def _reclaim_volume(self, volume: View) -> Outcome:
         name, legacy = volume.name, is_legacy_volume(volume.spec)

@@ -351,6 +351,7 @@ class GatewayRouter(Actor):
             return ()
         wanted = build_service_and_slices(view.object, self._addresses, ports)
         if existing is None or self._applied.get(view.key) != wanted:
+            self._applied.pop(view.key, None)
             try:
                 service = await self._client.apply(SERVICES, wanted[0])
                 for endpoint_slice in wanted[1]:
