@@ -70,6 +70,7 @@ nav:
           - guides/podium-test.md
           - guides/kubernetes-versions.md
           - guides/embedding.md
+          - guides/real-containers.md
           - guides/launchers.md
           - guides/faults.md
           - guides/delays.md

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import inspect
 from pathlib import Path
+from typing import get_overloads
 
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.verbs import ClusterVerbs
@@ -20,6 +21,9 @@ HEADER = '''\
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any
+
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.proxies.forwarding import Proxy, forward_attribute, forward_method
 from orchestrator.embedding.verbs import ClusterVerbs
@@ -32,12 +36,15 @@ def render_module() -> str:
 
 def _render_class(title: str, source: type) -> str:
     names = sorted(name for name in list_public_members(source) - NOT_FORWARDED if not name.startswith("_"))
-    return f"class {title}(Proxy):\n" + "".join(f"    {name} = {_render_member(source, name)}\n" for name in names)
+    return f"class {title}(Proxy):\n" + "".join(f"    {_render_member(source, name)}\n" for name in names)
 
 
 def _render_member(source: type, name: str) -> str:
-    is_method = inspect.isfunction(getattr(source, name, None))
-    return f'forward_method("{name}", {source.__name__}.{name})' if is_method else f'forward_attribute("{name}")'
+    member = getattr(source, name, None)
+    if not inspect.isfunction(member):
+        return f'{name} = forward_attribute("{name}")'
+    annotation = ": Callable[..., Any]" if get_overloads(member) else ""  # A ParamSpec keeps only the first overload.
+    return f'{name}{annotation} = forward_method("{name}", {source.__name__}.{name})'
 
 
 if __name__ == "__main__":

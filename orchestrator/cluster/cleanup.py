@@ -40,7 +40,7 @@ async def remove_orphaned_pods(directory: Path, *, archive: bool = True) -> int:
         from orchestrator.kubelet.runtime.docker.cleanup import remove_containers
         from orchestrator.kubelet.runtime.docker.network.pod_network import remove_network
 
-        removed = await remove_containers(engine, compute_owner_hash(directory))
+        removed = await remove_containers(engine, compute_owner_hash(directory), directory)
         await remove_network(engine, compute_owner_hash(directory))
     removed += await _remove_cri_pods(directory)
     await _end_processes(directory)

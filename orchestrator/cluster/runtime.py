@@ -172,15 +172,19 @@ class ClusterRuntime:
         self.store: Ref[StoreRequest | MembershipRequest | SkipRevisions | MemberLost] = self.system.ref("server/store")
         self.api: Ref[ServerRequest] = self.system.ref("server/apiserver")
         self.mailboxes = MailboxTransportFactory(self.api)
-        self.components = ComponentFactory(
-            self.system,
-            self.config,
-            home=self.system.name,
-            client_for=self.client_for,
-            spawn_informer=self._spawn_informer,
-            pki=self.pki,
-            make_http_server=self.make_http_server,
-        )
+        try:
+            self.components = ComponentFactory(
+                self.system,
+                self.config,
+                home=self.system.name,
+                client_for=self.client_for,
+                spawn_informer=self._spawn_informer,
+                pki=self.pki,
+                make_http_server=self.make_http_server,
+            )
+        except BaseException:
+            await self.system.stop()
+            raise
         self.components.is_daemon = self.is_daemon
         self.network, self.node_factory = self.components.network, self.components.nodes
         try:

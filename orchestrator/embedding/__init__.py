@@ -7,7 +7,8 @@ In reading order:
 - ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors``, ``objects/`` (arguments and results)
 - ``unmet``, ``evidence``, ``diagnosis`` (explain a failed wait or the state of an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),
-  ``disposable`` (deletes a cluster with real containers when its program ends)
+  ``containers/`` (logs, commands and forwarded ports)
+- ``real_nodes`` (engine and addresses for real containers), ``disposable`` (deletes such a cluster with its program)
 - ``virtual_time/`` (the clock, and programs that run on it)
 - ``faults`` and ``plan`` (what can fail), ``injection/`` (puts faults into effect), ``daemon`` (a daemon's cluster that
   accepts faults)

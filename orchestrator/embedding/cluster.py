@@ -33,6 +33,7 @@ from orchestrator.cluster.config import ClusterConfig, parse_image_command
 from orchestrator.cluster.config import scheduler as read_scheduler
 from orchestrator.cluster.early_listener import EarlyListener
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.cluster.network.service_range import assign_service_range
 from orchestrator.embedding import https_setup
 from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.members import Membership
@@ -60,29 +61,39 @@ ARGUMENTS_BY_FLAG = {
 
 
 class Cluster(ClusterVerbs):
-    """A cluster of ``nodes`` simulated machines, each with ``cpu`` and ``memory`` (Kubernetes quantities).
+    """A Kubernetes cluster inside this process. Raises ``ConfigError`` for arguments that cannot work together.
 
-    State is in memory, or in ``data_dir``, where the next start finds it. ``serve`` opens an HTTPS port on loopback, or
-    uses an ``EarlyListener`` that is open already.
-    ``clock`` is "real", "virtual" or a ``Clock``. Virtual time advances while one of the cluster's methods waits; with
-    ``serve`` only in ``advance``, ``wait`` and ``settle``. On a deterministic loop the clock is always the loop's.
-    The clock "auto" is virtual time that also advances while an HTTPS client waits; it implies ``serve``.
-    ``begin`` is when virtual time begins, as a datetime or RFC 3339 text: now, or on a deterministic loop always the
-    same time. ``seed`` needs a deterministic loop, else it raises ``NotDeterministic``. ``namespace`` is used where a
-    call names none. ``scheduler`` is a KubeSchedulerConfiguration: an object, the path of a file, or what
-    ``scheduler.configuration.read`` returns. ``seat`` makes this cluster one member of a control plane of several.
-    ``history`` records every change in ``data_dir`` for a day. ``system_pods`` creates the usual pods of kube-system.
-    ``service_cidr`` has the addresses of Services; with two ranges, such as ``10.96.0.0/12,fd00:10:96::/112``, the
-    cluster has both IP families. ``load_balancer_addresses``, such as ``192.0.2.10-192.0.2.20``, are given to Services
-    of type LoadBalancer; without them these have their cluster addresses. ``behaviours`` are the rules of ``behave``
-    that apply from the start. With ``normal_events=False``, kubelets record only warnings, which saves three writes for
-    each pod of a large simulation.
-    ``version``, such as ``"1.35"``, is the Kubernetes version whose API is emulated.
-    ``feature_gates`` and ``runtime_config`` turn gates and APIs on or off: a mapping of names to booleans, or text as
-    in the flags of kube-apiserver.
-    With ``runtime="process"``, containers are real processes, and ``images`` maps image names to a program or a list of
-    a program and its arguments. Without ``data_dir``, such a cluster serves HTTPS, and leaves no process or file.
-    With ``delays``, writes take effect as late as they usually do in Kubernetes, which reveals missing waits.
+    | Argument | Meaning |
+    |---|---|
+    | ``nodes`` | The number of nodes. |
+    | ``runtime`` | What runs containers: "simulated", "docker" (Docker or Podman), "process", "cri" or "auto". |
+    | ``data_dir`` | Keeps the state for the next start. Without it, the cluster leaves nothing behind. |
+    | ``serve`` | Opens an HTTPS port on loopback, or uses an open ``EarlyListener``. Real containers imply it. |
+    | ``clock`` | "real", "virtual", "auto" or a ``Clock``. See below. |
+    | ``begin`` | When virtual time begins, as a datetime or RFC 3339 text. The default is now. |
+    | ``seed`` | Makes the run reproducible. Raises ``NotDeterministic`` unless the loop is deterministic. |
+    | ``cpu`` | The CPUs of each simulated node, such as "2". Real nodes have the size of the machine. |
+    | ``memory`` | The memory of each simulated node, such as "4Gi". |
+    | ``namespace`` | The namespace for calls that name none. |
+    | ``scheduler`` | A KubeSchedulerConfiguration: a dict, a path, or the result of ``scheduler.configuration.read``. |
+    | ``tap`` | A function that observes the messages between the cluster's actors. |
+    | ``seat`` | Makes this cluster one member of a replicated control plane. |
+    | ``history`` | Records every change in ``data_dir`` for a day. |
+    | ``system_pods`` | Creates the usual pods of kube-system. |
+    | ``service_cidr`` | The range of Services, or two ranges for dual stack. Real nodes choose a free default. |
+    | ``load_balancer_addresses`` | Addresses for simulated load balancers, such as "192.0.2.10-192.0.2.20". |
+    | ``behaviours`` | The rules of ``behave`` that apply from the start. |
+    | ``normal_events`` | If false, kubelets record only warnings, which saves three writes for each pod. |
+    | ``version`` | The Kubernetes version whose API is emulated, such as "1.35". |
+    | ``feature_gates`` | Turns gates on or off: a mapping of names to booleans, or the text of kube-apiserver's flag. |
+    | ``runtime_config`` | Turns APIs on or off, in the same forms. |
+    | ``images`` | For the process runtime: maps an image name to a program, or to a list with its arguments. |
+    | ``delays`` | Writes take effect as late as they usually do in Kubernetes, which reveals missing waits. |
+
+    Virtual time needs simulated containers and no ``data_dir``. It advances while one of the cluster's methods waits;
+    with ``serve`` only in ``advance``, ``wait`` and ``settle``. The clock "auto" is virtual time that also advances
+    while an HTTPS client waits, and implies ``serve``. On a deterministic loop the clock is always the loop's, which
+    begins at a fixed time.
     """
 
     _runtime_type = OverridableRuntime
@@ -119,19 +130,18 @@ class Cluster(ClusterVerbs):
         image_commands = _parse_images(images, runtime) if images else {}
         feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
-        is_disposable = runtime == "process" and data_dir is None
-        serve = serve or is_disposable  # The token volume of a pod needs the authority of the HTTPS port.
+        loop, has_real_nodes = running_loop(), runtime != "simulated" and nodes > 0
+        is_disposable = data_dir is None and (has_real_nodes or runtime == "process")
+        if isinstance(loop, DeterministicLoop):
+            _refuse_real_io(runtime=has_real_nodes or is_disposable, data_dir=data_dir is not None, serve=bool(serve))
+        # The token volume of a real pod needs the authority of the HTTPS port.
+        serve = serve or is_disposable or has_real_nodes
         if auto_advance := clock == "auto":
-            if isinstance(running_loop(), DeterministicLoop):
+            if isinstance(loop, DeterministicLoop):
                 raise ConfigError("clock", '"auto" follows HTTPS clients, which a deterministic loop cannot serve')
             clock, serve = "virtual", serve or True
-        reserved_listener = serve if isinstance(serve, EarlyListener) else None
-        listener = (
-            reserved_listener.listener if reserved_listener else https_setup.listen_on_loopback() if serve else None
-        )
         config = ClusterConfig(
             data_dir=Path(data_dir) if data_dir is not None else None,
-            listen=listener.getsockname() if listener else None,
             nodes=nodes,
             runtime=runtime,
             images=image_commands,
@@ -145,29 +155,29 @@ class Cluster(ClusterVerbs):
             apiserver=feature_flags,
             delays=delays,
         )
-        loop, temporary_files = running_loop(), None
-        chosen_clock = _choose_clock(clock, loop, config, begin)
-        if is_disposable:
-            config, temporary_files = _add_disposable_data_dir(config)
-        self._runtime = self._runtime_type(
-            self,
-            config,
-            clock=chosen_clock,
-            seed=_resolve_seed(seed, loop),
-            tap=tap,
-            pki=https_setup.prepare_pki(config, reserved_listener.folder if reserved_listener else None)
-            if serve
-            else None,
-            machine=_build_machine(cpu, memory),
-            peering=seat.peering,
-            disk=seat.disk,
-            listener=listener,
-            system_pods=system_pods,
-            rules=behaviours,
-            auto_advance=auto_advance,
-        )
-        self._runtime.temporary_files = temporary_files
+        options: dict[str, Any] = {
+            "clock": _choose_clock(clock, loop, config, begin),
+            "seed": _resolve_seed(seed, loop),
+            "machine": _build_machine(cpu, memory),
+        }
         warn_about_unused_rules(behaviours, runtime)
+        with ExitStack() as cleanup:
+            config = _prepare_data_dir(config, cleanup, is_disposable=is_disposable)
+            if serve:
+                config, options["listener"], options["pki"] = https_setup.prepare_https(config, serve, cleanup)
+            self._runtime = self._runtime_type(
+                self,
+                config,
+                tap=tap,
+                peering=seat.peering,
+                disk=seat.disk,
+                system_pods=system_pods,
+                rules=behaviours,
+                auto_advance=auto_advance,
+                **options,
+            )
+            self._runtime.disposable_dir = config.data_dir if is_disposable else None
+            self._runtime.cleanup = cleanup.pop_all()
         self.namespace = namespace
 
     @classmethod
@@ -202,12 +212,22 @@ class Cluster(ClusterVerbs):
         with self._runtime.request_time_context():
             dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
-        shared_options: dict[str, Any] = {"namespace": self.namespace, "service_cidr": self.config.service_cidr}
-        shared_options["load_balancer_addresses"] = self.config.load_balancer_addresses
-        shared_options |= {name: self.config.apiserver.get(flag, "") for flag, name in ARGUMENTS_BY_FLAG.items()}
-        return partial(
-            Fork, dump, self._runtime.rules, begin=now, serve=serve, scheduler=self.config.scheduler, **shared_options
-        )
+        return partial(Fork, dump, self._runtime.rules, begin=now, serve=serve, **self._list_fork_options())
+
+    def _list_fork_options(self) -> dict[str, Any]:
+        """The arguments that shape this cluster, with their current values. None leads to its files or containers."""
+        config, machine = self.config, self._runtime.node_factory.simulation.world.machine
+        return {
+            "namespace": self.namespace,
+            "cpu": f"{machine.cpu_millis}m",
+            "memory": str(machine.memory_bytes),
+            "scheduler": config.scheduler,
+            "service_cidr": config.service_cidr,
+            "load_balancer_addresses": config.load_balancer_addresses,
+            "normal_events": config.kubelet.get("normalEvents", True),
+            "delays": config.delays,
+            **{name: config.apiserver.get(flag, "") for flag, name in ARGUMENTS_BY_FLAG.items()},
+        }
 
 
 class Fork(Cluster):
@@ -260,16 +280,26 @@ def _parse_images(images: Mapping[str, Any], runtime: str) -> dict[str, list[str
     return commands
 
 
-def _add_disposable_data_dir(config: ClusterConfig) -> tuple[ClusterConfig, ExitStack]:
-    """The settings with a new data directory and Service addresses on loopback, and the directory's cleanup."""
-    if sys.platform != "linux":
-        raise ConfigError("runtime", "the process runtime needs Linux")
-    from orchestrator.cluster.network.service_range import assign_service_range
-    from orchestrator.embedding.disposable import create_disposable_data_dir
+def _prepare_data_dir(config: ClusterConfig, cleanup: ExitStack, *, is_disposable: bool) -> ClusterConfig:
+    """Return ``config`` with its data directory and that directory's Service range."""
+    if is_disposable:
+        if sys.platform != "linux":
+            raise ConfigError("runtime", f"the {config.runtime} runtime needs Linux")
+        from orchestrator.embedding.disposable import create_disposable_data_dir
 
-    with ExitStack() as cleanup:
-        data_dir = cleanup.enter_context(create_disposable_data_dir())
-        return assign_service_range(replace(config, data_dir=data_dir)), cleanup.pop_all()
+        config = replace(config, data_dir=cleanup.enter_context(create_disposable_data_dir()))
+    if config.data_dir is None or sys.platform != "linux":
+        return config
+    if config.runtime == "simulated":
+        return assign_service_range(config)
+    from orchestrator.embedding.real_nodes import prepare_real_nodes
+
+    return prepare_real_nodes(config, cleanup, is_disposable=is_disposable)
+
+
+def _refuse_real_io(**needs_io: bool) -> None:
+    if argument := next(filter(needs_io.get, needs_io), ""):
+        raise ConfigError(argument, "expected a real event loop for sockets and files, found the loop of a seed")
 
 
 def _resolve_seed(seed: int | None, loop: Any) -> int | None:

@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY, compute_owner_hash
 from orchestrator.kubelet.mountinfo import mount_points_below, read_mounts
 
 PYTHON = (sys.executable, "-P", "-m")
@@ -34,10 +34,29 @@ def create_disposable_data_dir() -> Iterator[Path]:
             watcher.communicate(b"\n")  # A forked child of this process may keep the pipe open.
 
 
-def delete_unless_pods_remain(data_dir: Path) -> None:
-    """Delete the directory of a cleanly stopped cluster, which saves the seconds that the watcher's commands take."""
-    if not any(data_dir.glob("nodes/*/pods/*")) and not mount_points_below(data_dir, read_mounts()):
+async def delete_stopped_cluster(data_dir: Path) -> None:
+    """Delete a cleanly stopped cluster, which saves the seconds that the watcher's commands take.
+
+    The watcher still deals with a directory that remains.
+    """
+    from orchestrator.cluster.cleanup import delete_trees, find_docker_engine
+    from orchestrator.kubelet.runtime.errors import RuntimeFailure
+    from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
+
+    if _has_pods_or_mounts(data_dir):
+        return
+    with suppress(RuntimeFailure):
+        if (engine := find_docker_engine(data_dir)) is not None:
+            from orchestrator.kubelet.runtime.docker.cleanup import remove_containers
+
+            await remove_containers(engine, compute_owner_hash(data_dir), data_dir)
+        # Only these folders can have files of other users. The rest identifies the cluster for the watcher.
+        await delete_trees([data_dir / CLAIMS_DIRECTORY, data_dir / "nodes"], engine)
         shutil.rmtree(data_dir, ignore_errors=True)
+
+
+def _has_pods_or_mounts(data_dir: Path) -> bool:
+    return any(data_dir.glob("nodes/*/pods/*")) or bool(mount_points_below(data_dir, read_mounts()))
 
 
 def delete_cluster(data_dir: Path) -> None:

@@ -7,10 +7,12 @@ import os
 import socket
 import tempfile
 from collections.abc import Iterable
+from contextlib import ExitStack
 from dataclasses import replace
 from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.early_listener import EarlyListener
 from orchestrator.cluster.keys import Pki, load_or_create_pki
 from orchestrator.pki.system_time import read_system_time
 
@@ -43,6 +45,16 @@ def prepare_pki(config: ClusterConfig, folder: Path | None = None) -> Pki:
         return load_or_create_pki(replace(config, data_dir=folder), url, read_system_time())
     with tempfile.TemporaryDirectory(prefix="podium-", dir=find_writable_folder(RAM_DIRECTORIES)) as name:
         return load_or_create_pki(replace(config, data_dir=Path(name)), url, read_system_time())
+
+
+def prepare_https(
+    config: ClusterConfig, serve: bool | EarlyListener, cleanup: ExitStack
+) -> tuple[ClusterConfig, socket.socket, Pki]:
+    """Return ``config`` with the address of its port, the listening socket and the keys."""
+    early = serve if isinstance(serve, EarlyListener) else None
+    listener = early.listener if early else cleanup.enter_context(listen_on_loopback())
+    config = replace(config, listen=listener.getsockname())
+    return config, listener, prepare_pki(config, early.folder if early else None)
 
 
 def set_kubeconfig_namespace(kubeconfig: str, namespace: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack, nullcontext
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Never
 
 from actors import Clock, Ref
@@ -14,7 +15,8 @@ from actors.testing.loop import DeterministicLoop
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
@@ -68,17 +70,25 @@ class EmbeddedRuntime(FaultyCluster):
         self.rules = tuple(rules)
         self.own_controllers: list[Ref[Never]] = []
         """The controllers that the program runs, the oldest first."""
-        self.temporary_files: ExitStack | None = None
-        """Deletes the data directory and ends its pods, if the program has named no directory."""
+        self.disposable_dir: Path | None = None
+        """The data directory, if the program has named none."""
+        self.cleanup = ExitStack()
+        """Frees the port and the Service range, and deletes ``disposable_dir`` with its pods."""
         self._guard: BlockedLoopGuard | None = None
         self.watch_tasks = RequestTasks(Exception)
-        """A task for each open watch of the program. The reader of a watch gets its exception."""
+        """A task for each open watch and forwarded port of the program. The reader of a watch gets its exception."""
         if isinstance(clock, VirtualClock):
             self.retention = VIRTUAL_TIME_RETENTION
 
     async def __aenter__(self) -> EmbeddedRuntime:
-        with self.let_time_pass():
-            await super().__aenter__()
+        try:
+            with self.let_time_pass():
+                await super().__aenter__()
+        except BaseException as error:
+            await self._run_cleanup()
+            if isinstance(error, ConfigError) and error.setting in FIELDS_BY_YAML_NAME:
+                error.args = (f"{error} (the argument {FIELDS_BY_YAML_NAME[error.setting]})",)
+            raise
         if self._listener is not None:
             from orchestrator.embedding.blocked_loop import BlockedLoopGuard
 
@@ -138,17 +148,24 @@ class EmbeddedRuntime(FaultyCluster):
                         self._guard.stop()
                     await self.watch_tasks.close()
                     await super()._stop_components()
-            if self.temporary_files is not None and self.config.data_dir is not None:
-                from orchestrator.embedding.disposable import delete_unless_pods_remain
+            if self.disposable_dir is not None and not self.node_factory.keep_containers:
+                from orchestrator.embedding.disposable import delete_stopped_cluster
 
-                await asyncio.to_thread(delete_unless_pods_remain, self.config.data_dir)
+                await delete_stopped_cluster(self.disposable_dir)
         finally:
-            if self.temporary_files is not None:
-                await asyncio.to_thread(self.temporary_files.close)
+            await self._run_cleanup()
             if isinstance(self.injected_clock, VirtualClock):
                 EMBEDDED.restore_thresholds()
 
+    async def _run_cleanup(self) -> None:
+        if self.disposable_dir is None:
+            self.cleanup.close()
+        else:
+            await asyncio.to_thread(self.cleanup.close)
+
     async def _start_components(self) -> None:
+        if self.disposable_dir == self.config.data_dir and self.node_factory.runtime in ("docker", "cri"):
+            self.node_factory.stopping.seconds = 0.0  # Whatever the pods would save is deleted with the cluster.
         if isinstance(self.injected_clock, VirtualClock):
             EMBEDDED.raise_thresholds()
         if self._is_simulated_in_virtual_time():
@@ -185,6 +202,8 @@ class EmbeddedRuntime(FaultyCluster):
     async def _wait_until_usable(self) -> None:
         """Wait until every node is ready and pods can be created in the default namespace."""
         await self._poll_until(self._is_usable)
+        if self.network.contained is not None:
+            await self.network.contained.wait_for_container()
         if self._system_pods and self.config.nodes:
             from orchestrator.cluster.network.dns_service import create_dns_service
             from orchestrator.cluster.nodes import system_pods

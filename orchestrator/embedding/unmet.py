@@ -51,6 +51,8 @@ class Unmet(AssertionError):
 
     def text(self) -> str:
         lines = [f"waited for {self.what} {self.goal}: {describe_shortfall(self.evidence, self.goal)}"]
+        if self.goal != "deleted" and (ending := describe_ending(self.last)):
+            lines[0] += f"; {ending}, so the wait can no longer succeed"
         lines += format_unready_pod_lines(self.evidence)
         if self.evidence.reason:
             lines.append(f"  why: {self.evidence.reason}")
@@ -61,6 +63,20 @@ class Unmet(AssertionError):
         if self.replay:
             lines.append(f"replay: {self.replay}")
         return "\n".join(lines)
+
+
+def describe_ending(obj: Object | None) -> str:
+    """How a Job or a pod has ended for good; "" if its status may still change."""
+    if obj is None:
+        return ""
+    kind, phase = (obj.get("apiVersion"), obj.get("kind")), (obj.get("status") or {}).get("phase")
+    if kind == ("v1", "Pod") and phase in ("Succeeded", "Failed"):
+        return f"the pod has {phase.lower()}"
+    if kind == ("batch/v1", "Job"):
+        for name, verb in (("Failed", "failed"), ("Complete", "completed")):
+            if (condition := find_condition(obj, name)) and condition.get("status") == "True":
+                return f"the Job has {verb} ({condition.get('reason') or name})"
+    return ""
 
 
 def describe_shortfall(evidence: Evidence, goal: str) -> str:

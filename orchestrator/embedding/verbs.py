@@ -5,12 +5,13 @@ from __future__ import annotations
 import builtins
 import warnings
 from collections import Counter
-from collections.abc import Callable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
+from subprocess import CompletedProcess
 from types import TracebackType
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, Literal, Self, overload
 
 import msgspec
 
@@ -397,6 +398,92 @@ class ClusterVerbs(ReleasedMembers):
         if name and rest and name != rest:
             raise ValueError(f"expected one name, found {kind_or_title!r} and {name!r}; a namespace is namespace=...")
         return await self.kind(word), name or rest
+
+    # Containers
+
+    @overload
+    async def logs(
+        self,
+        what: str,
+        *,
+        container: str = "",
+        namespace: str = "",
+        previous: bool = False,
+        tail: int | None = None,
+        follow: Literal[False] = False,
+    ) -> str: ...
+    @overload
+    async def logs(
+        self,
+        what: str,
+        *,
+        container: str = "",
+        namespace: str = "",
+        previous: bool = False,
+        tail: int | None = None,
+        follow: Literal[True],
+    ) -> AsyncGenerator[str, None]: ...
+    async def logs(
+        self,
+        what: str,
+        *,
+        container: str = "",
+        namespace: str = "",
+        previous: bool = False,
+        tail: int | None = None,
+        follow: bool = False,
+    ) -> str | AsyncGenerator[str, None]:
+        """The log of a container of a pod, a workload or a Service: ``logs("job/migrate")``. Raises ``StatusError``.
+
+        ``previous`` selects the run before the last restart, and ``tail`` the number of last lines. With ``follow``,
+        the result is an iterator of lines that ends with the container.
+        """
+        from orchestrator.embedding.containers.sessions import iter_log_lines, locate_pod
+
+        if tail is not None and tail < 0:
+            raise ValueError(f"tail: expected a number of lines or None, found {tail}")
+        location = await locate_pod(self._runtime, await self._find_target_pod(what, namespace), "log", container)
+        lines = iter_log_lines(self._runtime, location, previous=previous, tail_lines=tail, follow=follow)
+        return lines if follow else "".join([line async for line in lines])
+
+    async def exec(
+        self,
+        what: str,
+        command: Sequence[str],
+        *,
+        container: str = "",
+        namespace: str = "",
+        input: str | bytes = "",
+        timeout: float = 60.0,
+    ) -> CompletedProcess[str]:
+        """Run a command in a container, without a shell: ``exec("pod/db", ["psql", "-c", "select 1"])``.
+
+        The result has ``returncode``, ``stdout`` and ``stderr``, as that of ``subprocess.run``. Raises ``StatusError``,
+        and ``subprocess.TimeoutExpired`` after ``timeout`` real seconds.
+        """
+        from orchestrator.embedding.containers.sessions import run_command
+
+        if isinstance(command, str | bytes) or not command:
+            raise ValueError(f'command: expected a list such as ["sh", "-c", "date"], found {command!r}')
+        pod, words = await self._find_target_pod(what, namespace), list(map(str, command))
+        stdin = input.encode() if isinstance(input, str) else input
+        return await run_command(self._runtime, pod, words, container=container, stdin=stdin, timeout=timeout)
+
+    async def port_forward(self, what: str, port: int | str, *, namespace: str = "") -> tuple[str, int]:
+        """A local host and port that lead to a TCP port of a pod, a workload or a Service until the cluster stops.
+
+        ``port`` is a number or a name. Raises ``StatusError`` if the object has no pod or no such port.
+        """
+        from orchestrator.embedding.containers.port_forward import PortForward
+
+        kind, name = await self._resolve_kind_and_name(what, "")
+        return await PortForward(self._runtime, kind, name, namespace or self.namespace, port).start()
+
+    async def _find_target_pod(self, what: str, namespace: str) -> Object:
+        from orchestrator.embedding.containers.targets import find_pod
+
+        kind, name = await self._resolve_kind_and_name(what, "")
+        return await find_pod(self.client, kind, name, namespace or self.namespace)
 
     # Nodes and controllers
 

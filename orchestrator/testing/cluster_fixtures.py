@@ -94,7 +94,7 @@ def get_setup(item: pytest.Item | pytest.Module) -> ClusterSetup:
     served = (
         any(name in HTTPS_FIXTURES for name in getattr(item, "fixturenames", ()))
         or bool(options.get("serve"))
-        or options.get("runtime") == "process"  # Its pods run in real time, and may call the API.
+        or options.get("runtime", "simulated") != "simulated"  # Real pods run in real time, and may call the API.
         or options.get("clock") == "auto"
         or module
     )

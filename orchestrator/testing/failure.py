@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Iterator
 from itertools import pairwise
 from typing import Any
 
@@ -10,13 +10,14 @@ from orchestrator.apimachinery.differences import describe_differences
 from orchestrator.apimachinery.encoded import Object, decode_parts
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import EVENTS, NODES, PODS
+from orchestrator.diagnostics.search import ReadLog
 from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.evidence import explain_state
 from orchestrator.embedding.kind_names import find_builtin_kind, title_of_key
 from orchestrator.embedding.unmet import Unmet, format_pod_phase, unready_pods
 from orchestrator.embedding.verbs import get_runtime
-from orchestrator.kubelet.runtime.runtime import LogOptions, RunState
 from orchestrator.store.protocol import GetRecentValues, Parts
+from orchestrator.terminal.escaping import escape_text
 
 MAX_EVENTS = 15
 MAX_PODS = 10
@@ -28,7 +29,7 @@ MAX_CHANGES = 4
 MAX_LINES = 8
 """The maximum number of lines shown for one change of an object. The status of a Deployment has a dozen fields."""
 SIMULATION_ADVICE = """No program runs in a simulated container: it has only the output and responses of its behaviour.
-For real containers, use the kubeconfig of `podium test --runtime docker -- COMMAND`."""
+For real containers, use the mark cluster(runtime="docker") or `podium test --runtime docker -- COMMAND`."""
 
 
 async def build_overview(cluster: Cluster) -> list[tuple[str, str]]:
@@ -90,20 +91,27 @@ async def _format_unready_pods(cluster: Cluster) -> str:
 
 
 async def _iter_failed_container_logs(cluster: Cluster) -> AsyncIterator[str]:
-    """The last lines of simulated containers that ended with an error, newest first."""
-    failed = [
-        (container.finished_at, runtime, pod, container)
-        for runtime in get_runtime(cluster).node_factory.simulation.runtimes.values()
-        for pod in runtime.pods_nowait()
-        for container in pod.containers
-        if container.state is RunState.EXITED and container.exit_code
-    ]
-    failed.sort(key=lambda entry: entry[0], reverse=True)
-    for _, runtime, pod, container in failed[:MAX_LOGS]:
-        yield f"{pod.namespace}/{pod.name}  container {container.name} ended with {container.exit_code}"
-        async for data in runtime.logs(container.id, LogOptions(tail_lines=LOG_LINES)):
-            for line in data.decode(errors="replace").splitlines():
-                yield f"  {line}"
+    """The last lines of the containers that ended with an error, newest first."""
+    from orchestrator.embedding.diagnosis import read_cluster_log  # Only failures need the diagnostics.
+
+    runs = [run for pod in (await cluster.client.list(PODS)).objects() for run in _iter_failed_runs(pod)]
+    runs.sort(key=lambda run: run[0].get("finishedAt") or "", reverse=True)
+    for ending, query in runs[:MAX_LOGS]:
+        yield f"{query.namespace}/{query.pod}  container {query.container} ended with {ending['exitCode']}"
+        text = await read_cluster_log(cluster.system, get_runtime(cluster).api, query)
+        for line in text.splitlines()[-LOG_LINES:]:
+            yield f"  {escape_text(line)}"
+
+
+def _iter_failed_runs(pod: Object) -> Iterator[tuple[Object, ReadLog]]:
+    """The end and the log of each container's latest run that failed."""
+    meta, status = pod["metadata"], pod.get("status") or {}
+    for container in (*status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())):
+        for field in ("state", "lastState"):
+            ending = (container.get(field) or {}).get("terminated") or {}
+            if ending.get("exitCode"):
+                yield ending, ReadLog(meta["namespace"], meta["name"], container["name"], field == "lastState")
+                break
 
 
 def _list_failed_requests(cluster: Cluster) -> list[str]:

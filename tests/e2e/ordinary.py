@@ -36,7 +36,7 @@ class OrdinaryUser:
         if not usable:
             skip_unavailable(f"an ordinary user may run none of {PYTHONS}")
         self.python = usable[0]
-        folders = (ROOT / "orchestrator", ROOT / "actors")
+        folders = [ROOT / name for name in ("orchestrator", "actors", "podium", "pytest_podium")]
         [code] = {self._ensure_readable(folder, home / "code" / folder.name).parent for folder in folders}
         packages = self._ensure_readable(Path(sysconfig.get_path("platlib")).resolve(), home / "packages")
         self.environment = {"HOME": str(home), "PATH": "/usr/bin:/bin", "PYTHONPATH": f"{code}:{packages}"}

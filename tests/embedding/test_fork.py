@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import inspect
+from dataclasses import replace
+
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
@@ -9,6 +12,7 @@ from orchestrator.apimachinery.errors import StatusError
 from tests.diagnostics import further
 from tests.diagnostics.parts import join_manifests, object_
 from tests.diagnostics.situations import job, pod, workload
+from tests.embedding.arguments import ARGUMENTS
 
 pytestmark = pytest.mark.slow
 WEB = workload(more="replicas: 3")
@@ -127,3 +131,27 @@ async def test_a_rollout_in_progress_is_copied_or_reported() -> None:
             assert [skipped.what for skipped in copy.skipped] == ["the rollout of daemonset default/agent"]
             assert len(await copy.list("pods", app="web")) == len(await cluster.list("pods", app="web")) > 1
             assert len({item.metadata.labels["pod-template-hash"] for item in await copy.list("pods", app="web")}) == 2
+
+
+NOT_INHERITED = {
+    *("runtime", "images", "data_dir", "history", "seat"),  # A fork is simulated, in memory and alone.
+    *("clock", "begin", "seed", "serve", "tap"),  # It has its own time, port and actors.
+    *("nodes", "system_pods", "behaviours"),  # It copies the present nodes, pods and rules.
+}
+
+
+@pytest.mark.real_loop
+async def test_a_fork_inherits_each_argument_that_is_not_excluded(tmp_path) -> None:
+    inherited = inspect.signature(Cluster).parameters.keys() - NOT_INHERITED
+    options = {name: value for name, value in ARGUMENTS if name in inherited}
+    async with Cluster(data_dir=tmp_path, history=True, system_pods=True, **options) as cluster:
+        assert cluster._list_fork_options().keys() == inherited, "inherit a new argument, or add it to NOT_INHERITED"
+        await cluster.apply(WEB)
+        await cluster.wait("deployment/web", "Available")
+        async with cluster.fork() as first, first.fork() as copy:
+            assert copy.config == replace(cluster.config, nodes=0, data_dir=None, history=None)
+            assert await copy.changes() == []
+            assert len(await copy.list("pods", namespace=None)) == len(await cluster.list("pods", namespace=None))
+            await copy.apply({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "extra"}})
+            assert (await copy.wait("node/extra")).status.capacity == (await cluster.get("node/node-1")).status.capacity
+        assert await cluster.find("node/extra") is None

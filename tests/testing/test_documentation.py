@@ -11,11 +11,12 @@ import pytest
 ROOT = Path(__file__).parents[2]
 PAGES = (
     *(f"guides/{name}.md" for name in ("embedding", "faults", "history", "simulation", "write-a-controller")),
-    *(f"guides/{name}.md" for name in ("pytest", "switch")),
+    *(f"guides/{name}.md" for name in ("pytest", "real-containers", "switch")),
     "development/add-a-controller.md",
 )
 FILES = [
     *ROOT.glob("examples/embedding/*.py"),
+    *ROOT.glob("examples/jobs/*.py"),
     *ROOT.glob("examples/controllers/*.py"),
     *ROOT.glob("examples/operators/*.py"),
     ROOT / "orchestrator/controllers/accounts/serviceaccount.py",

@@ -9,20 +9,27 @@ from __future__ import annotations
 import atexit
 import errno
 import socket
+from contextlib import ExitStack
 
-_sockets: dict[str, socket.socket] = {}
+_process_resources: set[str] = set()
+_process_cleanup = ExitStack()
+atexit.register(_process_cleanup.close)
 
 
 def reserve(resource: str) -> bool:
     """Reserve ``resource`` until this process ends. Returns False if another process has reserved it."""
-    if resource in _sockets:
-        return True
+    if resource not in _process_resources and reserve_until_exit(resource, _process_cleanup):
+        _process_resources.add(resource)
+    return resource in _process_resources
+
+
+def reserve_until_exit(resource: str, cleanup: ExitStack) -> bool:
+    """Reserve ``resource`` until ``cleanup`` exits. Returns False if it is reserved, even by this process."""
     reservation = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     try:
         reservation.bind(f"\0podium/{resource}")
     except OSError as error:
         reservation.close()
         return error.errno != errno.EADDRINUSE
-    _sockets[resource] = reservation
-    atexit.register(reservation.close)
+    cleanup.enter_context(reservation)
     return True

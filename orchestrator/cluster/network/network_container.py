@@ -28,7 +28,7 @@ from orchestrator.network.routes.connection_redirect import ConnectionRedirector
 from orchestrator.network.routes.sockets import ContainerSockets
 
 START_SECONDS = 15.0
-"""How long startup waits for the network container when pods can be reached only through it."""
+"""How long startup waits for the network container."""
 FIRST_PUBLISHED_PORT = 61500
 """Above the ports that the kernel chooses for clients, and unlikely to be the port of a Service."""
 
@@ -71,8 +71,12 @@ class ContainerServiceAddresses:
         """Start the actor that keeps the network container running. Call it after ``prepare``."""
         await system.spawn(build_component_spec(lambda: NetworkContainerKeeper(self._container), "network-container"))
         if not self.gateway:  # Probes of running pods would fail without the container.
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
+            await self.wait_for_container()
+
+    async def wait_for_container(self) -> None:
+        """Wait for a limited time. If the container does not start, its keeper logs the reason."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
 
     def enable_pod_access(self) -> None:
         """Let this process connect to pods even if the machine cannot. Call it once the network exists."""

@@ -60,7 +60,11 @@ class RangeArbiter:
 
 def reserve_range(services: str) -> bool:
     """Reserve a Service range until this process ends. Returns False if another daemon has reserved the range."""
-    return reserve(f"services/{services}")
+    return reserve(format_reservation(services))
+
+
+def format_reservation(services: str) -> str:
+    return f"services/{services}"
 
 
 def assign_service_range(

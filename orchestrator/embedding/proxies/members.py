@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from typing import Any
+
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.proxies.forwarding import Proxy, forward_attribute, forward_method
 from orchestrator.embedding.verbs import ClusterVerbs
@@ -21,6 +24,7 @@ class ClusterMembers(Proxy):
     delete = forward_method("delete", ClusterVerbs.delete)
     do = forward_method("do", ClusterVerbs.do)
     drop = forward_method("drop", ClusterVerbs.drop)
+    exec = forward_method("exec", ClusterVerbs.exec)
     fail_pod = forward_method("fail_pod", ClusterVerbs.fail_pod)
     fail_pull = forward_method("fail_pull", ClusterVerbs.fail_pull)
     fail_write = forward_method("fail_write", ClusterVerbs.fail_write)
@@ -34,6 +38,7 @@ class ClusterMembers(Proxy):
     kubeconfig = forward_method("kubeconfig", ClusterVerbs.kubeconfig)
     list = forward_method("list", ClusterVerbs.list)
     list_requests = forward_method("list_requests", ClusterVerbs.list_requests)
+    logs: Callable[..., Any] = forward_method("logs", ClusterVerbs.logs)
     namespace = forward_attribute("namespace")
     node_names = forward_method("node_names", ClusterVerbs.node_names)
     off = forward_attribute("off")
@@ -42,6 +47,7 @@ class ClusterMembers(Proxy):
     partition = forward_method("partition", ClusterVerbs.partition)
     patch = forward_method("patch", ClusterVerbs.patch)
     pause = forward_method("pause", ClusterVerbs.pause)
+    port_forward = forward_method("port_forward", ClusterVerbs.port_forward)
     power_off = forward_method("power_off", ClusterVerbs.power_off)
     refuse = forward_method("refuse", ClusterVerbs.refuse)
     replay = forward_attribute("replay")

@@ -26,13 +26,19 @@ class ConnectionRedirector:
         self._loop = loop
         self._network = network
         self._sockets = sockets
+        self._is_closed = False
         self._original_methods: dict[str, Any] = {name: getattr(loop, name) for name in OVERRIDDEN_METHODS}
         for name in OVERRIDDEN_METHODS:
             setattr(loop, name, getattr(self, name))
 
     def close(self) -> None:
-        for name in OVERRIDDEN_METHODS:
-            delattr(self._loop, name)
+        """The clusters of one loop stop in any order, so a closed redirector stays until the later ones have closed."""
+        self._is_closed = True
+        while isinstance(latest := getattr(self._loop.sock_connect, "__self__", None), ConnectionRedirector):
+            if not latest._is_closed:
+                return
+            for name, method in latest._original_methods.items():
+                setattr(self._loop, name, method)
 
     async def sock_connect(self, sock: socket.socket, address: Any) -> None:
         """Connect ``sock``. For an address in ``network``, first replace it with a socket of the network container."""
@@ -67,6 +73,6 @@ class ConnectionRedirector:
 
     def _is_in_network(self, host: object) -> bool:
         try:
-            return isinstance(host, str) and ipaddress.IPv4Address(host) in self._network
+            return not self._is_closed and isinstance(host, str) and ipaddress.IPv4Address(host) in self._network
         except ValueError:
             return False

@@ -99,7 +99,9 @@ def test_streams_http_and_datagrams_take_the_detour_until_it_is_closed(tmp_path:
             await starts.get()
             loop, listener = asyncio.get_running_loop(), await sockets.bind(ADDRESS[0], 0, socket.SOCK_STREAM)
             with closing(await asyncio.start_server(greet, sock=listener)):
+                of_other_cluster = ConnectionRedirector(loop, RANGE, sockets)
                 with closing(ConnectionRedirector(loop, RANGE, sockets)):
+                    of_other_cluster.close()
                     await check_connections(loop, listener.getsockname())
                 with pytest.raises(ConnectionRefusedError):
                     await asyncio.open_connection(*listener.getsockname())

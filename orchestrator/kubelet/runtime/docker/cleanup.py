@@ -22,10 +22,10 @@ MAX_REMOVALS = 8
 """The most containers that are removed concurrently. More are no faster."""
 
 
-async def remove_containers(docker_engine: DockerEngine, owner: str) -> int:
+async def remove_containers(docker_engine: DockerEngine, owner: str, data_dir: Path) -> int:
     """Remove the containers of all nodes of a data directory, whose labels begin with ``owner``. Returns their number.
 
-    Raises ``RuntimeFailure``.
+    The containers of tools that were interrupted in ``data_dir`` are removed too. Raises ``RuntimeFailure``.
     """
     async with _open_client(docker_engine) as docker:
         with translate_engine_errors("EngineFailed"):
@@ -43,7 +43,8 @@ async def remove_containers(docker_engine: DockerEngine, owner: str) -> int:
                     with translate_engine_errors("RemoveFailed", ignore_missing=True):
                         await container.delete(force=True, v=True)
 
-        owned = [entry for entry in listed if entry["Labels"][OWNER_LABEL].startswith(f"{owner}-")]
+        prefixes = (f"{owner}-", f"{data_dir.resolve()}/")  # noqa: ASYNC240
+        owned = [entry for entry in listed if entry["Labels"][OWNER_LABEL].startswith(prefixes)]
         # Sandboxes last, because the others use their network.
         for sandboxes in (False, True):
             await asyncio.gather(

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors, wait_for_exit
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
+from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ExecResult
 
@@ -58,6 +59,8 @@ async def run_tool(
     spec: dict[str, Any] = {"Image": PAUSE_IMAGE, "Entrypoint": command[:1], "Cmd": command[1:], "HostConfig": settings}
     # Otherwise two tools could leave the network "none" at once, which can deadlock Docker: see ``Engine``.
     spec["NetworkDisabled"] = True
+    if folder is not None:  # If this process is killed, the cleanup of the data directory finds the container.
+        spec["Labels"] = {OWNER_LABEL: f"{folder.resolve()}/"}  # noqa: ASYNC240
     with translate_engine_errors("ToolFailed"):
         async with asyncio.timeout(TOOL_SECONDS if folder is None else None):
             container = await create_pause_container(docker, spec)
