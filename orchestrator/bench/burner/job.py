@@ -36,6 +36,7 @@ from orchestrator.bench.burner.readiness import (
     is_custom_group,
     is_ready_for_generation,
 )
+from orchestrator.bench.burner.selected_objects import SelectionWait
 from orchestrator.bench.burner.watcher import KindWatcher, Write
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.client.kinds import NAMESPACES, PODS, REPLICASETS, Kind
@@ -44,8 +45,6 @@ from orchestrator.client.protocol import Options, PatchType, Request, Verb
 PROGRESS_SECONDS = 0.5
 STALL_CHECK_SECONDS = 5.0
 """After this long without a change, the job looks for pods that fit on no node."""
-POLL_SECONDS = 0.1
-"""The interval between two lists of the objects that ``waitOptions`` selects."""
 APPLY_OPTIONS = Options(field_manager="kube-controller-manager")
 """The field manager of kube-burner's apply patches."""
 
@@ -58,6 +57,8 @@ class LoadOptions:
     stall_seconds: float = 300.0
     """A job fails if pods fit on no node and nothing has changed for this long."""
     show_progress: Callable[[str], object] = lambda text: None
+    child_seconds: float = 30.0
+    """How long a job waits for an operator's next object before it reports that objects are missing."""
 
 
 class TokenBucket:
@@ -108,6 +109,13 @@ class JobRun:
         self._created_objects: dict[str, CreatedObject] = {}
         """The objects that churn may delete, by uid, oldest first."""
         self._selections: dict[int, list[Object]] = {}
+        self._parents: dict[tuple[int, str], set[str]] = {}
+        """The uids of the new objects whose children the job has yet to wait for, by entry of ``objects`` and kind."""
+        self._unawaited_kinds: set[str] = set()
+        self._lacks_children = False
+        """Whether a wait has given up on children. Later waits then do not expect any."""
+        self._idle_seconds = 0.0
+        """The time for which the last wait has expected objects in vain. The job's duration does not include it."""
 
     async def prepare(self) -> None:
         """Do everything that is not measured: discovery, the start of the watches, and the first lists."""
@@ -138,8 +146,15 @@ class JobRun:
             await self._change_objects_in_parallel()
         else:
             await self._change_objects_in_sequence()
-        self.ended_at = time.perf_counter()
+        self.ended_at = time.perf_counter() - self._idle_seconds
         monitor.cancel()
+        self._unawaited_kinds |= {kind for _, kind in self._parents}
+        self._unawaited_kinds |= {kind.kind for (kind, _), watcher in self.watchers.items() if watcher.pending}
+        if self._unawaited_kinds:
+            self.notes.add(
+                f"The job did not wait for its {' and '.join(sorted(self._unawaited_kinds))} objects, "
+                "so the duration and the rates do not include the work of their controller."
+            )
 
     def close(self) -> None:
         for task in self._background_tasks:
@@ -195,6 +210,7 @@ class JobRun:
     async def _delete_for_churn(self, namespaces: Sequence[str], objects: list[CreatedObject]) -> None:
         for obj in objects:
             del self._created_objects[obj.uid]
+            self._parents.get((id(obj.step.spec), obj.step.kind), set()).discard(obj.uid)
             for watcher in self.watchers.values():
                 watcher.stop_expecting(obj.uid)
         targets = [obj.target for obj in objects if not (namespaces and obj.target.namespace)]
@@ -286,6 +302,7 @@ class JobRun:
         metadata = obj.get("metadata") or {}
         write = Write(kind, metadata.get("uid", uid), metadata.get("generation", 0), sent_at, responded_at)
         self.writes.append(write)
+        self._idle_seconds = 0.0
         if self._job.churn_config.is_enabled:
             target = kind.target(request.target.namespace, metadata["name"])
             self._created_objects[write.uid] = CreatedObject(step, iteration, target, write.uid)
@@ -296,6 +313,21 @@ class JobRun:
             if write.was_ready_at_once:
                 self.notes.add(explain_early_readiness(obj))
             watcher.expect(write, rule)
+        elif request.verb is not Verb.GET:
+            self._track_unwatched_write(step, write)
+
+    def _track_unwatched_write(self, step: Step, write: Write) -> None:
+        """Record a write whose own object will not show the end of its controller's work."""
+        if self._job.job_type == "delete" or not (step.spec.wait and _selects_other_objects(step)):
+            if is_custom_group(write.kind.group) or (write.kind.group, write.kind.kind) in RULES:
+                self._unawaited_kinds.add(write.kind.kind)
+        elif self._job.job_type == "patch" or write.generation > 1:
+            self.notes.add(
+                "The objects that waitOptions selects may have been ready from before the changes, "
+                "so the duration and the rates may not include all the work of an operator."
+            )
+        else:
+            self._parents.setdefault((id(step.spec), write.kind.kind), set()).add(write.uid)
 
     async def _find_watcher(self, step: Step, kind: Kind) -> KindWatcher | None:
         """The watcher of a step's objects, if the job waits for these objects or measures their conditions."""
@@ -341,22 +373,19 @@ class JobRun:
         kind = await self._api.require_kind(options.api_version or default_version, options.kind or step.kind)
         selector = format_selector({RUN_LABEL: self._plan.run_id, **options.label_selector})
         rule = step.status_rule or RULES.get((kind.group, kind.kind))
-        is_first_list = True
-        while rule is not None:
-            objects, _ = await self._api.list_objects(kind, selector)
-            if not objects:
-                self.notes.add(
-                    f"waitOptions selects no {kind.kind} with the label {RUN_LABEL}, so the job did not wait."
-                )
-            if all(is_ready_for_generation(obj, rule, obj["metadata"].get("generation", 0)) for obj in objects):
-                if objects and is_first_list and self._job.job_type == "patch":
-                    self.notes.add(
-                        f"Each {kind.kind} that waitOptions selects was ready at once, perhaps from before the "
-                        "patches, so the duration and the rates may not include the work of an operator."
-                    )
-                return
-            is_first_list = False
-            await asyncio.sleep(POLL_SECONDS)
+        parents = self._parents.pop((id(step.spec), step.kind), set())
+        patience = min(self._options.child_seconds, (self._job.max_wait_timeout or math.inf) / 2)
+        selection = SelectionWait(self._api, kind, selector, parents)
+        await selection.wait(rule or (lambda obj: True), 0.0 if self._lacks_children else patience)
+        if not selection.selected_count:
+            self.notes.add(f"waitOptions selects no {kind.kind} with the label {RUN_LABEL}.")
+        self._idle_seconds = selection.idle_seconds
+        if selection.childless:
+            self._lacks_children = True
+            self.notes.add(
+                f"{len(selection.childless):,} of {len(parents):,} {step.kind} objects own no {kind.kind} that "
+                "waitOptions selects, so the duration and the rates may not include all the work of an operator."
+            )
 
     def describe_pending_objects(self) -> str:
         for watcher in self.watchers.values():

@@ -41,9 +41,10 @@ def describe_conditions(report: RunReport) -> Iterator[str]:
 
 
 def describe_job(job: JobResult) -> Iterator[str]:
-    rates = f"{job.requests:,} {job.type} requests in {job.seconds:,.2f} s: {job.requests_per_second:,.1f} per second."
+    rates = f"{job.requests:,} {job.type} requests in {job.seconds:,.2f} s: "
+    rates += f"{job.requests_per_second:,.1f} requests per second."
     if job.pods_per_second is not None:
-        rates += f" {job.ready_pods:,} pods ready or succeeded: {job.pods_per_second:,.1f} per second."
+        rates += f" {job.ready_pods:,} pods ready or succeeded: {job.pods_per_second:,.1f} pods per second."
     yield rates
     if job.waited_for_qps and MIN_LIMITED_SHARE <= job.requests_per_second / job.qps_limit <= MAX_LIMITED_SHARE:
         yield f"The job's qps ({job.qps_limit:g}) limits these rates."

@@ -4,6 +4,7 @@ No assertion depends on the machine's speed. The delays are the lower bounds. Th
 own clock: a job lies between the operator's last action for the job before and its first sight of the job after.
 """
 
+import asyncio
 import json
 import sys
 import time
@@ -13,6 +14,7 @@ import pytest
 
 from orchestrator import Cluster
 from orchestrator.bench.burner import operator_start
+from orchestrator.bench.burner.job import LoadOptions
 from orchestrator.bench.burner.job_file import StatusPath
 from orchestrator.bench.burner.readiness import RULES, compile_status_rule, is_ready_for_generation
 from orchestrator.bench.burner.report import format_text
@@ -47,7 +49,13 @@ spec:
 
 
 @pytest.fixture
-async def run_jobs(tmp_path):
+async def cluster():
+    async with Cluster(nodes=1, serve=True) as started:
+        yield started
+
+
+@pytest.fixture
+def run_jobs(cluster, tmp_path):
     async def run(*jobs, start_seconds=0.0, **options):
         for name, text in {**FILES, "jobs.yaml": json.dumps({"jobs": jobs}, indent=1)}.items():
             (tmp_path / name).write_text(text)
@@ -62,9 +70,8 @@ async def run_jobs(tmp_path):
         assert report.errors == []
         return report
 
-    async with Cluster(nodes=1, serve=True) as cluster:
-        (tmp_path / "kubeconfig").write_text(cluster.kubeconfig())
-        yield run
+    (tmp_path / "kubeconfig").write_text(cluster.kubeconfig())
+    return run
 
 
 def build_creation(name, seconds, *, app="site", omits=False, **fields):
@@ -142,6 +149,48 @@ async def test_an_operator_that_watches_nothing_is_noted(run_jobs, monkeypatch):
     monkeypatch.setattr(operator_start, "WATCH_SECONDS", 0.1)
     report = await run_jobs(build_creation("create", 0, waitWhenFinished=False), operators=[["sleep", "600"]])
     assert "No operator began to watch Site within 0.1 s" in format_text(report)
+
+
+async def adopt_sites(cluster, count):
+    """Give each of the first sites a Deployment, one after the other."""
+    await cluster.wait("crd/sites.example.com", "Established")
+    for number in range(count):
+        site = (await cluster.wait(f"site/create-{number}", "exists", namespace="create")).metadata
+        await cluster.pause(0.4)
+        owner = {"apiVersion": "example.com/v1", "kind": "Site", "name": site.name, "uid": site.uid}
+        pod = {"metadata": {"labels": site.labels}, "spec": {"containers": [{"name": "web", "image": "web"}]}}
+        metadata = {"name": site.name, "namespace": "create", "labels": site.labels, "ownerReferences": [owner]}
+        spec = {"selector": {"matchLabels": site.labels}, "template": pod}
+        await cluster.apply({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec})
+
+
+@pytest.mark.real_loop
+@pytest.mark.slow
+@pytest.mark.parametrize("selection", [{"apiVersion": "apps/v1", "kind": "Deployment"}, {"kind": "Pod"}])
+async def test_a_job_waits_until_each_of_its_objects_has_a_ready_child(cluster, run_jobs, selection):
+    job = build_creation("create", 0)
+    job["objects"][0]["waitOptions"] = selection
+    report, _ = await asyncio.gather(run_jobs(job, operators=[]), adopt_sites(cluster, SITES))
+    assert report.jobs[0].seconds >= 0.4 * SITES
+    assert report.jobs[0].notes == []
+
+
+@pytest.mark.real_loop
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "fields", "note"),
+    [
+        ({"kind": "Pod"}, {}, "3 of 3 Site objects own no Pod"),
+        ({"kind": "Pod"}, {"waitWhenFinished": False}, "did not wait for its Site objects"),
+        (WAIT["waitOptions"], {"waitWhenFinished": False}, "did not wait for its Site objects"),
+        ({}, {}, "did not wait for its Site objects"),
+    ],
+)
+async def test_the_report_says_which_work_a_rate_of_requests_omits(run_jobs, options, fields, note):
+    job = build_creation("create", 0, **fields)
+    job["objects"][0]["waitOptions"] = options
+    text = format_text(await run_jobs(job, operators=[], load=LoadOptions(child_seconds=0.1)))
+    assert note in text.partition("requests per second")[2]
 
 
 def build_condition(type_, generation):
