@@ -51,7 +51,7 @@ def pytest_load_initial_conftests(
 
 def pytest_configure(config: pytest.Config) -> None:
     config.addinivalue_line("markers", MARKER_HELP)
-    config.pluginmanager.register(notices.NoticeSummary())
+    config.pluginmanager.register(notices.NoticeSummary(config), "podium-notices")
     seeds.share_with_actors_plugin(config)
 
 

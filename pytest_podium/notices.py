@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 import pytest
@@ -15,9 +16,15 @@ def add_option(parser: pytest.Parser) -> None:
 class NoticeSummary:
     """A plugin that collects what ``orchestrator.testing.pending_notices`` has added to the reports of tests."""
 
-    def __init__(self) -> None:
-        self._notices: list[list[str]] = []
+    def __init__(self, config: pytest.Config) -> None:
+        self.is_partial_run = config.getoption("lf", False) or any(
+            "::" in str(word) for word in getattr(config, "args", ())
+        )
+        self._notices: list[list[Any]] = []
         self._used_rules: set[str] = set()
+
+    def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        self.is_partial_run |= bool(items)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         notices, used_rules = getattr(report, "podium_findings", ((), ()))
@@ -27,17 +34,18 @@ class NoticeSummary:
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         is_worker = hasattr(session.config, "workerinput")  # A worker of pytest-xdist has seen only some tests.
         is_strict = session.config.getoption("--podium-strict")
-        if is_strict and not is_worker and not session.exitstatus and self._format_lines():
+        if is_strict and not is_worker and not session.exitstatus and self._fails_strict_run():
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def pytest_terminal_summary(self, terminalreporter: Any) -> None:
-        is_strict = terminalreporter.config.getoption("--podium-strict")
-        for line in self._format_lines():
+        is_strict = terminalreporter.config.getoption("--podium-strict") and self._fails_strict_run()
+        for line in self._decode_findings().format_lines(advisory=True) if self._notices else ():
             terminalreporter.write_line(f"podium{' (--podium-strict)' * is_strict}: {line}", yellow=True)
 
-    def _format_lines(self) -> list[str]:
-        if not self._notices:
-            return []
+    def _fails_strict_run(self) -> bool:
+        return bool(self._notices) and self._decode_findings().fails_strict_run()
+
+    def _decode_findings(self) -> Any:
         from orchestrator.kubelet.runtime.notices import decode_findings
 
-        return decode_findings(self._notices, self._used_rules).format_lines()
+        return decode_findings(self._notices, self._used_rules)

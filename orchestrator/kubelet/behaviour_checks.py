@@ -18,6 +18,7 @@ from orchestrator.kubelet.runtime.behaviour import (
     compute_run_seconds,
     list_named_fields,
 )
+from orchestrator.kubelet.runtime.notices import Cause
 from orchestrator.kubelet.runtime.runtime import ContainerRole
 from orchestrator.kubelet.runtime.simulated_world import SimulatedWorld
 
@@ -32,14 +33,22 @@ class BehaviourChecker:
         self._warnings: set[str] = set()
 
     def check_container(self, pod: Pod, container: Container) -> None:
-        behaviour = self._world.behaviours.of(container.image, pod.metadata.labels or {})
+        """Raises ``ImageFailure`` if the pull fails by the pod's labels. Only this caller knows the pull policy too."""
+        labels = self._world.labels.get(pod.metadata.uid, {})
+        rule = self._world.behaviours.find_rule(container.image, labels)
+        behaviour = rule.behaviour
+        if behaviour.pull_error:
+            raise self._world.fail_pull(rule, container.image, container.image_pull_policy)
         if behaviour is DEFAULT or behaviour is COMPLETED:
             for pattern in self._world.behaviours.image_patterns:
                 if _is_near_miss(pattern, container.image):
                     self._warn(f"{pattern!r} does not match the image {container.image!r}; include registry and tag")
         elif container not in pod.init_containers():
-            for problem in _iter_problems(behaviour, pod, container):
+            for problem in _iter_problems(behaviour, pod, container, is_job=JOB_LABEL in labels):
                 self._warn(f"the Behaviour of image {container.image!r} {problem}")
+
+    def report_missing_driver(self, driver: str, volume: str) -> None:
+        self._world.record.add(Cause.VOLUME, f"the CSI driver {driver} of its volume {volume}")
 
     def _warn(self, message: str) -> None:
         if message in self._warnings or len(self._warnings) >= MAX_WARNINGS:
@@ -58,16 +67,15 @@ def _is_near_miss(pattern: str, image: str) -> bool:
     return not fnmatchcase(image, pattern) and any(fnmatchcase(image, wider) for wider in wider_patterns)
 
 
-def _iter_problems(behaviour: Behaviour, pod: Pod, container: Container) -> Iterator[str]:
+def _iter_problems(behaviour: Behaviour, pod: Pod, container: Container, *, is_job: bool) -> Iterator[str]:
     named_fields = list_named_fields(behaviour)
     if container.readiness_probe is None and container.startup_probe is None:
         for field in sorted(named_fields & READINESS_FIELDS):
             yield f"sets {field}, which has no effect without a readinessProbe"
     if "healthy_seconds" in named_fields and container.liveness_probe is None:
         yield "sets healthy_seconds, which has no effect without a livenessProbe"
-    is_job = JOB_LABEL in (pod.metadata.labels or ())
     is_endless = compute_run_seconds(behaviour, ContainerRole.MAIN, is_job=is_job) is None
-    if not is_endless or named_fields & {"play", "pull_error"}:
+    if not is_endless or "play" in named_fields:
         return
     if is_job and behaviour.run_seconds is None:
         yield "has no run_seconds, so its Job never completes; set math.inf if that is intended"

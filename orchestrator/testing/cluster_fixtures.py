@@ -25,7 +25,7 @@ from orchestrator.testing import provisioning
 from orchestrator.testing.isolation.defaults import ClientDefaults
 from orchestrator.testing.loops.fixture_hooks import FixtureHooks
 from orchestrator.testing.loops.selection import LOOP_KEY, SelectedLoop
-from orchestrator.testing.pending_notices import attach_findings
+from orchestrator.testing.pending_notices import SKIPPED_KEY, attach_findings, remember_fixture_rules
 from orchestrator.testing.provisioning import ClusterSetup
 from orchestrator.testing.shared import restore_afterwards
 
@@ -124,7 +124,11 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
         sections = provisioning.explain_failure(cluster, failure)
     if cluster is not None and call.when == "call":
         get_runtime(cluster.cluster).record.sessions.clear()  # The next test of a shared cluster must not report them.
+    if cluster is not None and call.when == "setup":
+        remember_fixture_rules(item, get_runtime(cluster.cluster))
     report = yield
+    if report.skipped:
+        item.stash[SKIPPED_KEY] = True
     if call.when == "teardown":
         attach_findings(item, report)
     if report.failed:

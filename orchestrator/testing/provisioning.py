@@ -59,7 +59,7 @@ def start_cluster(request: pytest.FixtureRequest, setup: ClusterSetup) -> Iterat
         finally:
             setup.cluster = None  # pytest keeps the setup until the session ends.
     if not setup.shared:
-        warn_about_faults(take_record(request.config, get_runtime(cluster.cluster)))
+        warn_about_faults(request.node, take_record(request.config, get_runtime(cluster.cluster)))
 
 
 def take_shared_record(config: pytest.Config, shared: ClusterProxy) -> list[str]:
@@ -87,7 +87,7 @@ def _join_shared_cluster(
             yield tenant
     finally:
         tenant.delete_own_namespace()
-    warn_about_faults(take_shared_record(request.config, shared))
+    warn_about_faults(request.node, take_shared_record(request.config, shared))
 
 
 @contextmanager

@@ -81,6 +81,82 @@ async def test_a_rule_for_a_running_container_is_used(cluster):
     assert list_notices(cluster) == []
 
 
+PROBE = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 20}
+PROBED = {"name": "main", "image": "app", "readinessProbe": PROBE, "livenessProbe": PROBE}
+LIMITED = PROBED | {"resources": {"limits": {"memory": "64Mi"}}}
+
+
+def list_causes(cluster):
+    return [notice.cause for notice in get_runtime(cluster).record.read_findings().notices]
+
+
+@pytest.mark.parametrize(
+    "fields",
+    [
+        {"run_seconds": 20, "exit_code": 1},
+        {"ready": False},
+        {"flapping": (25, 25)},
+        {"healthy_seconds": 30},
+        {"start_seconds": 20, "memory_bytes": 2**30},
+    ],
+)
+async def test_a_rule_that_stages_a_failure_is_used_when_the_failure_happens(cluster, fields):
+    cluster.behave(Rule(Behaviour(**fields)))
+    await run_pod(cluster, containers=[LIMITED])
+    assert list_causes(cluster) == ["failure"]
+    await cluster.advance(60)
+    assert list_causes(cluster) == []
+
+
+@pytest.mark.parametrize(
+    ("fields", "causes"),
+    [({"exit_code": 1}, ["failure"]), ({"pull_error": "no"}, ["failure"]), ({"stop_exit_code": 1}, [])],
+)
+async def test_a_late_rule_is_used_only_if_its_failure_can_still_happen(cluster, fields, causes):
+    await run_pod(cluster)
+    cluster.behave(Rule(Behaviour(**fields)))
+    assert list_causes(cluster) == ["failure"]
+    await cluster.delete("pod/a")
+    await cluster.advance(60)
+    assert list_causes(cluster) == causes
+
+
+async def test_a_crash_counts_for_its_rule_after_that_rule_was_replaced(cluster):
+    cluster.behave(Rule(Behaviour(run_seconds=20, exit_code=1)))
+    await run_pod(cluster)
+    cluster.behave()
+    await cluster.advance(60)
+    assert list_causes(cluster) == []
+
+
+@pytest.mark.parametrize(
+    ("label", "policy", "reason"),
+    [("cached", "Always", None), ("other", "Always", "ImagePull"), ("other", "Never", "ErrImageNeverPull")],
+)
+async def test_the_first_matching_rule_decides_a_pull(cluster, label, policy, reason):
+    cluster.behave(Rule(Behaviour(), label="cached"), Rule(Behaviour(pull_error="denied")))
+    await run_pod(cluster, {label: "yes"}, containers=[{"name": "main", "image": "app", "imagePullPolicy": policy}])
+    state = (await cluster.get("pod/a")).status.containerStatuses[0].state
+    assert reason in state.waiting.reason if reason else state.running
+    [unused] = list_notices(cluster)
+    assert ("cached" if reason else "denied") in unused
+
+
+async def test_the_pod_of_a_job_with_a_manual_selector_completes(cluster):
+    template = {"metadata": {"labels": {"a": "b"}}, "spec": {"restartPolicy": "Never", "containers": [FAILING]}}
+    spec = {"manualSelector": True, "selector": {"matchLabels": {"a": "b"}}, "template": template}
+    await cluster.apply({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "a"}, "spec": spec})
+    await cluster.wait("job/a", "Complete")
+    assert list_notices(cluster) == [UNRUN]
+
+
+async def test_an_inline_volume_without_its_driver_is_named_but_fails_no_strict_run(cluster):
+    await cluster.apply({"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": "a"}, "spec": {}})
+    await run_pod(cluster, volumes=[{"name": f"of-{name}", "csi": {"driver": name}} for name in "ab"])
+    assert list_notices(cluster) == ["the CSI driver b of its volume of-b"]
+    assert not get_runtime(cluster).record.read_findings().fails_strict_run()
+
+
 @pytest.mark.parametrize(
     ("inject", "messages"),
     [

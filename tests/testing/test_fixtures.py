@@ -61,3 +61,13 @@ def test_an_unused_rule_fails_a_strict_run(tmp_path):
     command.append(shutil.copy(PROJECT / "unchecked.py", tmp_path))
     result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert (result.returncode, "podium (--podium-strict): no container matched" in result.stdout) == (1, True)
+
+
+def test_skips_deselected_tests_and_exceptions_of_handlers_do_not_fail_a_strict_run(tmp_path):
+    command = [sys.executable, "-m", "pytest", "--podium-strict", "-n1", "-W", "error:a fault", "-k", "not deselected"]
+    command.append(shutil.copy(PROJECT / "excused.py", tmp_path))
+    result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout
+    rules, handler = (line for line in result.stdout.splitlines() if line.startswith("podium"))
+    assert set(re.findall(r"the image (\S+) \(", rules)) == {"of-mark", "of-constant"}
+    assert re.findall(r"Handler 'copy_secret' raised (\w+)", handler) == ["KeyError"]

@@ -14,6 +14,7 @@ from orchestrator.embedding.forks.restoring import POLL_SECONDS, START_SECONDS, 
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.unmet import Evidence, Unmet, is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
+from orchestrator.kubelet.runtime.behaviour import add_job_label
 
 NODE_LOSS_SECONDS = 15.0
 """How long after a node's last change of readiness its eviction may begin."""
@@ -112,6 +113,6 @@ def _describe_transition(pod: Object, now: float, compute_start_seconds: Callabl
     if has_ended(pod) or is_ready(pod):
         return ""
     containers = (*(spec.get("initContainers") or ()), *spec["containers"])
-    delays = sum(compute_start_seconds(container["image"], meta.get("labels") or {}) for container in containers)
+    delays = sum(compute_start_seconds(container["image"], add_job_label(meta)) for container in containers)
     started = parse_time(pod["status"].get("startTime") or meta["creationTimestamp"])
     return "is starting" if now < started + START_SECONDS + sum_probe_delays(pod) + delays else ""

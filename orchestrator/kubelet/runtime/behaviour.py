@@ -182,6 +182,27 @@ def describes_ending(behaviour: Behaviour) -> bool:
     return behaviour is not COMPLETED and not _ENDING_FIELDS.isdisjoint(list_named_fields(behaviour))
 
 
+def stages_failure(behaviour: Behaviour, memory_limit: float = inf) -> bool:
+    """Whether the behaviour makes a container fail. What a function of the user will do is not known."""
+    if behaviour.pull_error or (behaviour.memory_curve is None and behaviour.memory_bytes > memory_limit):
+        return True
+    fails_probes = not behaviour.ready or behaviour.flapping is not None or behaviour.healthy_seconds is not None
+    return behaviour.play is None and bool(behaviour.exit_code or fails_probes or stages_failed_stop(behaviour))
+
+
+def stages_failed_stop(behaviour: Behaviour) -> bool:
+    """Beside other fields, the exit code after a stop only completes the description of a program."""
+    return bool(behaviour.stop_exit_code) and list_named_fields(behaviour) <= {"stop_exit_code", "stop_seconds"}
+
+
+def add_job_label(metadata: dict[str, Any]) -> dict[str, str]:
+    """The labels by which rules match a pod. The pods of a Job with a manual selector lack the Job's label."""
+    owners = metadata.get("ownerReferences") or ()
+    jobs = [owner["name"] for owner in owners if (owner["apiVersion"], owner["kind"]) == ("batch/v1", "Job")]
+    labels = metadata.get("labels") or {}
+    return {JOB_LABEL: jobs[0], **labels} if jobs else labels
+
+
 def compute_run_seconds(behaviour: Behaviour, role: ContainerRole, *, is_job: bool) -> float | None:
     """Time from the start of a container to its exit. None: it runs until it is stopped, or ``play`` ends it."""
     if behaviour.run_seconds == inf or (role is ContainerRole.SIDECAR and behaviour is COMPLETED):
@@ -260,7 +281,10 @@ def read_rule(document: dict[str, Any]) -> Rule:
 
 
 class Behaviours:
-    """Finds the behaviour of a container by an ordered list of rules. ``on_match`` gets each rule that applies."""
+    """Finds the behaviour of a container by an ordered list of rules.
+
+    The runtime calls ``on_match`` with a rule whose failure is yet to happen, and ``on_use`` after a rule's effect.
+    """
 
     def __init__(
         self,
@@ -268,34 +292,33 @@ class Behaviours:
         *,
         default: Behaviour = DEFAULT,
         on_match: Callable[[Rule], None] = lambda rule: None,
+        on_use: Callable[[Rule], None] = lambda rule: None,
     ) -> None:
-        self._on_match = on_match
-        self._rules = (*rules, *DEFAULT_RULES)
+        self.on_match, self.on_use = on_match, on_use
+        self._rules = (*rules, *DEFAULT_RULES, Rule(default))
         self.image_patterns = tuple(rule.image for rule in rules if rule.image != "*")
-        self._default = default
         self._labels = frozenset(rule.label for rule in self._rules if rule.label)
-        self._cache: dict[str | tuple[str, ...], Behaviour] = {}
+        self._cache: dict[str | tuple[str, ...], Rule] = {}
 
     @cached_property
     def after_pull(self) -> Behaviours:
         """The rules for containers that exist already, which a failing pull does not affect."""
-        rules = tuple(rule for rule in self._rules if not rule.behaviour.pull_error)
-        return Behaviours(rules, default=self._default, on_match=self._on_match)
+        return Behaviours(tuple(rule for rule in self._rules if not rule.behaviour.pull_error))
 
     def of(self, image: str, labels: dict[str, str]) -> Behaviour:
+        return self.find_rule(image, labels).behaviour
+
+    def find_rule(self, image: str, labels: dict[str, str]) -> Rule:
         key: str | tuple[str, ...] = image
         if not self._labels.isdisjoint(labels):
             key = (image, *[f"={labels[label]}" if label in labels else "" for label in self._labels])
-        behaviour = self._cache.get(key)
-        if behaviour is None:
+        rule = self._cache.get(key)
+        if rule is None:
             if len(self._cache) >= MAX_REMEMBERED:
                 self._cache.clear()
-            behaviour = self._cache[key] = self._first_match(image, labels)
-        return behaviour
+            rule = self._cache[key] = next(rule for rule in self._rules if rule.matches(image, labels))
+        return rule
 
-    def _first_match(self, image: str, labels: dict[str, str]) -> Behaviour:
-        for rule in self._rules:
-            if rule.matches(image, labels):
-                self._on_match(rule)
-                return rule.behaviour
-        return self._default
+    def depends_on_labels(self, image: str) -> bool:
+        """Whether the labels of a pod decide which rule applies to the image."""
+        return bool(next(rule for rule in self._rules if fnmatchcase(image, rule.image)).label)

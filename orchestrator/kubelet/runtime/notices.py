@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from enum import StrEnum
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 MAX_ENTRIES = 100
 """A record keeps the newest entries of each cause, because nothing reads the record of a long-lived cluster."""
@@ -28,17 +28,25 @@ class Cause(StrEnum):
     REQUEST = "request"
     CONTAINER = "container"
     RULE = "rule"
+    FAILURE = "failure"
     FAULT = "fault"
     PROGRAM = "program"
+    HANDLER = "handler"
+    VOLUME = "volume"
 
 
+ADVISORY_CAUSES = (Cause.HANDLER, Cause.VOLUME)
+"""The causes that do not fail a strict run."""
 REAL_CONTAINERS = "or run real containers with `podium test --runtime docker`"
 LINES = {
     Cause.REQUEST: f"no program answered {{}}. Describe the answer in a Behaviour, {REAL_CONTAINERS}.",
     Cause.CONTAINER: f"a container succeeded without running {{}}. Describe its end in a rule, {REAL_CONTAINERS}.",
     Cause.RULE: "no container matched {}. Check the image and the label, and pass all rules in one call.",
+    Cause.FAILURE: "no container failed by {}. Give the rule before the container starts, and wait for the failure.",
     Cause.FAULT: "{}. Inject a fault before the action that it must hit, and check its patterns.",
     Cause.PROGRAM: "a program beside the test ended by itself: {}. See its output with `pytest -rP`.",
+    Cause.HANDLER: "the operator had an exception that no fault explains: {}. See the traceback with `pytest -rP`.",
+    Cause.VOLUME: "a pod started without {}. On Kubernetes, the pod would wait for the driver.",
 }
 
 
@@ -49,6 +57,8 @@ class Notice(NamedTuple):
     text: str
     rule: str = ""
     test: str = ""
+    is_excused: bool = False
+    """Whether a test that did not run may use the rule."""
 
 
 class Findings(NamedTuple):
@@ -61,16 +71,27 @@ class Findings(NamedTuple):
         self.notices.extend(other.notices)
         self.used_rules.extend(other.used_rules)
 
-    def format_lines(self) -> list[str]:
-        """At most one line for each cause. A rule counts as used if any of the records has it as used."""
-        used_rules = set(self.used_rules)
+    def list_open_notices(self) -> list[Notice]:
+        """A rule counts as matched or used if any of the records says so."""
+        used = set(self.used_rules)
+        matched = used | {notice.rule for notice in self.notices if notice.cause == Cause.FAILURE}
+        return [
+            notice for notice in self.notices if notice.rule not in (matched if notice.cause == Cause.RULE else used)
+        ]
+
+    def fails_strict_run(self) -> bool:
+        return any(notice.cause not in ADVISORY_CAUSES and not notice.is_excused for notice in self.list_open_notices())
+
+    def format_lines(self, *, advisory: bool = False) -> list[str]:
+        """At most one line for each cause. ``advisory`` includes the causes that do not fail a strict run."""
         tests_by_text: dict[str, dict[str, str]] = defaultdict(dict)
-        for notice in (notice for notice in self.notices if notice.rule not in used_rules):
-            tests_by_text[notice.cause].setdefault(notice.text, notice.test)
+        for notice in self.list_open_notices():
+            if advisory or notice.cause not in ADVISORY_CAUSES:
+                tests_by_text[notice.cause].setdefault(notice.text, notice.test)
         return [LINES[cause].format(_join_texts(tests_by_text[cause])) for cause in Cause if cause in tests_by_text]
 
 
-def decode_findings(notices: Iterable[Iterable[str]], used_rules: Iterable[str]) -> Findings:
+def decode_findings(notices: Iterable[Iterable[Any]], used_rules: Iterable[str]) -> Findings:
     """The findings that another process has sent as lists."""
     return Findings([Notice(*notice) for notice in notices], list(used_rules))
 
@@ -135,12 +156,19 @@ class RunRecord:
 
     def stage_rule(self, rule: str) -> None:
         """Count the rule with this description as unused until ``use_rule``."""
-        if rule not in self._used_rules:
+        if rule not in self._used_rules and rule not in self._entries[Cause.FAILURE]:
             self.add(Cause.RULE, rule, rule=rule)
+
+    def await_failure(self, rule: str) -> None:
+        """A container matches the rule, which counts as unused until its failure happens."""
+        if rule not in self._used_rules:
+            self.discard(Cause.RULE, lambda text: text.startswith(rule))
+            self.add(Cause.FAILURE, rule, rule=rule)
 
     def use_rule(self, rule: str) -> None:
         if rule not in self._used_rules:
             self._used_rules[rule] = None
+            self._entries[Cause.FAILURE].pop(rule, None)
             self.discard(Cause.RULE, lambda text: text.startswith(rule))
 
     def replace_rule(self, rule: str) -> None:

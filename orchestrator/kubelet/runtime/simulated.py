@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import shlex
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from functools import partial
 from math import inf
 from sys import intern
@@ -24,12 +24,15 @@ from orchestrator.kubelet.runtime.behaviour import (
     JOB_LABEL,
     Behaviour,
     Commands,
+    Rule,
     choose_stop_exit_code,
     compute_run_seconds,
     describes_ending,
     prepare_stage,
+    stages_failed_stop,
+    stages_failure,
 )
-from orchestrator.kubelet.runtime.errors import ImageFailure, NoSuchContainer, RuntimeFailure, never_pull_error
+from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.image_name import validate_image_name
 from orchestrator.kubelet.runtime.notices import Cause
 from orchestrator.kubelet.runtime.runtime import (
@@ -139,11 +142,26 @@ class SimulatedRuntime:
             self._notify(uid)
 
     def match_rules(self) -> None:
-        """Look up the behaviour of each container that has not ended, so that its rule counts as used."""
+        """Report the rules that match the containers that have not ended."""
         for pod in self._pods.values():
             for container in pod.containers:
                 if container.state is not RunState.EXITED:
-                    self._behaviour_for(container)
+                    for rules in (self._world.behaviours, self._world.behaviours.after_pull):
+                        self._report_match(
+                            rules.find_rule(container.image, self._labels.get(pod.uid, {})), container.id
+                        )
+
+    def _report_match(self, rule: Rule, container_id: str) -> None:
+        if stages_failure(rule.behaviour, self._world.memory_limits.get(container_id, inf)):
+            self._world.behaviours.on_match(rule)
+        else:
+            self._world.behaviours.on_use(rule)
+
+    def _bind_failure_report(self, container: RuntimeContainer) -> Callable[[], None]:
+        """A function that counts the container's present rule as used, even after other rules have replaced it."""
+        rules = self._world.behaviours
+        rule = rules.after_pull.find_rule(container.image, self._labels.get(container.pod_uid, {}))
+        return partial(rules.on_use, rule)
 
     async def machine(self) -> MachineInfo:
         return self._machine
@@ -215,11 +233,9 @@ class SimulatedRuntime:
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
         validate_image_name(image)
-        behaviour = self._world.behaviours.of(image, {})
-        if behaviour.pull_error and policy == "Never":
-            raise never_pull_error(image)
-        if behaviour.pull_error:
-            raise _pull_error(image, behaviour)
+        rule = self._world.behaviours.find_rule(image, {})
+        if rule.behaviour.pull_error and not self._world.behaviours.depends_on_labels(image):
+            raise self._world.fail_pull(rule, image, policy)
         return f"simulated://{image}"
 
     def explain_image_handling(self) -> NodeImageList:
@@ -242,11 +258,12 @@ class SimulatedRuntime:
             RunState.CREATED,
             self._clock.time(),
         )
-        behaviour = self._world.behaviours.of(container.image, self._labels.get(pod_uid, {}))
+        rule = self._world.behaviours.find_rule(container.image, self._labels.get(pod_uid, {}))
+        behaviour = rule.behaviour
         # A rule for the pod's labels can let the pull fail. ``ensure_image`` could not apply it, because it does not
         # know the pod.
         if behaviour.pull_error:
-            raise _pull_error(config.image, behaviour)
+            raise self._world.fail_pull(rule, config.image)
         self._pods[pod_uid] = replace(pod, containers=(*pod.containers, container))
         if config.role is not ContainerRole.MAIN:
             self._world.roles[container_id] = config.role
@@ -258,6 +275,8 @@ class SimulatedRuntime:
             self._world.from_logs.add(container_id)
         if config.memory_bytes:
             self._world.memory_limits[container_id] = config.memory_bytes
+        if behaviour is not DEFAULT:
+            self._report_match(rule, container_id)
         if behaviour.play is not None:
             arguments = (*config.command, *config.args)
             stage = Stage(self._clock, f"{pod.namespace}/{pod.name}", config.name, config.image, arguments)
@@ -270,6 +289,8 @@ class SimulatedRuntime:
     async def start_container(self, container_id: str) -> None:
         container = self._require_container(container_id)
         behaviour = self._behaviour_for(container)
+        if behaviour.exit_code:
+            self._world.crash_reports[container_id] = self._bind_failure_report(container)
         delay = behaviour.start_seconds
         if behaviour.jitter_seconds:
             delay += self._world.random.random() * behaviour.jitter_seconds
@@ -309,6 +330,11 @@ class SimulatedRuntime:
             if container.state is not RunState.EXITED:
                 command = shlex.join(self._world.commands[container_id])
                 self._world.record.add(Cause.CONTAINER, f"`{command}` of the image {container.image}")
+        if (
+            container_id in self._world.crash_reports
+            and self._require_container(container_id).state is not RunState.EXITED
+        ):
+            self._world.crash_reports[container_id]()
         self._exit_container(container_id, code, notify=True)
 
     def _may_exceed_memory_limit(self, container_id: str, behaviour: Behaviour) -> bool:
@@ -324,6 +350,7 @@ class SimulatedRuntime:
             return
         behaviour = self._behaviour_for(container)
         if measure_memory(self._world, container, behaviour, self._clock.time()) > limit:
+            self._bind_failure_report(container)()
             self._replace_container(replace(container, reason="OOMKilled"))
             self._exit_container(container_id, KILLED_EXIT_CODE, notify=True, signal=SIGKILL)
         elif container_id not in self._stages and behaviour.memory_curve is not None:
@@ -379,6 +406,8 @@ class SimulatedRuntime:
         deciding = self._get_ending_behaviour(container) if behaviour.stop_exit_code is None else behaviour
         role = self._world.roles.get(container_id, ContainerRole.MAIN)
         code = choose_stop_exit_code(deciding, role, is_job=JOB_LABEL in self._labels.get(container.pod_uid, ()))
+        if behaviour.stop_exit_code and stages_failed_stop(behaviour):
+            self._bind_failure_report(container)()
         if behaviour.stop_seconds > 0:
             exit_container = partial(self._exit_container, container_id, code, notify=True)
             self._world.call_later(behaviour.stop_seconds, exit_container)
@@ -522,9 +551,15 @@ class SimulatedRuntime:
             return stage.ready if readiness else stage.healthy
         behaviour = self._behaviour_for(container)
         age = self._clock.time() - container.started_at
+        if readiness and behaviour.ready and age < behaviour.ready_after_seconds:
+            return False
         if readiness:
-            return behaviour.ready and age >= behaviour.ready_after_seconds and not _is_in_unready_phase(behaviour, age)
-        return behaviour.healthy_seconds is None or age < behaviour.healthy_seconds
+            passes = behaviour.ready and not _is_in_unready_phase(behaviour, age)
+        else:
+            passes = behaviour.healthy_seconds is None or age < behaviour.healthy_seconds
+        if not passes:
+            self._bind_failure_report(container)()
+        return passes
 
     def healthy_until(self, container_id: str, *, readiness: bool) -> float:
         """Unix time until which a healthy container stays healthy if nothing intervenes; 0.0 if unknown."""
@@ -540,7 +575,9 @@ class SimulatedRuntime:
         return self._clock.time() + good - (age - behaviour.ready_after_seconds) % (good + bad)
 
     def _behaviour_for(self, container: RuntimeContainer) -> Behaviour:
-        return self._world.behaviours.after_pull.of(container.image, self._labels.get(container.pod_uid, {}))
+        return self._world.behaviours.after_pull.find_rule(
+            container.image, self._labels.get(container.pod_uid, {})
+        ).behaviour
 
     def _get_ending_behaviour(self, container: RuntimeContainer) -> Behaviour:
         return self._world.batch_behaviours.get(container.id) or self._behaviour_for(container)
@@ -574,10 +611,6 @@ def _require_exit_code(result: object) -> int:
     if not isinstance(result, int):
         raise TypeError(f"play: expected an exit code or None, found {result!r}")
     return int(result)
-
-
-def _pull_error(image: str, behaviour: Behaviour) -> ImageFailure:
-    return ImageFailure("ErrImagePull", f'failed to pull image "{image}": {behaviour.pull_error}')
 
 
 def _is_in_unready_phase(behaviour: Behaviour, age: float) -> bool:

@@ -13,7 +13,8 @@ from typing import Any, Protocol
 
 from actors import Clock, Handle
 from actors.patterns.tasks import BackgroundTasks
-from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours
+from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
+from orchestrator.kubelet.runtime.errors import ImageFailure, never_pull_error
 from orchestrator.kubelet.runtime.notices import RunRecord
 from orchestrator.kubelet.runtime.runtime import ContainerRole, MachineInfo
 from orchestrator.kubelet.runtime.simulated_log import SimulatedLog
@@ -84,6 +85,8 @@ class SimulatedWorld:
         """For containers that exit by themselves, the behaviour at their start. Later rules do not change their end."""
         self.commands: dict[str, tuple[str, ...]] = {}
         """The commands of the init containers and of the containers of Jobs, which end even without a rule."""
+        self.crash_reports: dict[str, Callable[[], None]] = {}
+        """For containers that are to exit with an error, the function that counts their rule as used."""
         self.memory_limits: dict[str, int] = {}
         self.used: dict[str, tuple[float, float]] = {}
         """For containers with a usage curve: when usage was last read, and the CPU nanoseconds until then."""
@@ -99,12 +102,27 @@ class SimulatedWorld:
         for runtime in self.runtimes:
             runtime.notify_all_pods()
 
+    def fail_pull(self, rule: Rule, image: str, policy: str = "") -> ImageFailure:
+        """Count a rule with ``pull_error`` as used, and return its error."""
+        self._behaviours.on_use(rule)
+        if policy == "Never":
+            return never_pull_error(image)
+        return ImageFailure("ErrImagePull", f'failed to pull image "{image}": {rule.behaviour.pull_error}')
+
     def start_coroutine(self, coroutine: Coroutine[Any, Any, None], name: str) -> asyncio.Task[None]:
         """Run the coroutine of a container as a task of no actor, because containers outlive their kubelet."""
         return contextvars.Context().run(self._plays.start, coroutine, f"container {name}")
 
     def forget_container(self, container_id: str) -> None:
-        for table in (self.stages, self.roles, self.memory_limits, self.used, self.batch_behaviours, self.commands):
+        for table in (
+            self.stages,
+            self.roles,
+            self.memory_limits,
+            self.used,
+            self.batch_behaviours,
+            self.commands,
+            self.crash_reports,
+        ):
             if container_id in table:
                 del table[container_id]
         self.from_logs.discard(container_id)

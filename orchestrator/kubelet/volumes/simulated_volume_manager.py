@@ -6,7 +6,10 @@ import msgspec
 
 from actors import Clock
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
+from orchestrator.client.errors import TransportError
+from orchestrator.client.kinds import CSIDRIVERS
 from orchestrator.kubelet.behaviour_checks import BehaviourChecker
 from orchestrator.kubelet.container_config.environment import (
     build_environment,
@@ -18,9 +21,10 @@ from orchestrator.kubelet.container_config.environment import (
 )
 from orchestrator.kubelet.node.objects import NodeConfig, pod_placement
 from orchestrator.kubelet.pods.pod import Pod, SecurityContext
+from orchestrator.kubelet.runtime.behaviour import JOB_LABEL, add_job_label
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.image_user import check_user
-from orchestrator.kubelet.runtime.runtime import ContainerConfig, MachineInfo, Sandbox
+from orchestrator.kubelet.runtime.runtime import ContainerConfig, MachineInfo, Sandbox, SandboxConfig
 from orchestrator.kubelet.volumes.payload import FileDefaults, build_source_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager, build_mount_error
@@ -61,6 +65,8 @@ class SimulatedVolumeManager(MinimalVolumeManager):
 
     def needs_object(self, pod: Pod) -> bool:
         # This is called several times for each pod, so it avoids the overhead of generators.
+        if pod.spec.restart_policy != "Always" and JOB_LABEL not in (pod.metadata.labels or ()):
+            return True  # Its owner may be a Job.
         for volume in pod.spec.volumes or ():
             if not volume.name.startswith(TOKEN_VOLUME):
                 return True
@@ -94,10 +100,23 @@ class SimulatedVolumeManager(MinimalVolumeManager):
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
             await self.get_sources().get_bound_volume_name(pod, volume)
             return
+        if "csi" in volume and self._checker is not None and await self._lacks_driver(volume["csi"]["driver"]):
+            self._checker.report_missing_driver(volume["csi"]["driver"], volume["name"])
         for source in (volume.get("projected") or {}).get("sources") or (volume,):
             if "configMap" in source or "secret" in source:
                 placement = pod_placement(self._config, self._machine, pod)
                 await build_source_payload(pod, source, FileDefaults(), placement, self.get_sources())
+
+    async def _lacks_driver(self, name: str) -> bool:
+        try:
+            await self._client.get(CSIDRIVERS, name)
+        except (StatusError, TransportError) as error:
+            return isinstance(error, StatusError) and error.code == 404
+        return False
+
+    async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
+        bare = await super().build_sandbox_config(pod, obj, attempt=attempt)
+        return replace(bare, labels=add_job_label(obj["metadata"])) if obj else bare
 
     async def build_container_config(
         self, pod: Pod, obj: Object, name: str, *, attempt: int, image_id: str, sandbox: Sandbox | None

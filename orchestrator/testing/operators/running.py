@@ -20,6 +20,7 @@ from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.private_files import write_private_file
 from orchestrator.testing.isolation.defaults import ClientDefaults
+from orchestrator.testing.operators.exceptions import ExceptionRecorder
 
 WEBHOOK_CONFIGURATION_NAME = "podium.example.com"
 """The name of the webhook configurations that kopf maintains."""
@@ -44,6 +45,7 @@ async def start_operator(
     options = {"clusterwide": clusterwide, "standalone": True, "vault": IsolatedVault(defaults, settings), **options}
     ready, stop = asyncio.Event(), asyncio.Event()
     operator = kopf.operator(registry=registry, ready_flag=ready, stop_flag=stop, **options)
+    operator = ExceptionRecorder(get_runtime(cluster)).observe(operator)
     if get_runtime(cluster).is_virtual:
         guest = await cluster.beside(operator, end=stop.set)
     else:

@@ -3,10 +3,10 @@
 from orchestrator.kubelet.runtime.notices import MAX_ENTRIES, Cause, Findings, Notice, RunRecord
 
 
-def test_any_number_of_notices_takes_five_lines():
-    notices = [Notice(cause, f"text {number}", test="test_a") for cause in Cause for number in range(50)]
-    lines = Findings(notices * 2, []).format_lines()
-    assert len(lines) == 5
+def test_any_number_of_notices_takes_one_line_for_each_cause():
+    notices = [Notice(cause, f"text {number}", cause, "test_a") for cause in Cause for number in range(50)]
+    lines = Findings(notices * 2, []).format_lines(advisory=True)
+    assert len(lines) == len(Cause)
     assert all("text 0 (test_a); text 1 (test_a); text 2 (test_a); and 47 more." in line for line in lines)
 
 

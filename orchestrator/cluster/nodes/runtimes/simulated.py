@@ -73,13 +73,17 @@ class SimulatedNodeFactory:
 
         def record_match(rule: Rule) -> None:
             if id(rule) in descriptions:
+                record.await_failure(descriptions[id(rule)])
+
+        def record_use(rule: Rule) -> None:
+            if id(rule) in descriptions:
                 record.use_rule(descriptions[id(rule)])
             elif rule.behaviour.pull_error and rule.image in pull_errors:
                 self.failed_pulls.add(rule.image)
 
         for description in descriptions.values():
             record.stage_rule(description)
-        self.world.behaviours = Behaviours((*failures, *rules, *self.rules), on_match=record_match)
+        self.world.behaviours = Behaviours((*failures, *rules, *self.rules), on_match=record_match, on_use=record_use)
         if record.has_unused_rules:
             for runtime in self.runtimes.values():
                 runtime.match_rules()
