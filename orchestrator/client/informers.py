@@ -20,6 +20,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.kinds import Kind
 from orchestrator.client.messages import Enqueue, InformerRequest, RequestProgress, Subscribed, WaitForSync
+from orchestrator.client.protocol import Options
+from orchestrator.client.requests import list_
 from orchestrator.client.subscription import Keys, Subscriptions
 
 SpawnInformer = Callable[[Callable[[], Informer], str], Awaitable[Ref[InformerRequest]]]
@@ -211,3 +213,8 @@ class Informers:
         if entry.is_dormant:
             entry.is_dormant, entry.first_client = False, self.waking_client
             self._has_woken.set()
+
+
+async def fetch_latest_revision(informers: Informers, kind: Kind) -> int:
+    """Ask the server with the informers' client, because a controller may lack the right to list all namespaces."""
+    return (await informers._client.request(list_(kind, options=Options(limit=1)))).revision

@@ -187,7 +187,7 @@ async def test_a_cache_takes_older_objects_after_the_state_has_gone_back(later_r
         changed = await harness.client.patch(CONFIGMAPS, "one", "default", {"data": {"key": "new"}})
         await harness.client.create(CONFIGMAPS, make_config_map("undone"))
         await harness.settle(1.0)
-        freshness = FreshnessTracker(harness.client, harness.informers, CONFIGMAPS, {CONFIGMAPS.label: cache})
+        freshness = FreshnessTracker(harness.informers, CONFIGMAPS, {CONFIGMAPS.label: cache})
         freshness.expect("key", CONFIGMAPS, int(changed["metadata"]["resourceVersion"]) + 1000)
         api.roll_back(objects, revision + later_revisions)
         await harness.settle(1.0)

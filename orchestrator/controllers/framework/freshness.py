@@ -9,12 +9,9 @@ from __future__ import annotations
 from actors import Clock
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.cache import Cache
-from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
-from orchestrator.client.informers import Informers
+from orchestrator.client.informers import Informers, fetch_latest_revision
 from orchestrator.client.kinds import Kind
-from orchestrator.client.protocol import Options
-from orchestrator.client.requests import list_
 
 STALE_SECONDS = 0.25
 """Delay before the caches are checked again for a key that waits for them."""
@@ -23,8 +20,7 @@ STALE_SECONDS = 0.25
 class FreshnessTracker:
     """The revisions that ``caches`` (by the kind's label, shared with the controller) must reach, for each key."""
 
-    def __init__(self, client: Client, informers: Informers, kind: Kind, caches: dict[str, Cache]) -> None:
-        self._client = client
+    def __init__(self, informers: Informers, kind: Kind, caches: dict[str, Cache]) -> None:
         self._informers = informers
         self._kind = kind
         self._caches = caches
@@ -75,12 +71,12 @@ class FreshnessTracker:
     async def expect_latest(self, key: str) -> bool:
         """Have ``key`` wait until all caches reach the server's present revision. False: the server did not answer."""
         try:
-            response = await self._client.request(list_(self._kind, options=Options(limit=1)))
+            revision = await fetch_latest_revision(self._informers, self._kind)
         except (StatusError, TransportError):
             return False
         self._lost_response_keys.discard(key)
         for cache in self._caches.values():
-            self.expect(key, cache.kind, response.revision)
+            self.expect(key, cache.kind, revision)
             self._informers.request_progress(cache.kind)
         return True
 

@@ -91,7 +91,7 @@ class Reconciler(Actor):
         self.recorder = recorder or EventRecorder(None)
         self.caches: dict[str, Cache] = {}
         """The caches by the label of their kind."""
-        self._freshness = FreshnessTracker(client, informers, self.kind, self.caches)
+        self._freshness = FreshnessTracker(informers, self.kind, self.caches)
         self._pace = Pace(self.pace_seconds, self._burst)
         self._reported_generations: dict[str, tuple[str, int]] = {}
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
