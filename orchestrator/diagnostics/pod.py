@@ -128,6 +128,12 @@ def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
             f"{name} is being deleted, but its node cannot confirm it: {node_reason.sentence}",
             (yield from _suggest_out_of_service_taint(pod)),
         )
+    if (failure := (yield from find_latest_event(pod, "FailedKillPod"))) is not None:
+        return RootCause(
+            f"{name} is being deleted, but the container runtime did not stop it: {quote_event(failure)}",
+            "The node keeps trying. If the pod stays, check the container engine and its log.",
+            state=(yield from judge_wait(pod["metadata"]["deletionTimestamp"])),
+        )
     hook = yield from find_latest_event(pod, "FailedPreStopHook")
     if hook is not None:
         return RootCause(

@@ -143,3 +143,11 @@ async def test_a_port_that_needs_root_is_a_note_if_the_service_answers_elsewhere
     await record_warning(cluster, web, "ListenFailed", message)
     survey = await survey_after(cluster)
     assert (len(survey["problems"]), len(survey["notes"])) == (problems, 1 - problems)
+
+
+async def test_a_refused_signal_explains_why_a_deleted_pod_stays(cluster):
+    cluster.behave(Rule(Behaviour(stop_seconds=999), image="app:1"))
+    await survey_after(cluster, pod())
+    await cluster.delete("pod/web")
+    await record_warning(cluster, await cluster.get("pod/web"), "FailedKillPod", "permission denied")
+    assert "the container runtime did not stop it: permission denied" in await cluster.why("pod/web")
