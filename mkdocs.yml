@@ -141,6 +141,7 @@ nav:
       - development/add-a-controller.md
       - development/kubernetes-releases.md
       - development/simulations.md
+      - development/failed-calls.md
       - Design decisions:
           - designs/0001-interfaces.md
           - designs/0002-what-mail-costs.md

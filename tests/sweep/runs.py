@@ -76,6 +76,8 @@ def find_problem(case):
     try:
         checkpoints = play_story(story, log).checkpoints
     except Exception as error:
+        if case.call.operation in story.fatal_operations and "injected" in str(error):
+            return ""
         return f"{type(error).__name__}: {error}"
     if not log.has_failed:
         return "the call was not made, so the story is not deterministic"

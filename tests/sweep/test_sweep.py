@@ -60,6 +60,7 @@ def test_every_controller_takes_part():
         "hooks:*:runtime remove_pod",
         "reboot:*:runtime start_container:1",
         "busy-service:*:update endpoint*:1:outage",
+        "tokens:token-cleaner:delete secrets:1",
         "suspended-job:job:patch pods:1:before",
         "adoption:replicaset:patch pods:1:outage",
         "taint:taint-eviction:patch pods/status:1:before",

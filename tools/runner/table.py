@@ -161,6 +161,8 @@ STEPS = [
         for name in ("cluster", "store", "actors", "remoting", "powercut", "corruption", "kills", "members")
     ),
     *map(build_search_step, SIMULATIONS.values()),
+    Step("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
+    Step("sweep-all", "full", "python -m tests.sweep", blocks_release=True),
     Step("differential", "full", "python -m tests.differential.replay --first 60"),
     # Planted bugs: a sample in CI, and all in the full suite.
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),

@@ -9,12 +9,13 @@ from tests.sweep.stories.story import (
 )
 
 
-@story(includes_start=True)
+@story(includes_start=True, fatal_operations=("runtime start",))
 async def start(cluster):
     await cluster.reach("node/node-1")
 
 
-@story()
+# A failed binding ends the nomination, so the waiting pod may take the room and be preempted in turn.
+@story(allowances={"*:create pods/binding:*": ["pods/waiting*", "* main"]})
 async def preemption(cluster):
     container = build_container(resources={"requests": {"cpu": "3"}})
     await cluster.set_up(

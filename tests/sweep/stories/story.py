@@ -16,6 +16,8 @@ class Story:
     """Whether the calls of the cluster's start are failed too."""
     prepare: Callable | None = None
     """Changes the cluster's runtime before its start."""
+    fatal_operations: tuple = ()
+    """The operations whose failure may end the story with that error."""
     allowances: dict = field(default_factory=dict)
     """For a pattern of cases, the patterns of the facts that the same failure changes in Kubernetes too."""
 
