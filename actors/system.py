@@ -30,7 +30,7 @@ from actors.actor import Actor
 from actors.clock import Clock
 from actors.codec import Frame
 from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
-from actors.errors import Escalated, NameTaken, StartFailed, SystemClosed
+from actors.errors import Escalated, NameTaken, StartFailed, StoreFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.patterns.groups import Groups
 from actors.ref import Ref
@@ -202,7 +202,7 @@ class System(Runtime, HasDeprecatedMembers):
         if isinstance(store, str | Path):
             from actors.durable.sqlite import SqliteStore
 
-            store = SqliteStore(store)
+            store = self._store = SqliteStore(store)
         if hasattr(store, "session"):
             from actors.durable.claims import Claims
 
@@ -213,6 +213,20 @@ class System(Runtime, HasDeprecatedMembers):
             journal = Journal(store, self.create_task)
         await journal.open()
         self.journal = journal
+
+    async def back_up(self, path: str | Path) -> None:
+        """Write a consistent copy of the SQLite store to the file ``path``, with every change acknowledged so far.
+
+        An earlier backup at ``path`` is replaced atomically. Raises ``StoreFailed``, also for other kinds of store.
+        """
+        from actors.durable.sqlite import SqliteStore
+
+        if not self._running:
+            raise SystemClosed(self.name)
+        if self.journal is None or not isinstance(self._store, SqliteStore):
+            raise StoreFailed(f"of {self.name}", "it is no SQLite file; back up another database with its own tools")
+        await self.journal.flush()
+        await self._store._back_up(path)
 
     # Other nodes
 

@@ -20,10 +20,10 @@ SIGNATURES = {
 }
 """The definition of each hook, and its number of arguments."""
 DURABLE_SIGNATURES = {
-    "apply": ("def apply(self, event)", 2),
     "migrate": ("def migrate(self, saved)", 2),
     "migrate_event": ("def migrate_event(self, name, data)", 3),
 }
+EVENT_SIGNATURES = {"apply": ("def apply(self, event)", 2)}
 _MACHINE_HOOKS = {"enter": "async def enter(self, old, new)"}
 _AWAIT_ERROR = r"'await' expression|can't be awaited|'__await__'"
 _CALL_ERROR = r"(\w+)\(\) (?:takes|missing) "

@@ -4,14 +4,15 @@ Modules in reading order:
 
 - One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
   ``stop``), ``key`` (where the state is stored), ``saver`` (saves after each message and holds replies back),
-  ``state`` (snapshots and events), ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be
-  read back), ``lookalikes`` (warns about declarations that store nothing).
+  ``state`` (snapshots and events), ``initial`` (the values of a new actor),
+  ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
+  ``lookalikes`` (warns about declarations that store nothing).
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``, ``job_store`` (the records of ``Jobs``),
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
   database), ``wakeups`` (starts the keys whose stored work is due).
-- Databases: ``store`` (their interface), ``sqlite``, ``etcd`` with ``etcd_client``, ``postgres``, and ``parent`` (a
-  worker process uses the store of its parent).
+- Databases: ``store`` (their interface), ``sqlite`` with ``sqlite_lock``, ``etcd`` with ``etcd_client``,
+  ``postgres``, and ``parent`` (a worker process uses the store of its parent).
 """
 
 from __future__ import annotations

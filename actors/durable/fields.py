@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import inspect
-import types
-from typing import Annotated, Any, NamedTuple, Union, get_args, get_origin
+from typing import Annotated, Any, NamedTuple, get_origin
 
 from actors._core.accepted import read_annotated_types
 from actors.durable import DURABLE_MARKER
@@ -33,19 +32,6 @@ def find_durable_fields(cls: type, root: type) -> DurableFields | None:
     return DurableFields(field_types, _find_event_types(cls))
 
 
-def set_defaults(actor: Any, types: dict[str, Any]) -> None:
-    """Give ``actor`` its own copy of each field that its constructor has not set."""
-    from copy import deepcopy  # rarely needed
-
-    for name, type_ in types.items():
-        if name in vars(actor):
-            continue
-        default = getattr(type(actor), name, None)
-        if type(default).__name__ in ("Field", "FieldInfo") and hasattr(default, "default_factory"):
-            raise TypeError(f"{name}: write a default such as [], in place of field(); each actor gets a copy")
-        setattr(actor, name, _build_empty_value(actor, name, type_) if default is None else deepcopy(default))
-
-
 def evaluate_field_annotation(cls: type, name: str, hint: Any) -> Any:
     """The annotation of one field. None if it is not known at run time and therefore not durable."""
     try:
@@ -58,10 +44,8 @@ def evaluate_field_annotation(cls: type, name: str, hint: Any) -> Any:
 
 def _find_event_types(cls: type) -> dict[str, type] | None:
     apply = getattr(cls, "apply", None)
-    if apply is None:
+    if apply is None or inspect.iscoroutinefunction(apply):  # An async method of that name is the application's own.
         return None
-    if inspect.iscoroutinefunction(apply):
-        raise TypeError(f"{cls.__qualname__}.apply also replays events, and is not awaited: define it without async")
     types_ = read_annotated_types(apply)
     if types_ is None:
         raise TypeError(f"expected {cls.__qualname__}.apply to be annotated with the types of its events")
@@ -72,14 +56,3 @@ def event_name(cls: type) -> str:
     """The name under which events of a type are stored: its tag, or that of the class."""
     tag = getattr(getattr(cls, "__struct_config__", None), "tag", None)
     return tag if isinstance(tag, str) else cls.__name__
-
-
-def _build_empty_value(actor: Any, name: str, type_: Any) -> Any:
-    """The value of a field without a default, such as 0 or an empty list."""
-    origin = get_origin(type_) or type_
-    if origin in (Union, types.UnionType) and type(None) in get_args(type_):
-        return None
-    try:
-        return origin()
-    except TypeError as error:
-        raise TypeError(f"{type(actor).__qualname__}.{name} needs a default: {error}") from error

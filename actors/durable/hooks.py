@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from actors._core.slips import DURABLE_SIGNATURES, SIGNATURES, warn_about_signatures
+from actors._core.slips import DURABLE_SIGNATURES, EVENT_SIGNATURES, SIGNATURES, warn_about_signatures
 from actors.durable.fields import DurableFields, find_durable_fields
 from actors.durable.lookalikes import warn_about_lookalikes
 
@@ -20,6 +20,8 @@ def prepare_actor_class(cls: Any, root: type) -> None:
     if "_durable" not in vars(cls):
         fields = find_durable_fields(cls, root)
         warn_about_signatures(cls, SIGNATURES if fields is None else SIGNATURES | DURABLE_SIGNATURES)
+        if fields is not None and fields.events is not None:
+            warn_about_signatures(cls, EVENT_SIGNATURES)
         warn_about_lookalikes(cls, root, fields.types if fields else ())
         if fields is not None:
             _wrap_lifecycle_hooks(cls, fields)

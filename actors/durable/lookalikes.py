@@ -9,7 +9,7 @@ import ast
 import inspect
 import re
 import sys
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterable, Iterator
 from tokenize import TokenError
 from types import FunctionType
 from typing import Annotated, Any, get_args, get_origin
@@ -77,16 +77,21 @@ def _list_aliases(module: str) -> set[str]:
     return aliases | {"Durable" for _, value in members if value is sys.modules["actors"]}
 
 
-def _list_marked_attributes(method: FunctionType, aliases: set[str]) -> Iterator[str]:
-    """Python discards the annotation in ``self.total: Durable[int] = 0``, so only the source has it."""
+def parse_method(method: Any, words: Iterable[str] = ("def",)) -> list[ast.stmt]:
+    """The statements of ``method``, if its source is available and contains one of ``words``."""
     try:
         source = inspect.getsource(method)
-        if not any(alias in source for alias in aliases):
-            return
+        if not any(word in source for word in words):
+            return []
         tree = ast.parse(f"if True:\n{source}" if source[0].isspace() else source)
     except (OSError, SyntaxError, TypeError, TokenError):  # The source is missing, or has changed since its import.
-        return
-    for node in ast.walk(tree):
+        return []
+    return next((node.body for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)), [])
+
+
+def _list_marked_attributes(method: FunctionType, aliases: set[str]) -> Iterator[str]:
+    """Python discards the annotation in ``self.total: Durable[int] = 0``, so only the source has it."""
+    for node in (node for statement in parse_method(method, aliases) for node in ast.walk(statement)):
         if isinstance(node, ast.AnnAssign) and isinstance(node.target, ast.Attribute):
             words = re.findall(r"\w+", ast.unparse(node.annotation))
             if aliases.intersection(words):

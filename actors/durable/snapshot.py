@@ -7,7 +7,7 @@ entry, which earlier releases treat as an unknown field.
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -17,6 +17,7 @@ from actors.codec import Codec
 from actors.durable.read_back import check_read_back, warn_about_type_change
 from actors.encoding.supplement import KEY, unwrap, wrap
 from actors.errors import Unpackable
+from actors.log import warn_once
 
 EncodedFields = dict[str, bytes]
 """By name. A value with a supplement is wrapped."""
@@ -45,6 +46,38 @@ def join_snapshot(fields: EncodedFields) -> bytes:
     return msgspec.msgpack.encode(entries)
 
 
+def list_extra_paths(codec: Codec, body: bytes, other: bytes, path: str) -> list[str]:
+    """The paths of the nested fields that the encoded value ``body`` has and ``other`` lacks."""
+    if body == other:
+        return []
+    return sorted(set(_walk_extra_paths(codec.decode_value(body), codec.decode_value(other), path)))
+
+
+def _walk_extra_paths(value: Any, other: Any, path: str) -> Iterator[str]:
+    if isinstance(value, dict) and isinstance(other, dict):
+        for key, item in value.items():
+            if key in other:
+                yield from _walk_extra_paths(item, other[key], f"{path}.{key}")
+            elif not str(key).startswith("//"):  # Such entries are the library's own.
+                yield f"{path}.{key}"
+    elif isinstance(value, list) and isinstance(other, list):
+        for item, other_item in zip(value, other, strict=False):
+            yield from _walk_extra_paths(item, other_item, f"{path}[]")
+        if len(value) > len(other):
+            yield f"{path}[{len(other)}]"
+
+
+def warn_about_dropped_data(actor: Any, hook: str, paths: list[str]) -> None:
+    if paths:
+        warn_once(
+            "a migration returns data that the class does not declare, which is dropped",
+            (type(actor), hook, paths[0].partition(".")[0]),
+            hook=f"{type(actor).__qualname__}.{hook}",
+            dropped=paths[:10],
+            remedy="declare these fields, or delete them in the migration",
+        )
+
+
 class FieldCodec:
     """Encodes and restores the fields of ``actor``. Stored data that its class does not know is preserved."""
 
@@ -55,15 +88,23 @@ class FieldCodec:
         self._types = {name: codec.get_typed_codec(annotation, f"{owner}.{name}") for name, annotation in types.items()}
         self._stored: EncodedFields = {}  # the stored form of each field, also of those that the class does not know
         self._checked: EncodedFields = {}  # the encoding of the value that each stored form is known to decode to
+        self.is_migrated = False
+        """Whether ``migrate`` has changed the stored fields."""
+        self.is_migration_faulty = False
+        """Whether storing the result of ``migrate`` would lose data, or let the next start convert the data again."""
         for name, typed in self._types.items():
             try:
                 typed.get_plain_decoder()
             except Exception as error:
                 raise Unpackable(type(actor).__qualname__, name, f"it could not be read back: {error}") from error
 
-    def restore(self, stored: EncodedFields) -> None:
-        """Migrate the stored fields and set them on the actor. Raises ``ValueError`` if a field does not fit."""
+    def restore(self, stored: EncodedFields) -> bool:
+        """Migrate the stored fields and set them on the actor. Raises ``ValueError`` if a field does not fit.
+
+        Returns whether the actor now has values that are not stored, from ``migrate`` or from defaults.
+        """
         self._stored = self._migrate(stored) if hasattr(self._actor, "migrate") else stored
+        has_new_values = self.is_migrated or not self._types.keys() <= self._stored.keys()
         for name in self._types.keys() & self._stored.keys():
             try:
                 value = self._types[name].decode_stored(*unwrap(self._stored[name]))
@@ -73,7 +114,12 @@ class FieldCodec:
             if type(value) in (dict, list, set) and type(value) in type(default).__mro__[1:]:
                 warn_about_type_change(self._types[name], default, value)
             setattr(self._actor, name, value)
-            self._checked[name] = self._types[name].encode_wrapped(value)
+            body = self._checked[name] = self._types[name].encode_wrapped(value)
+            if list_extra_paths(self._codec, body, self._stored[name], name):
+                with suppress(ValueError):
+                    self._stored[name] = self._prepare_field(name, body)
+                    has_new_values = True
+        return has_new_values
 
     def _migrate(self, stored: EncodedFields) -> EncodedFields:
         original = {name: self._codec.decode_value(body) for name, body in stored.items()}
@@ -88,11 +134,35 @@ class FieldCodec:
         # The state is older than the class. Obsolete data is dropped, or else it would be migrated again.
         fields = {name: self._codec.encode_value(value) for name, value in migrated.items() if name in self._types}
         renamed = {unwrap(body)[0]: body for name, body in stored.items() if name not in self._types}
+        dropped = [str(name) for name in migrated if name not in self._types]
+        loses_new_field = any(name not in stored for name in dropped)
         for name, plain in fields.items():
             typed, (_, supplement) = self._types[name], unwrap(stored.get(name) or renamed.get(plain, b""))
             with suppress(msgspec.MsgspecError):  # ``restore`` reports the field.
                 fields[name] = typed.encode_wrapped(typed.decode_stored(plain, supplement))
+            dropped += list_extra_paths(self._codec, plain, fields[name], name)
+        warn_about_dropped_data(self._actor, "migrate", dropped)
+        self.is_migrated = True
+        self.is_migration_faulty = loses_new_field or not self._check_idempotence(fields)
         return fields
+
+    def _check_idempotence(self, fields: EncodedFields) -> bool:
+        """Whether ``migrate`` leaves its own result unchanged, as it must at the next start. Warns if not."""
+        codec = self._codec
+        with suppress(Exception):
+            again = self._actor.migrate({name: codec.decode_value(body) for name, body in fields.items()})
+            if all(
+                codec.decode_value(codec.encode_value(again[name])) == codec.decode_value(body)
+                for name, body in fields.items()
+            ):
+                return True
+        warn_once(
+            "migrate changes or rejects a state that is already migrated",
+            self._actor.__class__,
+            hook=f"{type(self._actor).__qualname__}.migrate",
+            remedy="it runs at every start: return the fields unchanged if they are up to date",
+        )
+        return False
 
     def encode(self) -> EncodedFields:
         """Encode the current values, to detect changes or to pass to ``prepare``. Raises ``Unpackable``."""
@@ -142,5 +212,6 @@ class FieldCodec:
             originals: dict[bytes, list[Any]] = {}  # List items have no identity, so only unchanged items are matched.
             for known_item, stored_item in zip(reversed(known), reversed(stored), strict=True):
                 originals.setdefault(self._codec.encode_raw(known_item), []).append(stored_item)
-            return [(originals.get(self._codec.encode_raw(item)) or [item]).pop() for item in current]
+            matches = ((item, originals.get(self._codec.encode_raw(item))) for item in current)
+            return [self._merge_unknown_data(found.pop(), item, item) if found else item for item, found in matches]
         return current

@@ -10,12 +10,15 @@ import asyncio
 import os
 import sqlite3
 import sys
+import tempfile
+import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
+from actors.durable.sqlite_lock import SqliteLock
 from actors.durable.store import Change, Stored
 from actors.errors import StoreFailed
 
@@ -33,6 +36,11 @@ MIGRATIONS: dict[int, str] = {
 """The statements that lead from each version to the next. A new file has version 0."""
 LOCK_SECONDS = 5.0
 """Time for another process that is ending to release the file."""
+LOCK_POLL_SECONDS = 0.05
+IN_USE = (
+    "another process or system uses it; start one system at its first use, not on import, because a reloader or a "
+    "rerun runs a module again, and give several processes a PostgresStore or an EtcdStore"
+)
 
 
 class SqliteStore:
@@ -42,6 +50,7 @@ class SqliteStore:
         self.path = str(path)
         self._connection: sqlite3.Connection
         self._thread: ThreadPoolExecutor | None = None
+        self._lock = SqliteLock()
 
     async def open(self) -> None:
         """Open the file, or create it readable only by its owner. Raises ``StoreFailed``."""
@@ -50,6 +59,11 @@ class SqliteStore:
         try:
             await self._run_in_thread(self._open_connection)
         except StoreFailed:
+            self._end_thread()
+            raise
+        except asyncio.CancelledError:
+            if self._thread is not None:  # The thread still opens the file.
+                self._thread.submit(self._close_connection)
             self._end_thread()
             raise
 
@@ -67,8 +81,14 @@ class SqliteStore:
 
     async def close(self) -> None:
         """Release the file."""
-        await self._run_in_thread(self._connection.close)
+        await self._run_in_thread(self._close_connection)
         self._end_thread()
+
+    async def _back_up(self, path: str | Path) -> None:
+        try:
+            await self._run_in_thread(self._write_backup, path)
+        except OSError as error:
+            raise StoreFailed(self.path, f"no backup was written to {path}: {error.strerror}") from error
 
     async def _run_in_thread(self, function: Callable[..., T], *args: Any) -> T:
         try:
@@ -82,23 +102,61 @@ class SqliteStore:
         if self._thread is not None:
             self._thread.shutdown(wait=False)
 
-    def _create_private_file(self) -> None:
-        """SQLite would create a file that all users can read. Its journals get the mode of this file."""
-        if self.path not in ("", ":memory:") and not self.path.startswith("file:"):
-            # Closing an existing file would release the locks that this process has on it. SQLite reports other errors.
-            with suppress(OSError):
-                Path(os.path.realpath(self.path)).touch(mode=0o600, exist_ok=False)
+    def _lock_file(self) -> bool:
+        """Create and lock the file. Returns False if the locking is left to SQLite."""
+        if self.path in ("", ":memory:") or self.path.startswith("file:") or os.name != "posix":
+            return False
+        with suppress(OSError):  # SQLite would create a file that all users can read. Its journals get this mode.
+            Path(os.path.realpath(self.path)).touch(mode=0o600, exist_ok=False)
+        for remaining_attempts in range(round(LOCK_SECONDS / LOCK_POLL_SECONDS), -1, -1):
+            try:
+                self._lock.acquire_exclusive(self.path)
+            except BlockingIOError:
+                time.sleep(LOCK_POLL_SECONDS if remaining_attempts else 0.0)
+            except OSError:  # The file system lacks such locks, or SQLite reports why the file cannot be opened.
+                return False
+            else:
+                return True
+        raise StoreFailed(self.path, IN_USE)
 
     def _open_connection(self) -> None:
-        self._create_private_file()
-        self._connection = sqlite3.connect(
-            self.path, timeout=LOCK_SECONDS, isolation_level=None, check_same_thread=False
-        )
+        is_locked = self._lock_file()
+        # SQLite's own locks would conflict with that lock, and the VFS unix-none takes no locks.
+        name = f"{Path(self.path).absolute().as_uri()}?vfs=unix-none" if is_locked else self.path
         try:
+            self._connection = sqlite3.connect(
+                name, timeout=LOCK_SECONDS, isolation_level=None, check_same_thread=False, uri=is_locked
+            )
             self._lock_and_configure()
         except BaseException:
-            self._connection.close()
+            self._close_connection()
             raise
+
+    def _close_connection(self) -> None:
+        try:
+            if hasattr(self, "_connection"):
+                self._connection.close()
+        finally:
+            self._lock.release()
+
+    def _write_backup(self, path: str | Path) -> None:
+        target = Path(path).resolve()
+        (_, _, source), *_ = self._connection.execute("PRAGMA database_list")
+        if str(target) in (source, f"{source}-wal") or Path(f"{target}-wal").exists():
+            raise StoreFailed(self.path, f"the backup would replace {target}, a store that has not been closed")
+        with tempfile.TemporaryDirectory(prefix=f".{target.name}.", dir=target.parent) as folder:
+            unfinished = Path(folder, target.name)
+            unfinished.touch(mode=0o600)
+            with closing(sqlite3.connect(unfinished)) as copy:
+                self._connection.backup(copy)
+                copy.execute("PRAGMA journal_mode = DELETE")
+            unfinished.replace(target)
+        if os.name == "posix":
+            directory = os.open(target.parent, os.O_RDONLY)
+            try:
+                os.fsync(directory)
+            finally:
+                os.close(directory)
 
     def _lock_and_configure(self) -> None:
         run = self._connection.execute
@@ -107,7 +165,7 @@ class SqliteStore:
             run("BEGIN EXCLUSIVE")
         except sqlite3.OperationalError as error:
             if error.sqlite_errorcode == sqlite3.SQLITE_BUSY:
-                raise StoreFailed(self.path, "another process or system uses it") from error
+                raise StoreFailed(self.path, IN_USE) from error
             raise
         with self._connection:
             self._migrate_schema()

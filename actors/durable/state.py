@@ -8,20 +8,29 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 import msgspec
 
 from actors._core.cell import Cell
-from actors.durable.fields import DurableFields, event_name, set_defaults
+from actors.durable.fields import DurableFields, event_name
+from actors.durable.initial import set_defaults
 from actors.durable.read_back import check_read_back
 from actors.durable.reminders import ReminderRecord, Reminders
-from actors.durable.snapshot import EncodedFields, FieldCodec, join_snapshot, split_snapshot
+from actors.durable.snapshot import (
+    EncodedFields,
+    FieldCodec,
+    join_snapshot,
+    list_extra_paths,
+    split_snapshot,
+    warn_about_dropped_data,
+)
 from actors.durable.store import Change, Stored
 from actors.encoding.declared import describe_redefinition
 from actors.encoding.supplement import split_any
 from actors.errors import Unpackable
-from actors.log import log
+from actors.log import log, warn_once
 
 MIN_EVENT_BYTES = 64 << 10
 """Events are replaced by a snapshot when they take more than the last snapshot, but not before this size.
@@ -35,7 +44,7 @@ MAX_CHECKED_EVENTS = 16
 REMINDERS = "//reminders"
 """In a snapshot, the map of all reminders. As an event, the map of changed reminders, with nil for a deleted one."""
 FIELDS = "//fields"
-"""The event that replaces all fields."""
+"""The event that replaces the fields of the snapshot. All events of the application apply on top, also earlier ones."""
 
 _decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw]).decode
 _decode_reminders = msgspec.msgpack.Decoder(dict[str, ReminderRecord | None]).decode
@@ -60,6 +69,8 @@ class ActorState:
         self._events: list[bytes] = []  # recorded since the last save
         self._event_count = self._event_bytes = 0  # stored since the last snapshot
         self._snapshot_bytes = 0
+        self._has_constant_defaults = True
+        self._initial_snapshot: bytes | None = None  # of a new actor with events, until it is stored with the first
 
     def require_reminders(self) -> Reminders:
         """The actor's reminders. Most actors have none, so the object is created on first use."""
@@ -81,10 +92,10 @@ class ActorState:
                 fields = split_snapshot(bytes(raw))
             else:
                 events.append((name, bytes(raw)))
-        if fields is not None:
-            self._field_codec.restore(fields)
-        for name, body in events:
-            self._replay_event(name, body)
+        if fields is None and not stored.events and self._has_constant_defaults:
+            self._initial_snapshot = None if self._fields.events is None else self._encode_fields_if_storable()
+        else:
+            self._restore_fields(fields, events)
         self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
         self._snapshot_bytes = len(stored.state or b"")
         self._expected_fields = self._field_codec.encode()
@@ -93,9 +104,38 @@ class ActorState:
 
     def set_defaults(self) -> None:
         """Give each field that the constructor has not set its default. Raises ``TypeError``."""
-        set_defaults(self._actor, self._fields.types)
+        self._has_constant_defaults = set_defaults(self._actor, self._fields.types, self._key.rpartition("/")[2])
 
-    def _replay_event(self, name: str, body: bytes) -> None:
+    def _restore_fields(self, fields: EncodedFields | None, events: list[tuple[str, bytes]]) -> None:
+        """Set the fields, and let the next save store each value that the next start might not reproduce."""
+        has_new_values = fields is None or self._field_codec.restore(fields)
+        may_store = not self._field_codec.is_migration_faulty
+        if events and (fields is None or self._field_codec.is_migrated):
+            self._warn_about_unmigrated_events()
+        if events and has_new_values and may_store and (snapshot := self._encode_fields_if_storable()):
+            # The events are kept, so that a ``migrate_event`` that was forgotten can still be added.
+            self._events.append(_encode((FIELDS, msgspec.Raw(snapshot))))
+            has_new_values = False
+        for name, body in events:
+            has_new_values |= self._replay_event(name, body)
+        self._needs_snapshot = has_new_values and may_store and self._encode_fields_if_storable() is not None
+
+    def _encode_fields_if_storable(self) -> bytes | None:
+        with suppress(Unpackable):  # ``start`` may still replace the value, and ``check_fields`` reports it otherwise.
+            return join_snapshot(self._field_codec.prepare(self._field_codec.encode()))
+        return None
+
+    def _warn_about_unmigrated_events(self) -> None:
+        if hasattr(self._actor, "migrate") and not hasattr(self._actor, "migrate_event"):
+            warn_once(
+                "migrate converts only the snapshot, and the events after it are applied unchanged",
+                self._actor.__class__,
+                actor=self._key,
+                remedy=f"add a matching {type(self._actor).__qualname__}.migrate_event",
+            )
+
+    def _replay_event(self, name: str, body: bytes) -> bool:
+        """Apply a stored event. Returns whether ``migrate_event`` or a default has contributed a value."""
         plain, supplement = split_any(body)
         if hasattr(self._actor, "migrate_event"):
             migrated = self._actor.migrate_event(name, self._codec.decode_value(plain))
@@ -108,14 +148,24 @@ class ActorState:
         else:
             events = [(name, plain)]
         event_types = self._fields.events or {}
+        is_migrated = events != [(name, plain)]
+        has_new_values = is_migrated
         for current_name, current_body in events:
             if current_name not in event_types:
                 raise ValueError(f"expected an event among {', '.join(event_types) or 'none'}, found {current_name}")
+            typed = self._codec.get_typed_codec(event_types[current_name])
             try:
-                event = self._codec.get_typed_codec(event_types[current_name]).decode_stored(current_body, supplement)
+                event = typed.decode_stored(current_body, supplement)
             except msgspec.MsgspecError as error:
                 raise ValueError(f"{current_name}: {error}") from error
+            applied, _ = split_any(typed.encode_embedded(event))
+            if is_migrated:
+                dropped = list_extra_paths(self._codec, current_body, applied, current_name)
+                warn_about_dropped_data(self._actor, "migrate_event", dropped)
+            elif list_extra_paths(self._codec, applied, current_body, current_name):
+                has_new_values = True
             self._actor.apply(event)
+        return has_new_values
 
     def check_fields(self) -> None:
         """Raise ``Unpackable`` if the fields could not be stored. Fields that stored events have built are exempt."""
@@ -129,6 +179,8 @@ class ActorState:
         name = event_name(type(event))
         if type(event) is not (self._fields.events or {}).get(name):
             cause = describe_redefinition(type(event), (self._fields.events or {}).values())
+            if inspect.iscoroutinefunction(getattr(self._actor, "apply", None)):
+                cause = "; apply also replays events, and is not awaited: define it without async"
             raise TypeError(f"{type(self._actor).__qualname__}.apply does not take {type(event).__qualname__}{cause}")
         typed = self._codec.get_typed_codec(type(event))
         try:
@@ -173,6 +225,9 @@ class ActorState:
             self._expected_fields = fields
         events, self._events = self._events, []
         change = self.collect_reminder_change(events)
+        if self._initial_snapshot is not None:
+            change.state, self._initial_snapshot = self._initial_snapshot, None
+            self._snapshot_bytes = len(change.state)
         if self._event_bytes > max(MIN_EVENT_BYTES, self._snapshot_bytes):
             try:
                 return self._build_snapshot_change(fields)
@@ -200,4 +255,5 @@ class ActorState:
         snapshot = join_snapshot(stored_fields)
         self._expected_fields, self._needs_snapshot, self._events = fields, False, []
         self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(snapshot)
+        self._initial_snapshot = None
         return Change(self._key, snapshot)

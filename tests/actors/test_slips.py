@@ -84,6 +84,10 @@ async def take_two(self, first, second):
     pass
 
 
+async def record_message(self, message):
+    self.context.record(message)
+
+
 async def take_event(self, event: Add):
     pass
 
@@ -108,7 +112,7 @@ MACHINE = {"initial": "idle", "transitions": {"idle": ()}}
         (Actor, {"receive": yield_reply}, "cannot yield"),
         (Actor, {"start": take_two}, r"Mistaken.start expected='async def start\(self\)"),
         (Actor, {"start": become_wrong_handler}, r"such as async def take_nothing\(self, message\)"),
-        (Actor, {"apply": take_event, **DURABLE}, r"define it without async\n"),
+        (Actor, {"apply": take_event, "receive": record_message, **DURABLE}, "define it without async"),
         (StateMachine, {"idle": take_nothing, **MACHINE}, r"such as async def take_nothing\(self, message\)"),
     ],
 )

@@ -15,6 +15,7 @@ from itertools import chain, groupby
 from pathlib import Path
 from zlib import crc32
 
+from actors.durable.sqlite_lock import SqliteLock
 from orchestrator.store.archive.blocks import PLAIN, BlockCodec
 from orchestrator.store.errors import UnknownFormat
 from orchestrator.store.protocol import CommittedChange, Value
@@ -46,6 +47,7 @@ class ArchiveSegment:
         self.path = path
         self._blocks = blocks
         self._connection: sqlite3.Connection | None = None
+        self._wal_lock = SqliteLock()
         self.revision = self.timestamp = self.through = 0
         self.state_bytes = 0
         # The changes of the last block, while it may grow.
@@ -66,6 +68,7 @@ class ArchiveSegment:
         for table in TABLES:
             run(table)
         run("COMMIT")
+        segment._wal_lock.protect_wal(str(path))
         return segment
 
     @property
@@ -73,6 +76,7 @@ class ArchiveSegment:
         if self._connection is None:
             self._connection = sqlite3.connect(self.path, isolation_level=None, check_same_thread=False)
             self._connection.execute(f"PRAGMA synchronous = {SYNCHRONOUS}")
+            self._wal_lock.protect_wal(str(self.path))
         return self._connection
 
     def load(self) -> bool:
@@ -95,11 +99,14 @@ class ArchiveSegment:
     def finish(self) -> None:
         """Closes the segment for good, and merges SQLite's write-ahead log into its file."""
         self._open_block = []
-        self._open_database.execute("PRAGMA journal_mode = DELETE")
+        database = self._open_database
+        self._wal_lock.release()
+        database.execute("PRAGMA journal_mode = DELETE")
         self.close()
 
     def close(self) -> None:
         if self._connection is not None:
+            self._wal_lock.release()
             self._connection.close()
             self._connection = None
 

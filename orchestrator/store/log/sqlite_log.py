@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 from zlib import crc32
 
+from actors.durable.sqlite_lock import SqliteLock
 from actors.patterns.tasks import RequestTasks
 from orchestrator.private_files import create_private_directory, open_private_file, sync_directory
 from orchestrator.store.errors import LogCorrupt, LogFailed
@@ -80,6 +81,7 @@ class SqliteLog:
         self._reserved_bytes = reserved_bytes
         self._connect = connect
         self._lock = FileLock(self.path + ".lock")
+        self._wal_lock = SqliteLock()
         self._watermark = Watermark(self.path + ".mark")
         self._connection: SqliteConnection | None = None
         self._running = RequestTasks(Exception)
@@ -112,6 +114,7 @@ class SqliteLog:
             tail = await asyncio.to_thread(_find_torn_tail, self.path)
             self._connection = await self._connect(self.path)
             self.format = await prepare_database(self.path, self._run_query, read_only=self._read_only)
+            self._wal_lock.protect_wal(self.path)
             recovered = await self._recover_entries(_describe_tail(tail))
             last = self._rows[-1][0] if self._rows else 0
             if last < acknowledged:
@@ -213,6 +216,7 @@ class SqliteLog:
         if self._running:
             await asyncio.wait(self._running)
         connection, self._connection = self._connection, None
+        self._wal_lock.release()
         try:
             if connection is not None:
                 await connection.close()

@@ -17,6 +17,7 @@ from actors.durable.etcd_client import OutcomeUnknown
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable.conformance import CONFORMANCE_CHECKS
+from tests.actors.durable.releases_model import compare_with_model
 from tests.actors.durable.test_claims import Add, Purse, Where
 from tests.store import etcd
 
@@ -147,3 +148,9 @@ async def test_an_etcd_that_is_not_there_is_named(tmp_path: Path) -> None:
     with pytest.raises(StoreFailed, match=f"127.0.0.1:{port}"):
         async with System(store=EtcdStore(f"127.0.0.1:{port}")):
             pass
+
+
+async def test_actors_match_a_plain_model_across_releases(url: str) -> None:
+    """SEMANTICS 22.17"""
+    for seed in range(4):
+        await compare_with_model(EtcdStore(url, "releases"), seed)

@@ -15,6 +15,7 @@ from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable import postgres
 from tests.actors.durable.conformance import CONFORMANCE_CHECKS
+from tests.actors.durable.releases_model import compare_with_model
 from tests.actors.durable.test_claims import Add, Purse, Where
 from tests.e2e.binaries import needs_program
 
@@ -100,3 +101,9 @@ async def test_systems_share_their_keys(url: str) -> None:
     async with System("c", store=PostgresStore(url, "shop", lease_seconds=LEASE_SECONDS)) as system:
         again = await system.spawn(Keyed(child(Purse, running)), name="purses")
         assert [await again.of(key).ask(Add(0)) for key in keys] == [2] * 20
+
+
+async def test_actors_match_a_plain_model_across_releases(url: str) -> None:
+    """SEMANTICS 22.17"""
+    for seed in range(4):
+        await compare_with_model(PostgresStore(url, "releases"), seed)

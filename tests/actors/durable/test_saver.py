@@ -321,7 +321,7 @@ async def test_events_are_replayed() -> None:
         with pytest.raises(Down):
             await paper.ask(Crash())
         assert await paper.ask(Notes()) == ["a", "b"]
-        assert await store.scan("paper") == [], "only events"
+        assert await store.scan("paper") == [("paper", b"\x82\xa5lines\x90\xa7readers\x90")], "the initial state"
     async with System(store=store) as system:
         paper = await system.spawn(Document, name="paper")
         await paper.tell(Note("c"))

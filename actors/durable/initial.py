@@ -1,0 +1,88 @@
+"""The initial values of durable fields, and whether the next instance of the actor would get the same values."""
+
+from __future__ import annotations
+
+import ast
+import dataclasses
+import types
+from contextlib import suppress
+from copy import deepcopy
+from functools import lru_cache
+from typing import Any, Union, get_args, get_origin
+
+import msgspec
+
+from actors.durable.lookalikes import parse_method
+from actors.ref import name_of_key
+
+MAX_CACHED_CLASSES = 256
+
+
+def set_defaults(actor: Any, field_types: dict[str, Any], actor_name: str) -> bool:
+    """Give ``actor`` its own copy of each field that its constructor has not set. Raises ``TypeError``.
+
+    Returns whether all initial values are known to be constant, unlike a random ID or the time of creation.
+    """
+    are_constant = True
+    for name, type_ in field_types.items():
+        if name in vars(actor):
+            are_constant &= _is_constant_of_constructor(actor, name, actor_name)
+            continue
+        default = getattr(type(actor), name, None)
+        if type(default).__name__ in ("Field", "FieldInfo") and hasattr(default, "default_factory"):
+            raise TypeError(f"{name}: write a default such as [], in place of field(); each actor gets a copy")
+        value = _build_empty_value(actor, name, type_) if default is None else deepcopy(default)
+        setattr(actor, name, value)
+        are_constant &= not _generates_values(value.__class__)
+    return are_constant
+
+
+def _build_empty_value(actor: Any, name: str, type_: Any) -> Any:
+    """The value of a field without a default, such as 0 or an empty list."""
+    origin = get_origin(type_) or type_
+    if origin in (Union, types.UnionType) and type(None) in get_args(type_):
+        return None
+    try:
+        return origin()
+    except TypeError as error:
+        raise TypeError(f"{type(actor).__qualname__}.{name} needs a default: {error}") from error
+
+
+def _is_constant_of_constructor(actor: Any, name: str, actor_name: str) -> bool:
+    """Whether the field holds an empty collection, the actor's key, or a literal of the constructor."""
+    value = getattr(actor, name)
+    if isinstance(value, list | dict | set) and not value:
+        return True
+    if isinstance(value, str) and name_of_key(value) == actor_name:
+        return True
+    return (name, type(value), value) in _list_assigned_literals(actor.__class__)
+
+
+@lru_cache(MAX_CACHED_CLASSES)
+def _list_assigned_literals(cls: type) -> list[tuple[str, type, Any]]:
+    """The attribute, type and value of each unconditional statement such as ``self.total = 0`` in the constructors."""
+    literals = []
+    for base in cls.__mro__:
+        for statement in parse_method(vars(base).get("__init__")):
+            match statement:
+                case ast.Assign([ast.Attribute(attr=name)], expression) | ast.AnnAssign(
+                    ast.Attribute(attr=name), value=ast.expr() as expression
+                ):
+                    with suppress(ValueError, TypeError):
+                        value = ast.literal_eval(expression)
+                        literals.append((name, type(value), value))
+    return literals
+
+
+@lru_cache(MAX_CACHED_CLASSES)
+def _generates_values(cls: type) -> bool:
+    """Whether a struct, dataclass or model calls a function of the application to initialize its fields."""
+    if hasattr(cls, "__post_init__") or getattr(cls, "__pydantic_post_init__", None):
+        return True
+    fields: Any
+    if issubclass(cls, msgspec.Struct):
+        fields = msgspec.structs.fields(cls)
+    else:
+        fields = dataclasses.fields(cls) if dataclasses.is_dataclass(cls) else getattr(cls, "model_fields", {}).values()
+    factories = [field.default_factory for field in fields if callable(field.default_factory)]
+    return any(not isinstance(factory, type) or _generates_values(factory) for factory in factories)
