@@ -32,6 +32,7 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors.durable.saver import StateSaver
+    from actors.patterns.job_handler import JobHandler
     from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
     from actors.system import System
 
@@ -44,9 +45,10 @@ STASH_CAPACITY = 1024
 class Context:
     """An actor's interface to the system. Each instance gets its own; it is useless after the instance has ended."""
 
-    __slots__ = ("_cell", "_saver", "_system")
+    __slots__ = ("_cell", "_job_handler", "_saver", "_system")
 
     _saver: StateSaver
+    _job_handler: JobHandler  # only in the worker of a pool
 
     def __init__(self, cell: Cell) -> None:
         self._cell = cell
@@ -276,6 +278,8 @@ class Context:
         if frame is None:
             return None
         correlation, deadline, _ = read_call(frame[1])
+        if hasattr(self, "_job_handler"):
+            deadline = min(deadline, self._job_handler.deadline)
         return deadline if correlation else None
 
     async def blocking(self, function: Callable[..., T], *args: Any) -> T:
@@ -342,10 +346,12 @@ class Context:
     def become(self, receive: Callable[[Any], Awaitable[Any]]) -> None:
         """Replace the message handler by ``receive`` until the instance ends or calls ``become`` again."""
         saver = getattr(self, "_saver", None)
-        if saver is None:
-            self._cell.receive = receive
-        else:
+        if saver is not None:
             saver.set_handler(receive)
+        elif hasattr(self, "_job_handler"):
+            self._job_handler.handler = receive
+        else:
+            self._cell.receive = receive
         self._cell.routes = self._system.codec.routes
 
     async def commit(self) -> None:
@@ -380,7 +386,8 @@ class Context:
     def progress(self, value: Any) -> None:
         """In a worker of ``Jobs``: report how far the current job is, as a number, a text or another value."""
         assert self._cell.parent is not None, "only the root has no parent"
-        self._cell.parent.ref.tell_nowait(Progress(self.path, value))
+        if not (hasattr(self, "_job_handler") and self._job_handler.send_progress(value)):
+            self._cell.parent.ref.tell_nowait(Progress(self.path, value))
 
     def erase(self) -> None:
         """Delete the actor's stored state and reminders, and end it normally after the current handler."""

@@ -69,7 +69,7 @@ class JobStatus(Report, frozen=True):
     progress: Any = None
     """What the worker last passed to ``context.progress`` in this attempt."""
     error: str = ""
-    """Why the last attempt failed."""
+    """Why the last attempt failed, and whether that attempt has left a thread running."""
 
 
 class JobRecord(msgspec.Struct):

@@ -6,7 +6,7 @@ import asyncio
 import heapq
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -15,24 +15,42 @@ from actors._core.abandon import Abandonable
 from actors._core.asks import OK, REFUSED
 from actors._core.call import PLAIN, read_call
 from actors._core.cell import State
+from actors._core.lifecycle import wait_until_done
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.durable.job_store import JobStore
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import split_record, unwrap, wrap
-from actors.errors import ActorError, Refused
+from actors.errors import ActorError, Refused, StoreFailed
 from actors.exit import MOVED, SHUTDOWN, Exit, describe_error
-from actors.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
+from actors.job import (
+    Cancel,
+    Discard,
+    Inspect,
+    JobRecord,
+    JobRules,
+    JobState,
+    JobStatus,
+    ListJobs,
+    Result,
+    Retry,
+    Submit,
+)
 from actors.message import Ask, Progress, Tell, find_type
+from actors.patterns.job_time import JobRun
 from actors.patterns.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down, Ref
 from actors.supervision import ChildSpec, omit_key
+
+T = TypeVar("T")
 
 CRASH = "crashed"
 """The ``Refused`` code used when all attempts of a job have failed, or when a worker's ``later`` reply has crashed."""
 AGAIN = "again"
 """The code with which a worker refuses a job that is to be repeated."""
+END_REPORT_SECONDS = 0.5
+"""How long a status waits to learn whether a job that was just killed could be stopped."""
 
 
 class Begin(Tell, wire_name="actors.jobs.Begin"):
@@ -54,7 +72,7 @@ class Forget(Tell, wire_name="actors.jobs.Forget"):
 class ActiveJob:
     """The in-memory state of one job: its record, its worker and the asks that wait for its result."""
 
-    __slots__ = ("message", "progress", "record", "reply_wait", "trace", "waiting_asks", "worker")
+    __slots__ = ("killed_run", "message", "progress", "record", "reply_wait", "run", "trace", "waiting_asks", "worker")
 
     def __init__(self, record: JobRecord, message: Any = None) -> None:
         self.record = record
@@ -62,9 +80,18 @@ class ActiveJob:
         self.trace = current.current_cause()
         self.worker: Ref[Any] | None = None
         self.reply_wait: Abandonable | None = None  # the ``async with`` block that waits for the worker's reply
+        self.run: JobRun | None = None
+        self.killed_run: JobRun | None = None  # the last run that was cancelled or reached its time limit
         self.progress: Any = None
         self.waiting_asks: dict[int, bool] = {}
         """For each ask that waits for the result, by its correlation ID: whether the asker reads supplements."""
+
+    def build_status(self) -> JobStatus:
+        status = self.record.status(self.progress)
+        if not (status.error and self.killed_run and self.killed_run.leaves_thread):
+            return status
+        note = "the job's thread cannot be stopped, and is still running until its function returns"
+        return msgspec.structs.replace(status, error=f"{status.error}; {note}")
 
 
 class Jobs(Pool):
@@ -255,7 +282,16 @@ class Jobs(Pool):
         self._delay_timer.update()
 
     def _make_ready(self, record: JobRecord) -> None:
-        heapq.heappush(self._ready, (-record.priority, record.number, record.id))
+        run = self._jobs[record.id].killed_run
+        if run is not None and run.stopping is not None and not run.stopping.done():  # Attempts must not overlap.
+            run.stopping.add_done_callback(lambda _: self._resume_after_kill(record))
+        else:
+            heapq.heappush(self._ready, (-record.priority, record.number, record.id))
+
+    def _resume_after_kill(self, record: JobRecord) -> None:
+        if self.context._cell.actor is self and self._find_waiting_job(record.id, record.number):
+            self._make_ready(record)
+            self._start_ready_jobs()
 
     def _find_waiting_job(self, id: str, number: int) -> ActiveJob | None:
         """The job if it still waits, otherwise None. ``number`` distinguishes it from a later job with the same ID."""
@@ -328,10 +364,18 @@ class Jobs(Pool):
             return None
         job.worker, job.reply_wait = worker, Abandonable()
         self._jobs_by_worker[worker.path] = job
+        run = job.run = self._create_run(worker)
+        run.on_progress = partial(setattr, job, "progress")
         try:
-            return await self._ask_worker(worker, message, job.reply_wait)
+            return await self._ask_worker(worker, message, job.reply_wait, run)
+        except Down as down:
+            if run.ledger.was_ended_by_neighbour(run.path):
+                raise Down(worker, SHUTDOWN) from down  # The attempt does not count.
+            raise
         finally:
-            job.worker = job.reply_wait = None
+            if run.is_expired:
+                job.killed_run = run
+            job.worker = job.reply_wait = job.run = None
             self._jobs_by_worker.pop(worker.path, None)
 
     def _decode_job_message(self, record: JobRecord) -> Any:
@@ -376,7 +420,9 @@ class Jobs(Pool):
             return self._reply_when_stored(job, False)
         worker = job.worker
         self._finish_job(job, JobState.CANCELLED, error=("cancelled", "", None))
-        if worker is not None:
+        if worker is not None and job.run is not None:
+            job.killed_run = job.run
+            job.run.expire()
             self.context.system.kill(worker.path)
         return self._reply_when_stored(job, True)
 
@@ -461,7 +507,16 @@ class Jobs(Pool):
     # Managing ended jobs
 
     def _inspect_job(self, job: ActiveJob) -> Any:
-        return self._reply_when_stored(job, job.record.status(job.progress))
+        run = job.killed_run
+        if run is None or not run.has_begun or run.ended.done() or (run.stopping and run.stopping.done()):
+            return self._reply_when_stored(job, job.build_status())
+
+        async def reply_after_end() -> JobStatus:
+            await wait_until_done(self.context.clock, END_REPORT_SECONDS, [run.ended])
+            status, pending = job.build_status(), self._find_pending_write(job)
+            return status if pending is None else await _reply_after_commit(wait_for_commit(pending), status)
+
+        return self.context.later(reply_after_end(), "inspect a job")
 
     def _list_jobs(self, request: ListJobs) -> list[tuple[str, str]]:
         records = (job.record for job in self._jobs.values() if job.message is None)
@@ -473,11 +528,12 @@ class Jobs(Pool):
         return heapq.nsmallest(request.limit, matches)
 
     def _retry_ended_job(self, job: ActiveJob) -> Any:
-        record = job.record
+        record, killed_run = job.record, job.killed_run
         if record.state not in (JobState.FAILED, JobState.CANCELLED):
             return self._reply_when_stored(job, False)
         del self._jobs[record.id]  # A new record keeps a cancelled attempt that is still ending from affecting the job.
         job = self._register_job(JobRecord(record.id, 0, record.type, record.body, record.priority, exact=record.exact))
+        job.killed_run = killed_run
         self._store_job(job)
         self._make_ready(job.record)
         self._start_ready_jobs()
@@ -510,12 +566,11 @@ class Jobs(Pool):
     def _reply_after(self, pending: JournalEntry | None, reply: Any) -> Any:
         if pending is None:
             return reply
-        stored = wait_for_commit(pending)
+        return self.context.later(_reply_after_commit(wait_for_commit(pending), reply), "store a job")
 
-        async def reply_after_commit() -> Any:
-            failure = await stored
-            if failure is not None:
-                raise Refused("not stored", str(failure))
-            return reply
 
-        return self.context.later(reply_after_commit(), "store a job")
+async def _reply_after_commit(stored: asyncio.Future[StoreFailed | None], reply: T) -> T:
+    failure = await stored
+    if failure is not None:
+        raise Refused("not stored", str(failure))
+    return reply

@@ -30,6 +30,10 @@ class Abandonable:
             self._timeout.reschedule(0.0)
         self.abandoned = True
 
+    def reset(self) -> None:
+        """Allow another block after a block has ended."""
+        self._timeout = asyncio.timeout(None)
+
     async def __aenter__(self) -> None:
         if self.abandoned:
             raise _build_abandoned_error()

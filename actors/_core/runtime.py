@@ -31,6 +31,7 @@ from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
 from actors.log import log, warn_once
 from actors.message import Message, find_class_name
+from actors.patterns.job_time import JobLedger
 from actors.ref import Ref
 from actors.spans import Spans
 
@@ -108,6 +109,7 @@ class Runtime(ABC):
         self.encode = self.codec.encode_raw
         self._encoders = self.codec.encoders  # saves an attribute lookup each time a ``Ref`` sends a message
         self.asks = PendingAsks(self.clock, self.loop)
+        self._job_ledger = JobLedger(self.clock)
         self.dead_letters = DeadLetters(self.codec, self.asks, self.clock, self._get_mailbox_capacity)
 
     def _create_call_context(self) -> contextvars.Context:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import math
 from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
@@ -10,7 +11,7 @@ from typing import Any, cast
 
 import msgspec
 
-from actors._core.abandon import Abandonable
+from actors._core.abandon import ABANDONED, Abandonable
 from actors._core.call import read_call
 from actors._core.cell import State
 from actors._core.drain import drain
@@ -22,6 +23,8 @@ from actors.encoding.report import Report
 from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.message import Ask, Message, Progress, Tell
+from actors.patterns.job_handler import JobHandler
+from actors.patterns.job_time import JobLedger, JobRun
 from actors.ref import Down, Ref
 from actors.remoting.placement import Placed
 from actors.supervision import ChildSpec, Intensity, Keyed, child, omit_key, temporary
@@ -37,7 +40,10 @@ class PoolSize(msgspec.Struct, frozen=True):
     maximum: int = 8
     idle_seconds: float = 30.0
     job_seconds: float = 60.0
-    """A worker that takes longer for a job is killed, and so is a worker process that the job still blocks."""
+    """A worker that takes longer for a job is killed, and so is a worker process that the job still blocks.
+
+    The time begins when the job starts, and pauses while a neighbour blocks the job's event loop.
+    """
     intensity: Intensity = Intensity()
     """If idle workers end more often than this limit allows, they are replaced only after their back-off."""
 
@@ -81,6 +87,9 @@ class Pool(Actor):
         spec._check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
+        # ``Placed`` passes this limit to the worker's process.
+        self._pool_job_seconds = math.inf if self._size.job_seconds is None else self._size.job_seconds
+        self._ledgers: dict[str, tuple[JobLedger, str]] = {}  # of each placed worker, with its path in the ledger
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
         self._pending_claims: deque[asyncio.Future[Ref[Any]]] = deque()
         self._unstarted_tells: dict[asyncio.Future[Ref[Any]], Frame] = {}  # by claim
@@ -96,7 +105,7 @@ class Pool(Actor):
         if not cell.restarts and not (cell.parent and isinstance(cell.parent.spec.factory, Keyed)):
             while self._worker_count < self._size.minimum:
                 self._worker_count += 1
-                self._release_worker(await self.context.spawn(self._build_worker_spec()))
+                await self._start_worker()
         while self._worker_count < self._size.minimum:
             self._add_worker()
 
@@ -119,6 +128,7 @@ class Pool(Actor):
     async def on_child_exit(self, child: Ref[Any], exit: Exit) -> None:
         """Replace a worker that ended."""
         self._worker_count -= 1
+        self._ledgers.pop(child.path, None)
         delay_seconds = 0.0
         if any(ref == child for ref, _ in self._idle):
             self._idle = [(ref, since) for ref, since in self._idle if ref != child]
@@ -175,15 +185,24 @@ class Pool(Actor):
                 if self._worker_count > self._size.minimum and not self._pending_claims:
                     self._worker_count -= 1
                     return
-            if self.context._cell.state not in (State.RUNNING, State.STARTING):
+            if self.context._cell.state not in (State.RUNNING, State.STARTING) or not self.context.system.running:
                 return
             try:
-                self._release_worker(await self.context.spawn(self._build_worker_spec()))
+                await self._start_worker()
                 return
             except StartFailed as failure:
                 self.context.log.error("a worker did not start", error=failure.error, exc_info=failure._exc_info)
             delay_seconds = max(MIN_SECONDS, self._spec.backoff._compute_delay(failures, self.context.random))
             failures += 1
+
+    async def _start_worker(self) -> None:
+        worker = await self.context.spawn(self._build_worker_spec())
+        cell = self.context.system.cell_of(worker)
+        if cell is not None and isinstance(cell.actor, Placed):
+            self._ledgers[worker.path] = cell.actor.join_job_ledger()
+        elif cell is not None and cell.state is State.RUNNING:
+            JobHandler(cell, self._pool_job_seconds)
+        self._release_worker(worker)
 
     def _build_worker_spec(self) -> ChildSpec:
         """The spec of the next worker. Of several nodes it names the connected one with the fewest workers."""
@@ -204,33 +223,48 @@ class Pool(Actor):
     ) -> Any:
         worker = await claim
         self._unstarted_tells.pop(claim, None)
-        if has_asker_left():
-            self._release_worker(worker)
-            return ELSEWHERE
-        return await self._ask_worker(worker, message, reply_wait)
+        while not has_asker_left():
+            run = self._create_run(worker)
+            try:
+                return await self._ask_worker(worker, message, reply_wait, run)
+            except Down:
+                if run.has_begun or not run.ledger.was_ended_by_neighbour(run.path):
+                    raise
+            reply_wait.reset()
+            worker = await self._claim_worker()
+        self._release_worker(worker)
+        return ELSEWHERE
 
-    async def _ask_worker(self, worker: Ref[Any], message: Message, reply_wait: Abandonable) -> Any:
+    def _create_run(self, worker: Ref[Any]) -> JobRun:
+        ledger, path = self._ledgers.get(worker.path) or (self.context.system._job_ledger, worker.path)
+        return JobRun(ledger, path, self._pool_job_seconds)
+
+    async def _ask_worker(self, worker: Ref[Any], message: Message, reply_wait: Abandonable, run: JobRun) -> Any:
         """Let a reserved worker do a job. Kills the worker if the job takes too long.
 
         Abandoning ``reply_wait`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
         """
-        system = self.context.system
-        deadline = system.clock.monotonic() + self._size.job_seconds
-        cell = system.cell_of(worker)
+        cell = self.context.system.cell_of(worker)
         instance = None if cell is None else cell.actor
         try:
-            async with reply_wait:
-                reply = await worker.ask(cast("Ask[Any]", message), self._size.job_seconds)
-        except (AskTimeout, Down) as error:  # The stand-in of a worker in another process may not know of its end yet.
-            self._kill_worker(worker, instance, deadline)
-            if isinstance(error, AskTimeout):
-                error._setting = "PoolSize.job_seconds"
+            async with run:
+                try:
+                    async with reply_wait:
+                        reply = await worker.ask(cast("Ask[Any]", message), None)
+                except Refused:
+                    if reply_wait.abandoned and cell is not None:
+                        await drain(cell, math.inf)
+                    raise
+        except Down:  # The stand-in of a worker in another process may not know of its end yet.
+            self._kill_worker(worker, instance, run)
             raise
-        except Refused:
-            cell = system.cell_of(worker) if reply_wait.abandoned else None
-            if cell is not None and not await drain(cell, deadline - system.clock.monotonic()):
-                self._kill_worker(worker, instance, deadline)
-            raise
+        except TimeoutError:
+            self._kill_worker(worker, instance, run)
+            if reply_wait.abandoned:
+                raise Refused(ABANDONED, "the asker does not wait any more") from None
+            error = AskTimeout(worker.path, type(message).__qualname__, self._pool_job_seconds)
+            error._setting = "PoolSize.job_seconds"
+            raise error from None
         finally:
             self._done_count += 1
             cell = self.context.system.cells.get(worker.path)
@@ -238,10 +272,10 @@ class Pool(Actor):
                 self._release_worker(worker)
         return reply
 
-    def _kill_worker(self, worker: Ref[Any], instance: object, deadline: float) -> None:
+    def _kill_worker(self, worker: Ref[Any], instance: object, run: JobRun) -> None:
         self.context.system.kill(worker.path)
         if isinstance(instance, Placed):
-            instance.enforce_deadline(deadline)
+            run.stopping = instance.enforce_deadline(-math.inf if run.is_expired else run.deadline)
 
     def _release_worker(self, worker: Ref[Any]) -> None:
         while self._pending_claims:
@@ -268,6 +302,7 @@ class Pool(Actor):
         while self._idle and self._worker_count > self._size.minimum and self._idle[0][1] + idle_seconds <= now:
             worker, _ = self._idle.pop(0)
             self._worker_count -= 1
+            self._ledgers.pop(worker.path, None)
             await self.context.stop_child(worker)
         self._schedule_shrink()
 

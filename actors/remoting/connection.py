@@ -158,16 +158,16 @@ class NodeConnection(asyncio.Protocol):
         self._batch.append(data)
         self._batch_bytes += len(data)
         if self._batch_bytes >= WRITE_BYTES:
-            self._flush_writes()
+            self.flush_writes()
         elif not self._flush_scheduled:
             self._flush_scheduled = True
             self._loop.call_soon(self._flush_scheduled_writes, context=self._context)
 
     def _flush_scheduled_writes(self) -> None:
         self._flush_scheduled = False
-        self._flush_writes()
+        self.flush_writes()
 
-    def _flush_writes(self) -> None:
+    def flush_writes(self) -> None:
         if not self._batch or self._closing:
             return
         transport = self._transport
@@ -216,7 +216,7 @@ class NodeConnection(asyncio.Protocol):
         """Send the reason and close the connection."""
         if not self._closing and self._transport is not None:
             self.write(self.session.encode_goodbye(violation.code, violation.text, proved=self._chosen))
-            self._flush_writes()
+            self.flush_writes()
             self._close_transport(self._transport)
         self._mark_ended(violation)
 

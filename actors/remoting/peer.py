@@ -33,6 +33,7 @@ if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
     from actors.remoting.connection import NodeConnection
+    from actors.remoting.jobs.ledger import ProcessLedger
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
 SUPPLEMENT_VERSION = 4
@@ -60,8 +61,10 @@ class Peer:
         self.alive = True
         self.related = False
         """Whether it is a worker process of this node."""
-        self.end_if_blocked: Callable[[Ref[Any], Ref[Any], float], object] | None = None
+        self.end_if_blocked: Callable[[Ref[Any], Ref[Any], float], asyncio.Task[None]] | None = None
         """Only for a worker process: ``NodeProcess.end_if_blocked``."""
+        self.job_ledger: ProcessLedger | None = None
+        """Only for a worker process."""
         self.frame_bytes = min(hello.frame, limits.frame_bytes)
         """The largest frame that both sides accept."""
         self.asked: dict[int, Ref[Any]] = {}

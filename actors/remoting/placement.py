@@ -28,6 +28,7 @@ from actors.codec import Frame, frame_size
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, KILLED, MISSING, NORMAL, SHUTDOWN, Exit
 from actors.message import Ask, Progress, Turn, find_class_name
+from actors.patterns.job_time import JobLedger
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.factories import NotImportable as NotImportable
@@ -67,6 +68,8 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     state: str
     """The key of its stored state; empty if the owner has no name of its own, or its system no store."""
     kwargs: dict[str, Any] = msgspec.field(default_factory=dict)
+    job_seconds: float | None = None
+    """For the worker of a pool, the time limit of its jobs."""
 
 
 class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
@@ -119,6 +122,7 @@ class Placed(Actor):
             spec.later,
             _find_state_key(cell),
             self._kwargs,
+            getattr(cell.parent and cell.parent.actor, "_pool_job_seconds", None) if peer.job_ledger else None,
         )
         try:
             may_be_busy = peer.connection.session.silence_seconds == math.inf
@@ -166,14 +170,25 @@ class Placed(Actor):
         except ActorError as error:
             self.context.log.warning("a placed actor was not told to stop", node=self._node, error=str(error))
 
-    def enforce_deadline(self, deadline: float) -> None:
+    def join_job_ledger(self) -> tuple[JobLedger, str]:
+        """For the worker of a pool: the ledger that times its jobs, and the worker's path in that ledger."""
+        assert self._placement is not None, "only a started worker gets a job"
+        peer, actor = self._placement
+        if peer.job_ledger is None:  # The node is the worker process of another system.
+            return JobLedger(self.context.clock), actor.path
+        peer.job_ledger.has_workers = True
+        return peer.job_ledger, actor.path
+
+    def enforce_deadline(self, deadline: float) -> asyncio.Task[None] | None:
         """For a killed worker of a pool: end the worker's process if the job still blocks it after ``deadline``."""
         assert self._placement is not None, "only a started worker gets a job"
         peer, actor = self._placement
-        if peer.alive and peer.end_if_blocked is not None:
-            for correlation in [correlation for correlation, ref in peer.asked.items() if ref == actor]:
-                peer.withdraw_ask(correlation)  # The job may still wait for a process that another actor blocks.
-            peer.end_if_blocked(self.context.ref, actor, deadline)
+        if not peer.alive or peer.end_if_blocked is None or peer.job_ledger is None:
+            return None
+        peer.job_ledger.revoke_job(actor.path)  # The job may still wait for a process that another actor blocks.
+        for correlation in [correlation for correlation, ref in peer.asked.items() if ref == actor]:
+            peer.withdraw_ask(correlation)
+        return peer.end_if_blocked(self.context.ref, actor, deadline)
 
     async def _is_still_running(self, actor: Ref[Any]) -> bool:
         """Whether a ``Down`` was about an earlier instance, which has the same address. Watches the actor again."""
@@ -276,8 +291,11 @@ class Spawner(Actor):
     are not restarted here; their stand-ins do that.
     """
 
-    def __init__(self, leading: asyncio.Future[tuple[Any, ...]]) -> None:
+    def __init__(
+        self, leading: asyncio.Future[tuple[Any, ...]], add_pool_worker: Callable[[Cell, float], object] | None = None
+    ) -> None:
         self._leading_args = leading
+        self._add_pool_worker = add_pool_worker
         self._placed: dict[str, Ref[Any]] = {}  # by address of the stand-in
         self._owners: dict[str, Ref[Any]] = {}  # the stand-ins, by path of the placed actor
         self._locks: dict[str, asyncio.Lock] = {}
@@ -350,6 +368,9 @@ class Spawner(Actor):
                 ref = cell.ref
         except (StartFailed, NotImportable, NameTaken) as error:
             raise Refused("not placed", str(error)) from error
+        cell = self._find_placed_cell(message.owner)
+        if message.job_seconds is not None and self._add_pool_worker and cell and cell.state is State.RUNNING:
+            self._add_pool_worker(cell, message.job_seconds)
         self.context.watch(message.owner)
         return ref
 

@@ -9,8 +9,8 @@ import os
 import secrets
 import socket
 import sys
-from collections.abc import Callable, Coroutine, Sequence
-from typing import Any
+from collections.abc import Callable, Coroutine, Iterator, Sequence
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -26,6 +26,9 @@ from actors.remoting.placement import SPAWNER, Ready, Remove, import_name
 from actors.remoting.security import Secret
 from actors.remoting.worker_logs import LogReceiver
 from actors.remoting.worker_probe import BLOCKED_SECONDS, WorkerProbe
+
+if TYPE_CHECKING:
+    from actors.remoting.jobs.ledger import ProcessLedger
 
 START_SECONDS = 30.0
 """Deadline for the process to connect, and for its setup if its silence is limited. Imports can take long."""
@@ -71,6 +74,8 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     """File descriptor of the socket of ``worker_probe``, if the parent has one."""
     tolerates_silence: bool = False
     """Whether ``limits.silence_seconds`` does not apply to the parent."""
+    job_descriptors: tuple[int, int] | None = None
+    """File descriptors of the socket and the marker of ``jobs.channel``, if the parent has them."""
 
 
 class NodeDied(ActorError):
@@ -102,6 +107,7 @@ class NodeProcess(Actor):
         self._process: asyncio.subprocess.Process | None = None
         self._logs: LogReceiver | None = None
         self._probe: WorkerProbe | None = None
+        self._jobs: ProcessLedger | None = None
         self._peer: Peer | None = None
         self._serve: Callable[[Any, Any], Coroutine[Any, Any, Any]] | None = None
 
@@ -112,8 +118,13 @@ class NodeProcess(Actor):
             self._serve = serve_store_request
         parent_socket, child_socket = socket.socketpair()
         secret = Secret(secrets.token_bytes(32))
-        with child_socket, await self._open_log_socket() as log_socket, self._open_probe_socket() as probe_socket:
-            descriptors = (child_socket.fileno(), log_socket.fileno(), probe_socket.fileno())
+        with (
+            child_socket,
+            await self._open_log_socket() as log_socket,
+            self._open_probe_socket() as probe_socket,
+            self._open_job_channel() as job_descriptors,
+        ):
+            descriptors = (child_socket.fileno(), log_socket.fileno(), probe_socket.fileno(), *job_descriptors)
             self._process = await asyncio.create_subprocess_exec(
                 *(sys.executable, "-c", BOOT, "\n".join(str(path) or os.getcwd() for path in sys.path)),
                 stdin=asyncio.subprocess.PIPE,
@@ -141,6 +152,8 @@ class NodeProcess(Actor):
 
     def _supervise_peer(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
         peer.related, peer.end_if_blocked = True, self.end_if_blocked
+        assert self._jobs is not None, "the process has started"
+        peer.job_ledger, self._jobs.is_connected = self._jobs, lambda: peer.alive
         if not limits_silence_of_workers(self.context.system.remoting.limits):
             peer.connection.session.silence_seconds = math.inf
         self.context.task(self._disconnect_after_exit(process, peer), "wait for the process")
@@ -148,13 +161,14 @@ class NodeProcess(Actor):
     async def _disconnect_after_exit(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
         """The socket normally closes with the process, but stays open in any process that the worker has forked."""
         await process.wait()
+        self._kill_programs_of_jobs(process)
         if not await wait_until_done(self.context.clock, LAST_RECORDS_SECONDS, [peer.connection.ended]):
             peer.connection.abort(ConnectionViolation("lost", "the process has ended"))
 
-    def end_if_blocked(self, stand_in: Ref[Any], actor: Ref[Any], deadline: float) -> None:
+    def end_if_blocked(self, stand_in: Ref[Any], actor: Ref[Any], deadline: float) -> asyncio.Task[None]:
         """Kill the process if ``actor``, whose ``stand_in`` has ended, blocks the process after ``deadline``."""
         removal = self.context.task(self._remove_actor(stand_in), "remove a pool's worker")
-        self.context.task(self._kill_if_blocked(actor, removal, deadline), "enforce job_seconds")
+        return self.context.task(self._kill_if_blocked(actor, removal, deadline), "enforce job_seconds")
 
     async def _remove_actor(self, stand_in: Ref[Any]) -> None:
         with contextlib.suppress(ActorError):
@@ -162,13 +176,25 @@ class NodeProcess(Actor):
 
     async def _kill_if_blocked(self, actor: Ref[Any], removal: asyncio.Task[None], deadline: float) -> None:
         assert self._probe is not None, "the process has started"
-        clock = self.context.clock
+        assert self._jobs is not None, "as above"
+        clock, marker = self.context.clock, self._jobs.marker
         while not await wait_until_done(clock, max(BLOCKED_SECONDS, deadline - clock.monotonic()), [removal]):
-            if await self._probe.is_blocked_by(actor.path) and not removal.done() and self._peer is not None:
-                text = f"a job of {actor.path} blocks the process for longer than PoolSize.job_seconds"
+            is_blocking = await self._probe.is_blocked_by(actor.path) and not marker.names_other_than(actor.path)
+            if is_blocking and not removal.done() and self._peer is not None:
+                text = (
+                    f"a job of {actor.path} blocks the process for longer than PoolSize.job_seconds, or was cancelled"
+                )
+                self._jobs.killed_for = actor.path
                 self._peer.connection.abort(ConnectionViolation("stopped", text))
                 if self._process is not None and self._process.returncode is None:
-                    self._process.kill()
+                    self._kill_programs_of_jobs(self._process)
+
+    def _kill_programs_of_jobs(self, process: asyncio.subprocess.Process) -> None:
+        """If the process has run the workers of a pool, kill it and all programs that it has started."""
+        if self._jobs is not None and self._jobs.has_workers:
+            from actors.remoting.jobs.programs import kill_process_tree
+
+            kill_process_tree(process.pid)
 
     async def receive(self, message: Any) -> Any:
         """Handles what the process wants of this system's store."""
@@ -179,6 +205,9 @@ class NodeProcess(Actor):
     async def stop(self, exit: Exit) -> None:
         if self._probe is not None:
             self._probe.close()
+        if self._jobs is not None:
+            self._jobs.read_reports()
+            self._jobs.close()
         if self._logs is not None:
             with contextlib.closing(self._logs):
                 await self._stop_process()
@@ -197,6 +226,17 @@ class NodeProcess(Actor):
         self._probe = WorkerProbe(parent_socket)
         return child_socket
 
+    @contextlib.contextmanager
+    def _open_job_channel(self) -> Iterator[tuple[int, int]]:
+        """Yields the worker's descriptors."""
+        from actors.remoting.jobs.channel import StepMarker, create_marker_file  # Most programs have no processes.
+        from actors.remoting.jobs.ledger import ProcessLedger
+
+        parent_socket, child_socket = socket.socketpair()
+        with child_socket, open(create_marker_file(), "rb") as marker_file:
+            self._jobs = ProcessLedger(self.context.system, parent_socket, StepMarker(marker_file.fileno()))
+            yield child_socket.fileno(), marker_file.fileno()
+
     async def _stop_process(self) -> None:
         process, self._process = self._process, None
         if process is None or process.returncode is not None:
@@ -210,6 +250,7 @@ class NodeProcess(Actor):
             if alive:
                 event = "a worker process did not stop in time and is killed, which cuts off its stop hooks"
                 self.context.log.error(event, node=self._name, after_seconds=STOP_SECONDS)
+            self._kill_programs_of_jobs(process)
             with contextlib.suppress(ProcessLookupError):
                 process.kill()
             await wait_until_done(clock, KILL_SECONDS, [ended])
@@ -217,9 +258,9 @@ class NodeProcess(Actor):
             process.stdin.close()
 
     async def _write_settings(
-        self, process: asyncio.subprocess.Process, secret: Secret, descriptors: tuple[int, int, int]
+        self, process: asyncio.subprocess.Process, secret: Secret, descriptors: tuple[int, ...]
     ) -> None:
-        descriptor, log_descriptor, probe_descriptor = descriptors
+        descriptor, log_descriptor, probe_descriptor, job_descriptor, marker_descriptor = descriptors
         system = self.context.system
         loop = self._loop or ("uvloop" if type(system.loop).__module__.startswith("uvloop") else "asyncio")
         args = system.codec.encode_value(list(self._args))
@@ -237,6 +278,7 @@ class NodeProcess(Actor):
             log_descriptor,
             probe_descriptor,
             not limits_silence_of_workers(system.remoting.limits),
+            (job_descriptor, marker_descriptor),
         )
         assert process.stdin is not None, "the process was started with a pipe as stdin"
         process.stdin.write(msgspec.json.encode(settings) + b"\n")

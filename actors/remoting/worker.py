@@ -15,10 +15,13 @@ import select
 import socket
 import sys
 import threading
+from functools import partial
 from typing import Any
 
 import msgspec
 
+from actors.remoting.jobs.monitor import JobMonitor
+from actors.remoting.jobs.programs import kill_process_tree
 from actors.remoting.placement import SPAWNER, Spawner, find_factory
 from actors.remoting.process import START_SECONDS, WorkerSettings
 from actors.remoting.security import Secret
@@ -32,11 +35,12 @@ NEVER_CONNECTED = 83
 PARENT_POLL_SECONDS = 1.0
 
 
-async def run_worker_node(settings: WorkerSettings) -> int:
+async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) -> int:
     async with System(settings.name, limits=settings.limits) as system:
         parent_socket = socket.socket(fileno=settings.descriptor)
         leading_args: asyncio.Future[tuple[Any, ...]] = system.loop.create_future()
-        await system.spawn(Spawner, leading_args, name=SPAWNER)
+        add_worker = None if monitor is None else partial(monitor.add_worker, system)
+        await system.spawn(Spawner, leading_args, add_worker, name=SPAWNER)
         peer = await system.remoting.adopt_socket(
             parent_socket, Secret(settings.secret), dialer=True, handshake_timeout=START_SECONDS
         )
@@ -63,7 +67,7 @@ async def run_worker_node(settings: WorkerSettings) -> int:
     return 0
 
 
-def end_with_parent() -> None:
+def end_with_parent(monitor: JobMonitor | None) -> None:
     """Exit when the parent has ended, from a thread, since the event loop may be blocked."""
     parent_id = os.getppid()
 
@@ -71,6 +75,8 @@ def end_with_parent() -> None:
         while os.getppid() == parent_id:
             if select.select([0], [], [], PARENT_POLL_SECONDS)[0] and not os.read(0, 4096):
                 break
+        if monitor is not None and monitor.running:
+            kill_process_tree(os.getpid())
         os._exit(ORPHANED)
 
     threading.Thread(target=exit_after_parent, name="end with the parent", daemon=True).start()
@@ -89,7 +95,8 @@ def read_settings() -> WorkerSettings:
 
 def main() -> int:
     settings = read_settings()
-    end_with_parent()
+    monitor = None if settings.job_descriptors is None else JobMonitor(*settings.job_descriptors)
+    end_with_parent(monitor)
     if settings.log_descriptor is not None:
         # The root logger gets the handler only after ``setup``, whose ``logging.basicConfig`` would else do nothing.
         logging.lastResort = handler = ParentHandler(settings.log_descriptor, settings.name)
@@ -100,4 +107,4 @@ def main() -> int:
 
         factory = uvloop.new_event_loop
     with asyncio.Runner(loop_factory=factory) as runner:
-        return runner.run(run_worker_node(settings))
+        return runner.run(run_worker_node(settings, monitor))

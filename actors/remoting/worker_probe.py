@@ -11,7 +11,11 @@ import json
 import socket
 import threading
 from contextlib import suppress
+from typing import Any
+from weakref import WeakKeyDictionary
 
+from actors._core import current
+from actors._core.cell import Cell
 from actors._core.runtime import Runtime
 
 BLOCKED_SECONDS = 1.0
@@ -19,6 +23,8 @@ BLOCKED_SECONDS = 1.0
 ANSWER_SECONDS = 4.0
 """A worker whose thread does not answer in this time is stopped, or runs compiled code that holds the GIL."""
 BLOCKS, DOES_NOT_BLOCK = b"y", b"n"
+
+_task_creators: WeakKeyDictionary[asyncio.Future[Any], str] = WeakKeyDictionary()
 
 
 class WorkerProbe:
@@ -28,6 +34,7 @@ class WorkerProbe:
         self._socket = parent_socket
         self._socket.setblocking(False)
         self._lock = asyncio.Lock()
+        self._unanswered = 0
 
     async def is_blocked_by(self, path: str) -> bool:
         """Whether the worker's loop is blocked, and the worker cannot name another actor than ``path`` as the cause."""
@@ -35,7 +42,11 @@ class WorkerProbe:
         try:
             async with self._lock, asyncio.timeout(ANSWER_SECONDS):
                 await loop.sock_sendall(self._socket, json.dumps(path).encode() + b"\n")
-                return await loop.sock_recv(self._socket, 1) == BLOCKS
+                self._unanswered += 1
+                while self._unanswered:  # Late answers to earlier questions are skipped.
+                    answer = await loop.sock_recv(self._socket, 1)
+                    self._unanswered -= 1
+                return answer == BLOCKS
         except TimeoutError:
             return True
         except OSError:  # The process has ended.
@@ -64,5 +75,28 @@ def _blocks_loop(system: Runtime, path: str) -> bool:
     task = None if has_run.wait(BLOCKED_SECONDS) else asyncio.current_task(system.loop)
     if task is None:
         return False
-    others = [cell for cell in list(system.cells.values()) if not f"{cell.path}/".startswith(f"{path}/")]
-    return not any(task is cell.worker or task in (cell.tasks or ()) for cell in others)
+    owner = find_task_owner(system, task)
+    return owner is None or f"{owner.path}/".startswith(f"{path}/")
+
+
+def find_task_owner(system: Runtime, task: asyncio.Task[Any] | None) -> Cell | None:
+    """The actor for which ``task`` works, if that is known. Any thread may call this function."""
+    if task is None:
+        return None
+    owners = (cell for cell in list(system.cells.values()) if task is cell.worker or task in (cell.tasks or ()))
+    return next(owners, None) or system.cells.get(_task_creators.get(task, "/"))
+
+
+def track_task_owners(loop: asyncio.AbstractEventLoop) -> None:
+    """Record which actor creates each task, as with ``asyncio.gather``. Python 3.11 hides the context of a task."""
+    factory: Any = loop.get_task_factory()
+
+    def create_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> Any:
+        options = {name: value for name, value in options.items() if value is not None}
+        task = factory(loop, coroutine, **options) if factory else asyncio.Task(coroutine, loop=loop, **options)
+        context = options.get("context")
+        if (cell := current.actor.get() if context is None else context.get(current.actor)) is not None:
+            _task_creators[task] = cell.path
+        return task
+
+    loop.set_task_factory(create_task)

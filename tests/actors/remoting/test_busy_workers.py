@@ -7,13 +7,13 @@ import signal
 import subprocess
 import sys
 import time
-from contextlib import suppress
 from pathlib import Path
 
 import pytest
 
-from actors import Actor, Ask, AskTimeout, Down, JobRules, Jobs, Limits, Pool, PoolSize, Refused, System, child, submit
+from actors import Actor, Ask, AskTimeout, Down, JobRules, Jobs, Limits, PoolSize, Refused, System, child, submit
 from actors.remoting.limits import limits_silence_of_workers
+from tests.actors.remoting.processes import block_until_deleted, is_running
 from tests.polling import block_until, wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
@@ -46,23 +46,12 @@ class Busy(Actor):
         return os.getpid()
 
 
-def block_until_deleted(path):
-    path.touch()
-    block_until(lambda: not path.exists(), timeout_seconds=600.0)
-
-
 def fork_sleeper():
     """The new process inherits all sockets and pipes."""
     if pid := os.fork():
         return pid
     time.sleep(600.0)
     os._exit(0)
-
-
-def is_running(pid):
-    with suppress(FileNotFoundError, ProcessLookupError):
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    return False
 
 
 def test_only_an_explicit_silence_limit_applies_to_workers():
@@ -112,32 +101,20 @@ async def test_the_time_limit_of_a_job_ends_the_process_that_the_job_blocks(how)
         assert await neighbour.ask(Work(), None) != pid
 
 
-@pytest.mark.nightly
-async def test_the_time_limit_also_ends_the_process_of_a_cancelled_job(tmp_path):
-    """SEMANTICS 16.9"""
-    async with System("main") as system:
-        await system.spawn_node("one")
-        jobs = await system.spawn(Jobs, child(Busy, node="one"), PoolSize(1, 1, job_seconds=2.0))
-        pid = await jobs.ask(Work(), None)
-        job = await submit(jobs, Work("block until deleted", str(tmp_path / "gate")))
-        await wait_until((tmp_path / "gate").exists)
-        assert await job.cancel()
-        await wait_until(lambda: not is_running(pid))
-
-
-async def test_the_time_limit_of_a_job_spares_a_process_that_another_actor_blocks(tmp_path):
+async def test_a_job_waits_for_a_process_that_another_actor_blocks_and_its_cancellation_spares_the_process(tmp_path):
     """SEMANTICS 16.9"""
     async with System("main") as system:
         await system.spawn_node("one")
         neighbour = await system.spawn(Busy, node="one")
-        pool = await system.spawn(Pool, child(Busy, node="one"), PoolSize(1, 1, job_seconds=0.2))
+        jobs = await system.spawn(Jobs, child(Busy, node="one"), PoolSize(2, 2, job_seconds=1.0), JobRules(attempts=1))
         blocking = asyncio.create_task(neighbour.ask(Work("block until deleted", str(tmp_path / "gate")), None))
         await wait_until((tmp_path / "gate").exists)
-        with pytest.raises(Refused, match="job_seconds"):
-            await pool.ask(Work("block", 600.0), None)
+        cancelled, waiting = await submit(jobs, Work("block", 600.0)), await submit(jobs, Work())
+        await asyncio.sleep(0.1)
+        await cancelled.cancel()
         await asyncio.sleep(2.5)  # The parent probes the process meanwhile.
         (tmp_path / "gate").unlink()
-        assert await blocking == await neighbour.ask(Work(), None)
+        assert await blocking == await waiting.result() == await neighbour.ask(Work(), None)
 
 
 async def test_the_end_of_a_worker_is_noticed_although_its_fork_keeps_the_socket_open():

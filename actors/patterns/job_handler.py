@@ -1,0 +1,112 @@
+"""Wraps the handler of a pool's worker, to report when each job begins, occupies the event loop and ends."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Coroutine, Iterator
+from traceback import walk_tb
+from types import FrameType
+from typing import Any
+
+from actors._core.abandon import ABANDONED
+from actors._core.call import read_call
+from actors._core.cell import Cell
+from actors._core.owned import Later
+from actors.errors import Refused
+from actors.log import LIBRARY_DIRECTORY
+
+
+class JobHandler:
+    """Replaces the handler of the running instance of ``cell``, and reports to the ledger of this process."""
+
+    def __init__(self, cell: Cell, job_seconds: float) -> None:
+        self.cell = cell
+        self.handler = cell.receive
+        self.deadline = 0.0
+        """The earliest time at which the current job can reach its limit."""
+        self._job_seconds = job_seconds
+        self._step_began = 0.0
+        actor: Any = cell.actor
+        actor.context._job_handler, cell.receive = self, self.receive
+
+    async def receive(self, message: Any) -> Any:
+        frame = self.cell.frame
+        if frame is None or not read_call(frame[1])[0]:  # A pool sends each job as an ask.
+            return await self.handler(message)
+        self.deadline = self.cell.system.clock.monotonic() + self._job_seconds
+        self.begin_job()
+        return await JobSteps(self, self.handler(message).__await__())
+
+    def begin_job(self) -> None:
+        self.cell.system._job_ledger.record_begin(self.cell.path)
+
+    def begin_step(self) -> None:
+        self._step_began = self.cell.system.clock.monotonic()
+
+    def end_step(self) -> None:
+        system = self.cell.system
+        system._job_ledger.record_blocking([self.cell.path], system.clock.monotonic() - self._step_began)
+
+    def end_job(self, interruption: BaseException | None) -> None:
+        self.cell.system._job_ledger.record_end(self.cell.path, was_waiting_for_thread(interruption))
+
+    def send_progress(self, value: Any) -> bool:
+        """Returns False if the value must be sent as a message."""
+        return False
+
+
+class JobSteps(Coroutine[Any, Any, Any]):
+    """Runs the coroutine of a job, and reports each step, which lasts from one suspension to the next."""
+
+    def __init__(self, handler: JobHandler, steps: Any) -> None:
+        self._handler = handler
+        self._steps = steps
+
+    def send(self, value: Any = None) -> Any:
+        return self._run_step(self._steps.send, value)
+
+    def throw(self, *error: Any) -> Any:
+        return self._run_step(self._steps.throw, *error)
+
+    def close(self) -> None:
+        self._steps.close()
+
+    def __await__(self) -> Any:
+        return self
+
+    __next__ = send
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._steps, name)  # anyio and debuggers inspect the coroutine of a task.
+
+    def _run_step(self, step: Any, *args: Any) -> Any:
+        self._handler.begin_step()
+        try:
+            return step(*args)
+        except StopIteration as stop:
+            if isinstance(stop.value, Later) and isinstance(stop.value.reply, Coroutine):
+                stop.value.reply = JobSteps(self._handler, stop.value.reply)
+            else:
+                self._handler.end_job(None)
+            raise
+        except BaseException as error:
+            is_abandoned = isinstance(error, Refused) and error.code == ABANDONED
+            is_interrupted = is_abandoned or isinstance(error, asyncio.CancelledError)
+            self._handler.end_job(error if is_interrupted else None)
+            raise
+        finally:
+            self._handler.end_step()
+
+
+def was_waiting_for_thread(interruption: BaseException | None) -> bool:
+    """Whether a job was interrupted where asyncio or anyio waits for a thread. Neither library records that."""
+    codes = (frame.f_code for frame in walk_interrupted_frames(interruption))
+    return any(code.co_name == "run_sync_in_worker_thread" or "run_in_executor" in code.co_names for code in codes)
+
+
+def walk_interrupted_frames(error: BaseException | None, depth: int = 1) -> Iterator[FrameType]:
+    """The ``depth`` innermost frames outside this library, of ``error`` and of the errors that have led to it."""
+    while error is not None:
+        frames = (frame for frame, _ in walk_tb(error.__traceback__))
+        yield from [frame for frame in frames if not frame.f_code.co_filename.startswith(LIBRARY_DIRECTORY)][-depth:]
+        error = error.__context__
