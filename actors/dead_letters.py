@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Callable
 
@@ -12,7 +13,7 @@ from actors.codec import Codec, Frame, Header, frame_size
 from actors.encoding.report import Report
 from actors.exit import MISSING, SYSTEM_STOPS
 from actors.log import log
-from actors.message import Turn, type_name
+from actors.message import Turn, find_type, type_name
 
 LOG_BURST = 10
 """The most dead letters logged per time window. Further ones are counted, and the next window logs their number."""
@@ -32,6 +33,12 @@ class DeadLetter(Report, frozen=True):
     size: int
 
 
+def _is_expendable(wire_name: str) -> bool:
+    """Whether the message type belongs to the library, or to a package that expects a stop to drop its messages."""
+    package = getattr(find_type(wire_name), "__module__", "").partition(".")[0]
+    return package == "actors" or hasattr(sys.modules.get(package), "_DROPS_MESSAGES_AT_STOP")
+
+
 class DeadLetters:
     """Reports undeliverable messages.
 
@@ -49,6 +56,7 @@ class DeadLetters:
         self.logging = False
         """Whether dead letters are logged. False during shutdown, when messages to stopped actors are normal."""
         self.counts: Counter[str] = Counter()
+        self._dropped_at_stop: Counter[str] = Counter()  # tells, by their type
 
     def subscribe(self, function: Callable[[DeadLetter], object]) -> Callable[[], None]:
         """Call ``function`` with each dead letter. Returns a function that cancels the subscription."""
@@ -66,10 +74,19 @@ class DeadLetters:
         letter = DeadLetter(header, reason, frame_size(frame))
         if self.logging and header.type != type_name(Turn):  # The library handles the loss of its own message.
             self._log_dead_letter(letter)
+        elif not header.correlation and not isinstance(frame[1], TickCall):  # An asker gets an exception instead.
+            self._dropped_at_stop[header.type] += 1
         for function in list(self._subscribers):
             function(letter)
         if header.correlation and reason != "late":
             self._fail_pending_ask(header, reason)
+
+    def _log_dropped_at_stop(self) -> None:
+        """Report in one line the application's messages that the stop of the system has dropped."""
+        counts = {name: count for name, count in self._dropped_at_stop.items() if not _is_expendable(name)}
+        if counts:
+            remedy = "to wait for them, start the system with enough drain_seconds, such as drain_seconds=30"
+            log.warning("the stop dropped messages", count=sum(counts.values()), types=sorted(counts), remedy=remedy)
 
     def _fail_pending_ask(self, header: Header, reason: str) -> None:
         receiver = header.receiver

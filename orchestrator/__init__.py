@@ -61,6 +61,9 @@ PUBLIC = {
 """Public names for embedders and authors of controllers, by module. They are imported on first use, so that commands
 and worker processes start faster."""
 
+_DROPS_MESSAGES_AT_STOP = True
+"""Tells the actor library not to warn about this package's queued messages. Components resume from the store."""
+
 
 def __getattr__(name: str) -> Any:
     if name in PUBLIC:

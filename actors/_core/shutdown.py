@@ -137,6 +137,7 @@ class Shutdown:
         for correlation in list(system.asks.waiting):
             system.answer_down(correlation, self._root, Exit(SHUTDOWN, SYSTEM_STOPS))
         system.asks.stop()
+        system.dead_letters._log_dropped_at_stop()
 
 
 async def _wait_despite_cancellation(future: asyncio.Future[None]) -> None:

@@ -63,7 +63,8 @@ def describe_redefinition(cls: type, others: Iterable[type]) -> str:
         return ""
     return (
         f"; {cls.__qualname__} was defined again, for example by a notebook cell or a reload: "
-        "define the classes that refer to it again too, and spawn their actors again"
+        "define the classes that refer to it again too, and spawn their actors again; "
+        "if the script is rerun, as by Streamlit, move the classes to an imported module"
     )
 
 

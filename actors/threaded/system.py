@@ -7,6 +7,7 @@ import concurrent.futures.thread  # noqa: F401 - see ``_register_exit_hook``
 import os
 import threading
 from collections.abc import Callable, Coroutine, Mapping, Sequence
+from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, Unpack, overload
 
@@ -77,7 +78,8 @@ class BlockingSystem:
     def __init__(self, system: System) -> None:
         self.system = system
         """The asynchronous system. Pass its coroutines to ``call``."""
-        self._thread = LoopThread(f"actors {system.name}", lambda: system, lambda _: system._portal)
+        create = partial(_require_own_thread, system, threading.get_native_id())
+        self._thread = LoopThread(f"actors {system.name}", create, lambda _: system._portal)
         _running[self] = None
 
     def call(self, coroutine: Coroutine[Any, Any, R]) -> R:
@@ -155,6 +157,16 @@ class BlockingSystem:
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         self.stop()
+
+
+def _require_own_thread(system: System, caller_thread: int) -> System:
+    """asyncio has one running loop for each thread of the operating system, which greenlets would share."""
+    if threading.get_native_id() == caller_thread:
+        raise RuntimeError(
+            "System.start needs a real thread, but gevent or eventlet has replaced threads with greenlets; "
+            "use a worker with threads, such as gunicorn --worker-class gthread or celery --pool threads"
+        )
+    return system
 
 
 def _stop_running_systems() -> None:

@@ -7,8 +7,9 @@ from typing import Any
 
 import anyio
 import pytest
+from structlog.testing import capture_logs
 
-from actors import Actor, Exit, Keyed, Pool, PoolSize, System, child
+from actors import Actor, Exit, Keyed, Pool, PoolSize, System, Tell, child
 from tests.actors.cast import Sleep
 
 
@@ -71,3 +72,25 @@ async def test_a_cancellation_does_not_skip_the_stop(library: Any, where: str) -
             async with asyncio.timeout(0.5):
                 await serve()
     assert sorted(saved) == ["first", "second"]
+
+
+class Letter(Tell):
+    pass
+
+
+class Mailer(Actor):
+    async def receive(self, message: Letter) -> None:
+        await asyncio.sleep(0.1)
+
+
+@pytest.mark.parametrize(("drain_seconds", "dropped"), [(0.0, [29]), (30.0, [])])
+async def test_a_stop_reports_its_dropped_messages_in_one_line(drain_seconds, dropped):
+    """SEMANTICS 7.1"""
+    with capture_logs() as entries:
+        async with System(drain_seconds=drain_seconds) as system:
+            mailer = await system.spawn(Mailer)
+            for _ in range(30):
+                await mailer.tell(Letter())
+            await asyncio.sleep(0.05)
+    assert [entry["count"] for entry in entries] == dropped
+    assert all("drain_seconds" in entry["remedy"] for entry in entries)
