@@ -88,6 +88,28 @@ async def test_a_container_whose_stop_signal_is_late_has_its_whole_grace_period(
     assert killed - signalled == pytest.approx(5, abs=0.1)
 
 
+async def test_a_slow_observation_does_not_use_up_the_grace_period(node: SlowRuntimeHarness, monkeypatch) -> None:
+    signalled = []
+
+    async def observe_slowly(uid: str, observe=node.runtime.observe):
+        await asyncio.sleep(10)
+        return await observe(uid)
+
+    async def stop(container_id: str) -> None:
+        signalled.append(container_id)
+
+    await node.create("web")
+    await asyncio.sleep(2 * START_SECONDS)
+    monkeypatch.setattr(node.runtime, "observe", observe_slowly)
+    monkeypatch.setattr(node.runtime, "stop_container", stop)
+    pod = await node.client.get(PODS, "web", "default")
+    pod["metadata"] |= {"deletionTimestamp": "2026-01-01T00:00:09Z", "deletionGracePeriodSeconds": 5}
+    node.fake_api._commit_object("core/pods/default/web", pod)
+    node.fake_api._publish_events()
+    await asyncio.sleep(60)
+    assert (len(signalled), await node.runtime.pods()) == (1, [])
+
+
 async def test_a_runtime_that_does_not_answer_is_named_by_the_node(node: SlowRuntimeHarness) -> None:
     await asyncio.sleep(1)
     assert (await node.ready())[0] == "True"

@@ -35,7 +35,9 @@ async def remove_ended_pod(pod_state: PodState, runtime: Runtime, volume_manager
         if any(container.state is not RunState.EXITED for container in observed.containers.values()):
             raise
         await runtime.stop_sandbox(pod_state.uid)
-        is_removed = False
+        is_removed = await runtime.observe(pod_state.uid) is None
+        if is_removed:  # Without a container, the search for orphans would not find the pod's files.
+            await runtime.remove_pod(pod_state.uid)
     await volume_manager.remove_volumes(pod_state.uid)
     return is_removed
 

@@ -254,7 +254,10 @@ def _first_attempt(pod: Pod, container: Container, observed: ObservedPod) -> int
     if local_state is not None and local_state.next_attempt:
         return local_state.next_attempt
     last_status = pod.last_container_status(container.name)
-    return int(last_status.get("restartCount", 0)) + bool(last_status.get("containerID"))
+    has_run = bool(last_status.get("containerID"))
+    if local_state is not None and local_state.failure is not None and "waiting" in (last_status.get("state") or ()):
+        has_run &= bool(last_status.get("lastState"))  # Otherwise the ID belongs to the container that failed to start.
+    return int(last_status.get("restartCount", 0)) + has_run
 
 
 def _plan_container_start(

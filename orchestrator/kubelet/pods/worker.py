@@ -219,6 +219,7 @@ class PodWorker:
         if self._oom_kills and runtime_pod is not None:
             runtime_pod = self._mark_oom_kills(runtime_pod)
         if self._runtime.does_io:
+            now = self._clock.time()  # A slow answer must not use up a grace period that begins with this plan.
             POD_SYNC.report_success(subject=pod_state.title)
         is_first = observed.lost_containers is None
         if is_first:

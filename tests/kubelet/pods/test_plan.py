@@ -49,6 +49,13 @@ def test_a_container_that_was_never_started_is_created_again() -> None:
     assert plan_pod(pod(), observed(created), NOW).actions == (RemoveContainer(created.id), RunContainer("app", 0))
 
 
+def test_a_removed_container_that_was_never_started_counts_as_no_restart() -> None:
+    status = {"name": "app", "containerID": "cri://a", "state": {"waiting": {}}, "lastState": {}, "restartCount": 0}
+    desired, state = view(manifest() | {"status": {"containerStatuses": [status]}}), observed()
+    state.container_state("app").failure = StartFailure("RunContainerError", "refused", NOW, retry_at=NOW)
+    assert plan_pod(desired, state, NOW).actions == (RunContainer("app", 0),)
+
+
 def test_init_containers_run_one_after_the_other_and_before_the_main_ones() -> None:
     desired = pod(container("app"), initContainers=[container("one"), container("two")])
     assert containers_to_run(desired, observed()) == ["one"]

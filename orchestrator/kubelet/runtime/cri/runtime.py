@@ -88,6 +88,9 @@ REQUIRED_CONDITIONS = ("RuntimeReady", "NetworkReady")
 POLL_SECONDS = 0.05
 GRACE_SECONDS = 365 * 24 * 3600
 """The stop timeout passed to the runtime. It is practically infinite, because the kubelet enforces grace periods."""
+STOP_REFUSAL_SECONDS = 0.1
+"""How long the kubelet waits for the runtime to refuse a stop signal."""
+STOP_RETRY_SECONDS = 2.0
 
 LOG_ROTATION = BackgroundWork(
     "log-rotation",
@@ -444,16 +447,34 @@ class CriRuntime:
             if not stop_signal or not await asyncio.to_thread(
                 exec_processes.send_signal, pid, container_id, stop_signal
             ):
-                self._tasks.start(self._request_stop(container_id), f"cri stop {container_id[:12]}")
+                await self._begin_stop(container_id)
 
-    async def _request_stop(self, container_id: str) -> None:
-        """Send the stop signal. The call lasts until the container has ended."""
-        try:
-            request = api.StopContainer(container_id=container_id, timeout=GRACE_SECONDS)
-            await self._connected_client.call("StopContainer", request, api.Empty, reason="KillFailed", seconds=None)
-        except CallFailure as failure:
-            if not failure.is_missing:
+    async def _begin_stop(self, container_id: str) -> None:
+        """Raises a prompt refusal. CRI does not confirm the signal: its call lasts until the container has ended."""
+        outcome: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._tasks.start(self._request_stop(container_id, outcome), f"cri stop {container_id[:12]}")
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(outcome, STOP_REFUSAL_SECONDS)
+
+    async def _request_stop(self, container_id: str, outcome: asyncio.Future[None]) -> None:
+        """Pass the result to ``outcome`` while the kubelet waits for it. After that, repeat a request that fails."""
+        request = api.StopContainer(container_id=container_id, timeout=GRACE_SECONDS)
+        while True:
+            try:
+                await self._connected_client.call(
+                    "StopContainer", request, api.Empty, reason="KillFailed", seconds=None
+                )
+                break
+            except CallFailure as failure:
+                if failure.is_missing:
+                    break
+                if not outcome.done():
+                    outcome.set_exception(failure)
+                    break
                 log.warning("a container could not be stopped", container=container_id, reason=failure.message)
+            await asyncio.sleep(STOP_RETRY_SECONDS)
+        if not outcome.done():
+            outcome.set_result(None)
 
     async def kill_container(self, container_id: str) -> None:
         await self._call_ignoring_missing(
