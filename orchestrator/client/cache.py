@@ -245,6 +245,7 @@ class MutableCache(Cache):
         """Take ``items`` as all objects that exist at ``revision`` and remove the others.
 
         An item replaces a newer object too: the state may have gone back, and passed the cache's revision since.
+        An object that was recreated under its name counts as deleted and created, as a watch would have shown it.
         """
         if revision < self.revision:
             return self._replace_after_rollback(items, revision)
@@ -255,7 +256,11 @@ class MutableCache(Cache):
             present.add(view.key)
             old = self._views.get(view.key)
             if old is None or not _is_same_object(old, view):
-                changes.append(self._put_view(view, old))
+                change = self._put_view(view, old)
+                if old is not None and old.uid != view.uid:
+                    changes += (Change(old, None, change.revision), Change(None, view, change.revision))
+                else:
+                    changes.append(change)
         for key in [key for key in self._views if key not in present]:
             deletion = self.remove(key, revision)
             if deletion is not None:

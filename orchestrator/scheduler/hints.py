@@ -59,6 +59,11 @@ class ClusterEvent:
     successor: Shape | None = None
     """The new shape of a pod that has only changed, and is still on that node."""
 
+    @property
+    def node_name(self) -> str:
+        node = self.node or self.host or self.before
+        return "" if node is None else node.name
+
 
 FOREIGN_TOPOLOGY = "the anti-affinity of a placed pod"
 """Counts as a further filter that has rejected a pod, because the other pod's term may have any topology key."""

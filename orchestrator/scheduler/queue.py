@@ -211,7 +211,8 @@ class SchedulingQueue:
         topics = list_event_topics(event, self._groups_by_topic.count_items)
         is_long = len(self._unschedulable_by_age) > MAX_SHORT_QUEUE
         for pod in dict.fromkeys(self._pods_by_topic.iter_items(topics)):
-            if self._evaluate_hint(event, pod, namespaces):
+            # Any change of its nominated node may end a pod's wait for victims, or make that wait useless.
+            if (pod.nominated and pod.nominated == event.node_name) or self._evaluate_hint(event, pod, namespaces):
                 self._requeue_pod(self._take_from_group(pod), now, early)
         for group in dict.fromkeys(self._groups_by_topic.iter_items(topics)):
             may_help = None

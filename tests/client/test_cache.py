@@ -51,6 +51,13 @@ def test_verify_finds_an_index_that_differs_from_the_objects() -> None:
     assert cache.verify_indexes() == ["pods: the index label finds 1 under nobody, there are 0"]
 
 
+def test_a_list_reports_a_recreated_object_as_deleted_and_created():
+    metadata = {"name": "a", "namespace": "default", "uid": "2"}
+    changes = make_cache().replace([encode({"apiVersion": "v1", "kind": "Pod", "metadata": metadata}, 7)], 7)
+    uids = [(change.old and change.old.uid, change.new and change.new.uid) for change in changes]
+    assert uids == [("1", None), (None, "2")]
+
+
 def read_selector(view):
     return parse_label_selector(view.spec["selector"])
 

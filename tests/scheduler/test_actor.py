@@ -86,6 +86,18 @@ async def start_scheduler() -> AsyncIterator[SchedulerHarness]:
         yield harness
 
 
+async def test_a_lost_binding_is_not_repeated_after_its_node_was_deleted() -> None:
+    async with start_scheduler() as harness:
+        harness.lossy.lost, harness.lossy.before = 1, True
+        await harness.node("first")
+        await harness.pod("web")
+        await harness.settle(0.1)
+        await harness.client.delete(NODES, "first")
+        await harness.node("second")
+        await harness.settle(5)
+        assert await harness.placements() == {"web": "second"}
+
+
 async def test_pods_are_bound_and_the_binding_is_reported() -> None:
     async with start_scheduler() as harness:
         for index in range(3):

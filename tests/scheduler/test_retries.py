@@ -126,6 +126,27 @@ async def test_the_condition_of_an_unschedulable_pod_is_written_after_failures()
         assert (await cluster.get("pod/large")).status.conditions[0].reason == "Unschedulable"
 
 
+DEVICES = """
+{apiVersion: resource.k8s.io/v1, kind: DeviceClass, metadata: {name: card}, spec: {}}
+---
+{apiVersion: resource.k8s.io/v1, kind: ResourceSlice, metadata: {name: cards},
+ spec: {driver: cards.example.com, allNodes: true, pool: {name: all, resourceSliceCount: 1}, devices: [{name: a}]}}
+---
+{apiVersion: resource.k8s.io/v1, kind: ResourceClaim, metadata: {name: card},
+ spec: {devices: {requests: [{name: a, exactly: {deviceClassName: card}}]}}}
+"""
+
+
+async def test_a_pod_is_not_bound_to_a_node_that_was_deleted_during_the_allocation_of_its_device():
+    async with start_cluster(2) as cluster:
+        await cluster.apply(DEVICES)
+        await cluster.faults.refuse(500, SCHEDULER, verb="update", path="resourceclaims*")
+        await create(cluster, build_pod("user", resourceClaims=[{"name": "a", "resourceClaimName": "card"}]))
+        await cluster.delete("node", (await cluster.get("pod/user")).status.nominatedNodeName)
+        await cluster.faults.heal()
+        assert [await read_node(cluster, "user")] == [node.metadata.name for node in await cluster.list("nodes")]
+
+
 STORAGE = """
 {apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: late}, provisioner: kubernetes.io/no-provisioner,
  volumeBindingMode: WaitForFirstConsumer}

@@ -47,11 +47,10 @@ class SimulatedNodeManager(Actor):
         names = self._uids_by_node
 
         def select_changed_nodes(old: View | None, new: View | None) -> Iterable[str]:
-            """Only the deletion or replacement of a node triggers work, not the many changes of running nodes."""
+            """Only the deletion of a node triggers work, not the many changes of running nodes."""
             if new is None:
                 return (old.name,) if old is not None else ()
-            has_kubelet = new.name in names and (old is None or old.uid == new.uid)
-            return () if has_kubelet or KUBELET_AUTHORITY_ANNOTATION in new.annotations else (new.name,)
+            return () if new.name in names or KUBELET_AUTHORITY_ANNOTATION in new.annotations else (new.name,)
 
         self._cache = await self._informers.subscribe(NODES, self.context.ref, select_changed_nodes)
         await self._informers.subscribe(NODES, self.context.ref, _select_changed_status, "status")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from orchestrator.api.groups.devices.allocation import PER_CLASS
@@ -57,6 +58,8 @@ class UsageCounter:
         self._total_nanos = dict.fromkeys(self._amounts, 0)
         self._stale_keys: dict[str, dict[str, None]] = {}
         """For each resource that was counted from a cache, the objects that the next count measures."""
+        self.valid_until = math.inf
+        """When the next terminating pod stops counting, in Unix seconds."""
 
     def mark_changed(self, resource: str, key: str) -> None:
         if resource in self._stale_keys:
@@ -75,6 +78,9 @@ class UsageCounter:
         self._stale_keys[resource] = {
             key: None for key, view in views.items() if resource == "pods" and view is not None and view.deleting
         }
+        if resource == "pods":
+            ends = map(_compute_overdue_time, filter(None, map(views.get, self._stale_keys[resource])))
+            self.valid_until = min((end for end in ends if end >= now), default=math.inf)
 
     def count_listed_objects(self, resource: str, views: Iterable[View], now: float) -> None:
         """Count one resource from all its objects in the namespace."""
@@ -106,14 +112,14 @@ class UsageCounter:
 
 
 def _compute_object_usage(resource: str, view: View, now: float) -> Usage:
-    if resource == "pods" and _is_deletion_overdue(view, now):
+    if resource == "pods" and now > _compute_overdue_time(view):
         return {"count/pods": Quantity.from_units(1)}
     metadata = {"annotations": view.annotations, "generation": view.generation}
     obj = {"metadata": metadata, "spec": view.spec, "status": view.status}
     return compute_quota_usage(resource, obj)
 
 
-def _is_deletion_overdue(pod: View, now: float) -> bool:
+def _compute_overdue_time(pod: View) -> float:
     """A pod that is stuck terminating, as on a lost node, must not keep its replacement from being created."""
     deleted_at, grace_seconds = pod.meta.deletionTimestamp, pod.meta.deletionGracePeriodSeconds
-    return deleted_at is not None and grace_seconds is not None and now > parse_time(deleted_at) + grace_seconds
+    return math.inf if deleted_at is None or grace_seconds is None else parse_time(deleted_at) + grace_seconds

@@ -112,7 +112,7 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
             )
             if failures and failures[0][1] not in ("NotFound", "Conflict"):  # A changed quota is recounted anyway.
                 return retry(failures[0][2])
-        return requeue_after(RESYNC_SECONDS)
+        return requeue_after(min(RESYNC_SECONDS, max(counter.valid_until - self.now(), 0.0) + 1.0))
 
     async def _wait_for_cache(self, kind: Kind, revision: int) -> bool:
         """Wait briefly until the cache of ``kind`` has reached ``revision``. Returns whether it has."""
@@ -163,6 +163,8 @@ def _may_free_quota(old: View, new: View) -> bool:
     kind = new.rest.get("kind")
     if kind == PODS.kind:
         if get_pod_info(new).finished != get_pod_info(old).finished or new.generation != old.generation:
+            return True
+        if new.meta.deletionTimestamp != old.meta.deletionTimestamp:
             return True
         return new.generation > 1 and _read_occupied_spec(new) != _read_occupied_spec(old)
     if kind == PERSISTENTVOLUMECLAIMS.kind:

@@ -49,6 +49,8 @@ BY_OWNER_UID = "owners"
 BY_UID = "metadata.uid"
 MAX_ABSENT = 4096
 """The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
+UNCACHED_OWNER_SECONDS = 10.0
+"""When an owner that only the server has shown is checked again. It may come and go during a gap of its watch."""
 UNKNOWN_KIND_SECONDS = 60.0
 """The interval at which an owner of an unknown kind is looked up again, because its definition may come later."""
 DEFINITION_LABEL = "Definition"
@@ -202,6 +204,8 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         outcome = await self._collect_or_prune_owners(key, kind, view, owners)
         if outcome == DONE and any(self._find_owner_kind(reference) is None for reference in owners.solid):
             return requeue_after(UNKNOWN_KIND_SECONDS)
+        if outcome == DONE and any(self._find_cached_owner(view, reference) is None for reference in owners.solid):
+            return requeue_after(UNCACHED_OWNER_SECONDS)
         return outcome
 
     async def _watch_custom_kind(self, definition_name: str) -> Outcome:

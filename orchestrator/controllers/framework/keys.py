@@ -8,7 +8,7 @@ import msgspec
 
 from orchestrator.client.cache import Cache, Index, SelectorReader
 from orchestrator.client.kinds import Kind
-from orchestrator.client.subscription import Keys, OwnerKeys
+from orchestrator.client.subscription import IdleFilteredKeys, Keys, OwnerKeys
 from orchestrator.client.view import View
 
 
@@ -18,6 +18,33 @@ class WatchedKind(msgspec.Struct, frozen=True):
     kind: Kind
     keys: Keys
     indexes: Mapping[str, Index] = {}
+
+
+class Lookups:
+    """Derives wake-ups from reads: a key is queued again when an object changes that its last reconcile looked up."""
+
+    def __init__(self) -> None:
+        self._readers: dict[tuple[str, str], dict[str, None]] = {}
+        self._objects: dict[str, set[tuple[str, str]]] = {}
+
+    def watch(self, kind: Kind) -> WatchedKind:
+        def list_readers(old: View | None, new: View | None) -> Iterable[str]:
+            return [reader for key in own_keys(old, new) for reader in self._readers.get((kind.label, key), ())]
+
+        return WatchedKind(kind, IdleFilteredKeys(lambda: not self._readers, list_readers))
+
+    def get_object(self, reader: str, cache: Cache, key: str) -> View | None:
+        """Read an object for the queue key ``reader``. A missing object counts too."""
+        self._readers.setdefault((cache.kind.label, key), {})[reader] = None
+        self._objects.setdefault(reader, set()).add((cache.kind.label, key))
+        return cache.get_key(key)
+
+    def forget(self, reader: str) -> None:
+        """Call this method at the start of each reconcile."""
+        for looked_up in self._objects.pop(reader, ()):
+            del self._readers[looked_up][reader]
+            if not self._readers[looked_up]:
+                del self._readers[looked_up]
 
 
 def own_keys(old: View | None, new: View | None) -> Iterable[str]:

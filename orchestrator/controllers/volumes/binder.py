@@ -7,7 +7,7 @@ interrupted binding continues from what is stored.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any, ClassVar
 
 import msgspec
@@ -27,14 +27,13 @@ from orchestrator.api.volumes import (
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import find_newest_default
-from orchestrator.client.cache import Index
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import WatchedKind
+from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.volumes.matching import (
@@ -315,6 +314,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         super().__init__(*args, **options)
         self._free_volumes = FreeVolumes()
         self._waiting_claims = WaitingClaims(self._find_consumer_node)
+        self._lookups = Lookups()
         self._offers: dict[str, str] = {}
         """By the key of a queued claim: the free volume that goes to the next claim unless this claim takes it."""
 
@@ -322,7 +322,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return [
             WatchedKind(
                 PERSISTENTVOLUMECLAIMS,
-                _keys_for_claim,
+                own_keys,
                 {BY_PENDING_CLASS: index_pending_by_class, BY_VOLUME_NAME: index_by_volume_name},
             ),
             WatchedKind(PERSISTENTVOLUMES, self._keys_for_volume, {BY_CLAIM_REF: index_by_claim_ref}),
@@ -330,10 +330,8 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_claims, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
             ),
+            *map(self._lookups.watch, (NODES, PERSISTENTVOLUMECLAIMS)),
         ]
-
-    def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {NODES: {}}
 
     def _keys_for_volume(self, old: View | None, new: View | None) -> Iterable[str]:
         """The volume, its claims before and after the change, and the claims that name it."""
@@ -344,11 +342,9 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return [*keys, *(claim.key for claim in waiting)]
 
     def _keys_for_storage_class(self, old: View | None, new: View | None) -> Iterable[str]:
-        if new is None:
-            return ()
         claims = self.cache(PERSISTENTVOLUMECLAIMS)
         # The class may have become the default, which the claims without a class then get.
-        return [claim.key for name in (new.name, "") for claim in claims.by_index(BY_PENDING_CLASS, name)]
+        return [claim.key for name in (*own_keys(old, new), "") for claim in claims.by_index(BY_PENDING_CLASS, name)]
 
     def _has_no_claims(self) -> bool:
         return not len(self.cache(PERSISTENTVOLUMECLAIMS))
@@ -360,6 +356,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         return keys if old is None or get_pod_info(old).node != get_pod_info(new).node else ()
 
     async def reconcile(self, key: str) -> Outcome:
+        self._lookups.forget(key)
         if "/" not in key:
             return await self._reconcile_volume(key)
         offered = self._offers.pop(key, "")
@@ -434,7 +431,8 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         volume = self.cache(PERSISTENTVOLUMES).get_key(name)
         if volume is None:
             return DONE
-        claim = next((self.cache(PERSISTENTVOLUMECLAIMS).get_key(key) for key in index_by_claim_ref(volume)), None)
+        claims = self.cache(PERSISTENTVOLUMECLAIMS)
+        claim = next((self._lookups.get_object(name, claims, key) for key in index_by_claim_ref(volume)), None)
         claim_missing = claim is None or not is_reserved_for(volume, claim)
         if claim_missing and (volume.spec.get("claimRef") or {}).get("uid") and await self._claim_exists(volume):
             return retry(f"{name}: its claim is not in the cache yet")
@@ -443,7 +441,8 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
     def _find_consumer_node(self, claim: View) -> View | None:
         """The node that the scheduler selected for the claim. A pod that bypasses the scheduler selects none."""
         node_name = claim.annotations.get(SELECTED_NODE, "")
-        return self.cache(NODES).get_key(node_name) if node_name else None
+        is_needed = node_name and not claim.spec.get("volumeName")
+        return self._lookups.get_object(claim.key, self.cache(NODES), node_name) if is_needed else None
 
     async def _volume_exists(self, name: str) -> bool:
         """Ask the server: a stale cache must not make a claim Lost."""
@@ -472,9 +471,3 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         if step.event is not None:
             self.event(kind, view, step.event.reason, step.event.message, warning=step.event.warning)
         return DONE
-
-
-def _keys_for_claim(old: View | None, new: View | None) -> Iterable[str]:
-    """The claim and the volume that it names."""
-    views = [view for view in (new, old) if view is not None]
-    return dict.fromkeys([views[0].key, *(name for view in views for name in index_by_volume_name(view))])

@@ -47,7 +47,7 @@ from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys
+from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import PENDING, get_pod_info
 from orchestrator.controllers.volumes.local_path import BY_PROVISIONER, LOCAL_PATH_PROVISIONER, index_by_provisioner
@@ -158,6 +158,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self._placed_volumes: set[str] = set()
         """The volumes that have just got their node affinity, until their misplaced pods are deleted."""
         self._ask_node = ask_node
+        self._lookups = Lookups()
         self._serves_local_path = serves_local_path
         self._started_at = started_at
         self._list_missing_nodes = list_missing_nodes
@@ -168,12 +169,11 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
             WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim),
             WatchedKind(PERSISTENTVOLUMES, own_keys),
             WatchedKind(PODS, pod_keys, {BY_CLAIM: list_pod_claim_keys}),
+            *map(self._lookups.watch, (STORAGECLASSES, PERSISTENTVOLUMES)),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {STORAGECLASSES: {}, NODES: {}} | (
-            {DEPLOYMENTS: {BY_PROVISIONER: index_by_provisioner}} if self._serves_local_path else {}
-        )
+        return {NODES: {}} | ({DEPLOYMENTS: {BY_PROVISIONER: index_by_provisioner}} if self._serves_local_path else {})
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
         """The volumes of a pod that has just been bound to a node."""
@@ -187,13 +187,15 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
     async def reconcile(self, key: str) -> Outcome:
         if "/" not in key:
             return await self._reconcile_volume(key)
+        self._lookups.forget(key)
         claim = self.cache(PERSISTENTVOLUMECLAIMS).get_key(key)
         if claim is not None and needs_expansion(claim):
             return await self._expand_volume(claim)
         if claim is None or not needs_provisioning(claim):
             return DONE
-        storage_class = self.cache(STORAGECLASSES).get_key(get_storage_class_name(claim))
-        if storage_class is None or f"pvc-{claim.uid}" in self.cache(PERSISTENTVOLUMES):
+        storage_class = self._lookups.get_object(key, self.cache(STORAGECLASSES), get_storage_class_name(claim))
+        volume = self._lookups.get_object(key, self.cache(PERSISTENTVOLUMES), f"pvc-{claim.uid}")
+        if storage_class is None or volume is not None:
             return DONE
         if claim.annotations[PROVISIONER] == LOCAL_PATH_PROVISIONER:
             if not self._serves_local_path:
@@ -419,4 +421,5 @@ def _describe_unsupported_claim(claim: View) -> str:
 
 
 def _keys_for_claim(old: View | None, new: View | None) -> Iterable[str]:
-    return (new.key,) if new is not None and (needs_provisioning(new) or needs_expansion(new)) else ()
+    """A claim that no longer needs a volume is queued too, so that its lookups are forgotten."""
+    return {view.key for view in (old, new) if view is not None and (needs_provisioning(view) or needs_expansion(view))}

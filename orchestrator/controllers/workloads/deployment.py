@@ -148,6 +148,8 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
         owners = live["metadata"].get("ownerReferences", [])
         is_owned = any(owner["uid"] == deployment.uid and owner.get("controller") for owner in owners)
         if is_owned and revisions.is_same_template(live["spec"]["template"], manifest["spec"]["template"]):
+            if live["metadata"].get("deletionTimestamp"):  # Without its labels, it is neither claimed nor released.
+                return retry(f"the name {manifest['metadata']['name']} is taken by a terminating ReplicaSet")
             self.expect(key, REPLICASETS, int(live["metadata"]["resourceVersion"]))
             return requeue_after(0.0)
         status = {**deployment.status, "collisionCount": deployment.status.get("collisionCount", 0) + 1}

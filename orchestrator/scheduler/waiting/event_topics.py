@@ -58,7 +58,9 @@ def collect_pod_topics(shape: Shape, nominated_node: str) -> set[Topic]:
     for name in shape.device_claims.names if shape.device_claims else ():
         topics.update((change, f"{shape.namespace}/{name}") for change in (ChangeKind.DEVICE_CLAIM, ChangeKind.DEVICES))
     if nominated_node:
-        topics.update((change, (None, nominated_node)) for change in (ChangeKind.POD_GONE, ChangeKind.NODE))
+        topics.update(
+            (change, (None, nominated_node)) for change in (ChangeKind.POD_GONE, ChangeKind.NODE, ChangeKind.NODE_GONE)
+        )
     return topics
 
 
