@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Hashable, Iterable, Mapping
+from collections.abc import Collection, Container, Hashable, Iterable, Mapping
 from typing import Generic, TypeVar
 
 from orchestrator.client.subscription import Keys
@@ -36,6 +36,17 @@ class ChangeLog:
             if (view := new or old) is not None:
                 self.add_key(prefix + view.key)
             return keys(old, new)
+
+        return record_change
+
+    def follow_lookups(self, lookups: Container[str], prefix: str, keys: Iterable[str]) -> Keys:
+        """Start an update with ``keys`` for any change of an object that an update has looked up, found or not."""
+
+        def record_change(old: View | None, new: View | None) -> Iterable[str]:
+            if (view := new or old) is None or prefix + view.key not in lookups:
+                return ()
+            self.add_key(prefix + view.key)
+            return keys
 
         return record_change
 

@@ -7,7 +7,7 @@ from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from itertools import count
-from typing import Any
+from typing import Any, NamedTuple
 
 from aiohttp import web
 
@@ -50,6 +50,7 @@ from orchestrator.network.gateway_api.servers import (
     PortConfig,
     build_service_and_slices,
     gateway_addresses,
+    list_slice_names,
     service_name,
 )
 from orchestrator.network.gateway_api.status import (
@@ -70,7 +71,15 @@ from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges,
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.ingress.table import parse_host_header
-from orchestrator.network.ingress.write_queue import WriteQueue, Writes, guard_write, request_update
+from orchestrator.network.ingress.write_queue import (
+    UPDATE_LATER,
+    UPDATE_NOW,
+    WriteQueue,
+    Writes,
+    choose_update_time,
+    guard_write,
+    request_update,
+)
 from orchestrator.network.proxy.service_ports import Endpoint
 
 GATEWAY_CLASS = "podium"
@@ -78,13 +87,22 @@ REQUIRED_RESOURCES = ("gatewayclasses", "gateways", "httproutes", "referencegran
 """The Gateway API resources whose CRDs must be installed before the router starts."""
 OPTIONAL_ROUTE_RESOURCES = ("grpcroutes", "tcproutes", "tlsroutes")
 """Optional resources, which are served as soon as they are defined."""
-UPDATE_ALL = ("all",)
-"""The single work queue key for every change. The ``ChangeLog`` says what has changed."""
 GATEWAY_OBJECTS = BackgroundWork(
     "gateway-objects",
     "the Service or the status of a Gateway or a route is not current",
     "rename the Gateway if its Service's name is taken, or check the quotas and admission policies of its namespace",
 )
+REAPPLY_SECONDS = 1.0
+"""The least time between two equal writes of a Gateway's Service, which somebody else may keep changing or deleting."""
+
+
+class _AppliedObjects(NamedTuple):
+    """A Gateway's Service and EndpointSlices, and their revisions after the last write."""
+
+    wanted: tuple[Object, list[Object]]
+    revisions: list[int]
+    service: Object
+    written_at: float
 
 
 class GatewayRouter(Actor):
@@ -131,7 +149,7 @@ class GatewayRouter(Actor):
         self._dependencies = Relation[str, str]()
         """What was looked up for each subject. ``listeners/KEY`` stands for the validated listeners of a Gateway."""
         self._lookups: list[str] = []
-        self._applied: dict[str, tuple[Object, list[Object]]] = {}
+        self._applied: dict[str, _AppliedObjects] = {}
         self._contexts: dict[str, tuple[int, ssl.SSLContext | ValueError]] = {}
         """The revision and the TLS context of each Secret."""
         self._round_robin = count()
@@ -142,19 +160,24 @@ class GatewayRouter(Actor):
         self._boundary = ObjectBoundary(self.context, self._recorder, "the Gateway router", self._retry_subject)
         self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
         await self.context.blocking(self._default_pair)  # The first call is slow.
-        await self._subscribe(SERVICES, _keys_on_service_change)
-        self._secrets = await self._subscribe(SECRETS, _keys_on_tls_secret_change)
-        self._namespaces = await self._subscribe(NAMESPACES, _keys_on_label_change)
-        self._grants = await self._subscribe(self._kinds["referencegrants"], _keys_on_spec_change)
-        self._routes = {"httproutes": await self._subscribe(self._kinds["httproutes"], _keys_on_spec_change)}
+        await self._follow_lookups(SERVICES)
+        self._slices = await self._follow_lookups(ENDPOINTSLICES)
+        self._secrets = await self._follow_lookups(SECRETS)
+        self._namespaces = await self._follow_lookups(NAMESPACES)
+        self._grants = await self._subscribe(self._kinds["referencegrants"], choose_update_time)
+        self._routes = {"httproutes": await self._subscribe(self._kinds["httproutes"], choose_update_time)}
         self._definitions = await self._subscribe(CUSTOMRESOURCEDEFINITIONS, _keys_on_crd_established)
-        self._classes = await self._subscribe(self._kinds["gatewayclasses"], _keys_on_spec_change)
-        self._gateways = await self._subscribe(self._kinds["gateways"], _keys_on_spec_change)
+        self._classes = await self._subscribe(self._kinds["gatewayclasses"], choose_update_time)
+        self._gateways = await self._subscribe(self._kinds["gateways"], choose_update_time)
         self.context.task(self._create_gateway_class(), "gateway class")
 
     async def _subscribe(self, kind: Kind, keys: Keys) -> Cache:
         logged_keys = self._changes.wrap_keys(keys, f"{kind.resource}/")
         return await self._informers.subscribe(kind, self.context.ref, logged_keys, kind.resource)
+
+    async def _follow_lookups(self, kind: Kind) -> Cache:
+        keys = self._changes.follow_lookups(self._dependencies.values, f"{kind.resource}/", UPDATE_NOW)
+        return await self._informers.subscribe(kind, self.context.ref, keys, kind.resource)
 
     async def stop(self, exit: Exit) -> None:
         for servers in self._servers.values():
@@ -162,8 +185,14 @@ class GatewayRouter(Actor):
         await self._forwarder.close()
 
     async def receive(self, message: Enqueue) -> Any:
-        with self._writes.track_update(self.context) as writes:
-            await self._sync_gateways(writes)
+        if tuple(message.keys) == UPDATE_LATER:
+            self._writes.request_later_update(self.context)
+            return
+        await self._watch_new_route_kinds()
+        looked_up = self._backends.services, self._slices, self._secrets, self._namespaces, self._grants
+        if all(cache.synced for cache in (*looked_up, self._classes, self._gateways, self._routes["httproutes"])):
+            with self._writes.track_update(self.context) as writes:
+                await self._sync_gateways(writes)
 
     async def _create_gateway_class(self) -> None:
         gateway_class: Object = {"metadata": {"name": GATEWAY_CLASS}, "spec": {"controllerName": CONTROLLER}}
@@ -177,12 +206,11 @@ class GatewayRouter(Actor):
         definitions = [view for name in missing if (view := self._definitions.get_key(f"{name}.{GROUP}")) is not None]
         for kind in list_custom_kinds(definitions):
             self._kinds[kind.resource] = kind
-            self._routes[kind.resource] = await self._subscribe(kind, _keys_on_spec_change)
+            self._routes[kind.resource] = await self._subscribe(kind, choose_update_time)
             self._changes.mark_all_changed()
 
     async def _sync_gateways(self, writes: Writes) -> None:
         """Update the servers, routing tables, Services and statuses that depend on the changed objects."""
-        await self._watch_new_route_kinds()
         now, info, changed = self.context.clock.time(), self._build_cluster_info(), self._take_changed_subjects()
         for name in _select_keys(changed, "gatewayclasses"):
             if view := self._visit_subject(f"gatewayclasses/{name}", self._find_own_class(name), writes):
@@ -249,6 +277,8 @@ class GatewayRouter(Actor):
             return self._validated.pop(key, None) is not None
         with self._record_lookups(f"gateways/{key}"), self._guard("gateways", view):
             self._lookups.append(f"services/{view.namespace}/{service_name(view.name)}")
+            slice_names = list_slice_names(view.name, len(self._addresses))
+            self._lookups += (f"endpointslices/{view.namespace}/{name}" for name in slice_names)
             listeners = [] if check_gateway(view.object) else validate_listeners(view.object, info)
             self._validated[key] = ValidatedGateway(view, listeners)
             return previous is None or previous.listeners != listeners
@@ -350,21 +380,27 @@ class GatewayRouter(Actor):
             self._writes.record_failure(view.key, f"the Service {name} exists and does not belong to the Gateway")
             return ()
         wanted = build_service_and_slices(view.object, self._addresses, ports)
-        if existing is None or self._applied.get(view.key) != wanted:
-            self._applied.pop(view.key, None)
-            try:
-                service = await self._client.apply(SERVICES, wanted[0])
-                for endpoint_slice in wanted[1]:
-                    await self._client.apply(ENDPOINTSLICES, endpoint_slice)
-            except (StatusError, TransportError) as error:
-                self.context.log.warning(
-                    "the Service of a Gateway was not written", gateway=view.key, reason=str(error)
-                )
-                self._writes.record_failure(view.key, error)
-                return ()
-            self._applied[view.key] = wanted
-            return gateway_addresses(service, has_pool=self._has_address_pool)
-        return gateway_addresses(existing.object, has_pool=self._has_address_pool)
+        applied, now = self._applied.get(view.key), self.context.clock.monotonic()
+        if applied is not None and applied.wanted == wanted:
+            stored = [existing, *(self._slices.get(view.namespace, item["metadata"]["name"]) for item in wanted[1])]
+            is_intact = [item.revision for item in stored if item is not None] == applied.revisions
+            if is_intact or now < applied.written_at + REAPPLY_SECONDS:
+                if not is_intact:
+                    self._changes.add_key(f"gateways/{view.key}")
+                    self._writes.request_later_update(self.context)
+                service = applied.service if existing is None else existing.object
+                return gateway_addresses(service, has_pool=self._has_address_pool)
+        self._applied.pop(view.key, None)
+        try:
+            written = [await self._client.apply(SERVICES, wanted[0])]
+            written += [await self._client.apply(ENDPOINTSLICES, item) for item in wanted[1]]
+        except (StatusError, TransportError) as error:
+            self.context.log.warning("the Service of a Gateway was not written", gateway=view.key, reason=str(error))
+            self._writes.record_failure(view.key, error)
+            return ()
+        revisions = [int(item["metadata"]["resourceVersion"]) for item in written]
+        self._applied[view.key] = _AppliedObjects(wanted, revisions, written[0], now)
+        return gateway_addresses(written[0], has_pool=self._has_address_pool)
 
     async def _write_status(self, resource: str, view: View, status: Object) -> None:
         if all(view.status.get(key) == value for key, value in status.items()):
@@ -472,37 +508,11 @@ def _select_keys(subjects: Iterable[str], resource: str) -> list[str]:
     return list(dict.fromkeys(subject.partition("/")[2] for subject in subjects if subject.startswith(f"{resource}/")))
 
 
-def _keys_on_spec_change(old: View | None, new: View | None) -> Iterable[str]:
-    """Triggers an update for every change except a change of the status, which the router writes itself."""
-    if old is None or new is None or old.deleting != new.deleting:
-        return UPDATE_ALL
-    return () if old.encoded.rest == new.encoded.rest else UPDATE_ALL
-
-
 def _keys_on_crd_established(old: View | None, new: View | None) -> Iterable[str]:
     """Triggers an update when a CRD of Gateway API becomes Established."""
     if new is None or not new.name.endswith(GROUP) or "Established" not in get_definition_summary(new).holds:
         return ()
-    return () if old is not None and "Established" in get_definition_summary(old).holds else UPDATE_ALL
-
-
-def _keys_on_service_change(old: View | None, new: View | None) -> Iterable[str]:
-    """Triggers an update when a Service is created or deleted, or its ports or load balancer status change."""
-    if old is None or new is None:
-        return UPDATE_ALL
-    same = old.spec.get("ports") == new.spec.get("ports")
-    return () if same and old.status.get("loadBalancer") == new.status.get("loadBalancer") else UPDATE_ALL
-
-
-def _keys_on_label_change(old: View | None, new: View | None) -> Iterable[str]:
-    if old is None or new is None:
-        return UPDATE_ALL
-    return () if old.labels == new.labels else UPDATE_ALL
-
-
-def _keys_on_tls_secret_change(old: View | None, new: View | None) -> Iterable[str]:
-    view = new or old
-    return UPDATE_ALL if view is not None and view.rest.get("type") == "kubernetes.io/tls" else ()
+    return () if old is not None and "Established" in get_definition_summary(old).holds else UPDATE_NOW
 
 
 def find_required_kinds(kinds: Iterable[Kind]) -> dict[str, Kind] | None:

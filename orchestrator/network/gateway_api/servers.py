@@ -142,6 +142,11 @@ def service_name(gateway: str) -> str:
     return f"{gateway[: MAX_NAME_LENGTH - len(SERVICE_SUFFIX) - 9].rstrip('-.')}-{digest}{SERVICE_SUFFIX}"
 
 
+def list_slice_names(gateway: str, count: int) -> list[str]:
+    name = service_name(gateway)
+    return [name if index == 0 else f"{name}-{index + 1}" for index in range(count)]
+
+
 def gateway_addresses(service: Object, *, has_pool: bool) -> tuple[str, ...]:
     """The addresses of a Gateway: its Service's load balancer addresses.
 
@@ -185,11 +190,12 @@ def build_service_and_slices(
         },
     }
     managed = {SERVICE_LABEL: name, "endpointslice.kubernetes.io/managed-by": "gateway.podium.dev"}
+    slice_names = list_slice_names(metadata["name"], len(addresses))
     slices = [
         {
             "apiVersion": "discovery.k8s.io/v1",
             "kind": "EndpointSlice",
-            "metadata": common | {"name": name if index == 0 else f"{name}-{index + 1}", "labels": labels | managed},
+            "metadata": common | {"name": slice_names[index], "labels": labels | managed},
             "addressType": "IPv6" if ":" in address else "IPv4",
             "endpoints": [{"addresses": [address], "conditions": {"ready": True}}],
             "ports": [

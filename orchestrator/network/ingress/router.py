@@ -53,14 +53,20 @@ from orchestrator.network.ingress.table import (
     parse_host_header,
 )
 from orchestrator.network.ingress.table_update import TablePlanner
-from orchestrator.network.ingress.write_queue import WriteQueue, Writes, guard_write, request_update
+from orchestrator.network.ingress.write_queue import (
+    UPDATE_LATER,
+    UPDATE_NOW,
+    WriteQueue,
+    Writes,
+    choose_update_time,
+    guard_write,
+    request_update,
+)
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 
 DEFAULT_CLASS_ANNOTATION = "ingressclass.kubernetes.io/is-default-class"
 MAX_INLINE_STEPS = 200_000
 """If the regular expressions may need more steps for a request, they run in a thread instead of the event loop."""
-UPDATE_ALL = ("all",)
-"""The single work queue key for every change. The ``ChangeLog`` says what has changed."""
 CLASS_PREFIX, SECRET_PREFIX = "class:", "secret:"
 """Distinguish the keys of IngressClasses and Secrets from the keys of Ingresses."""
 
@@ -121,9 +127,6 @@ class IngressRouter(Actor):
         self._dependencies = Relation[str, str]()
         """The Secrets that each Ingress names."""
         self._served: dict[str, Object] = {}
-        self._positions: dict[str, int] = {}
-        """The order in which the Ingresses were first seen. The last Ingress decides the certificate of a host."""
-        self._next_position = count()
         self._access_problems: dict[str, str] = {}
         self._listener: IngressListener | None = None
         self._forwarder: Forwarder | None = None
@@ -148,9 +151,10 @@ class IngressRouter(Actor):
             UpdateTarget(self._apply_routing, self._compute_routing, self._describe_ingress), self._boundary
         )
         self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
-        self._classes = await subscribe(INGRESSCLASSES, ref, wrap_keys(_keys_on_spec_change, CLASS_PREFIX), "classes")
-        self._secrets = await subscribe(SECRETS, ref, wrap_keys(_keys_on_tls_secret_change, SECRET_PREFIX), "secrets")
-        self._ingresses = await subscribe(INGRESSES, ref, wrap_keys(_keys_on_spec_change), "ingresses")
+        self._classes = await subscribe(INGRESSCLASSES, ref, wrap_keys(choose_update_time, CLASS_PREFIX), "classes")
+        secret_keys = self._changes.follow_lookups(self._dependencies.values, SECRET_PREFIX, UPDATE_NOW)
+        self._secrets = await subscribe(SECRETS, ref, secret_keys, "secrets")
+        self._ingresses = await subscribe(INGRESSES, ref, wrap_keys(_choose_ingress_update_time), "ingresses")
         self.context.task(self._create_ingress_class(), "ingress class")
 
     async def stop(self, exit: Exit) -> None:
@@ -160,8 +164,11 @@ class IngressRouter(Actor):
             await self._forwarder.close()
 
     async def receive(self, message: Enqueue) -> Any:
-        with self._writes.track_update(self.context) as writes:
-            await self._sync_ingresses(writes)
+        if tuple(message.keys) == UPDATE_LATER:
+            self._writes.request_later_update(self.context)
+        elif all(cache.synced for cache in (self._classes, self._secrets, self._ingresses)):
+            with self._writes.track_update(self.context) as writes:
+                await self._sync_ingresses(writes)
 
     async def _create_ingress_class(self) -> None:
         """Create Podium's IngressClass, and mark it as the default unless another class is.
@@ -201,7 +208,7 @@ class IngressRouter(Actor):
     def _take_changed_keys(self) -> Collection[str]:
         changed = self._changes.take_keys()
         if changed is None or any(key.startswith(CLASS_PREFIX) for key in changed):
-            changed = [*self._ingresses.keys(), *self._positions]
+            changed = [*self._ingresses.keys(), *self._served]
         keys = [*self._writes.failed_keys]
         for key in changed:
             keys += self._dependencies.get_keys(key) if key.startswith(SECRET_PREFIX) else (key,)
@@ -210,10 +217,6 @@ class IngressRouter(Actor):
     def _read_ingress(self, key: str) -> View | None:
         """Returns the Ingress if this router serves it."""
         view = self._ingresses.get_key(key)
-        if view is None:
-            self._positions.pop(key, None)
-        else:
-            self._positions.setdefault(key, next(self._next_position))
         if view is None or view.deleting or not self._is_served(view):
             self._served.pop(key, None)
             self._reported.pop(key, None)
@@ -282,11 +285,15 @@ class IngressRouter(Actor):
         previous = {host: self._context_by_host.pop(host) for host in hosts if host in self._context_by_host}
         for host in hosts:
             if keys := self._tls_hosts.get_keys(host):
-                self._context_by_host[host] = self._host_certificates[max(keys, key=self._positions.__getitem__)][host]
+                self._context_by_host[host] = self._host_certificates[max(keys, key=self._rank_by_age)][host]
         if not previous.items() <= self._context_by_host.items():
             assert self._certificates is not None
             assert self._listener is not None
             self._listener.drain_stale_tls_connections(self._certificates.list_current_contexts())
+
+    def _rank_by_age(self, key: str) -> tuple[str, str]:
+        """The newest Ingress decides the certificate of a host."""
+        return self._served[key]["metadata"].get("creationTimestamp") or "", key
 
     def _load_certificates(self, key: str, view: View | None) -> Iterable[str]:
         """Returns the old and new hosts of an Ingress. After an exception, the Ingress keeps its certificates."""
@@ -434,13 +441,9 @@ def choose_published_addresses(addresses: Sequence[str]) -> list[str]:
     return [address for address in first if not ip_address(address).is_loopback] or first
 
 
-def _keys_on_spec_change(old: View | None, new: View | None) -> Iterable[str]:
-    """Triggers an update unless the spec and annotations are unchanged: the router writes the status itself."""
-    if old is None or new is None:
-        return UPDATE_ALL
-    return () if old.encoded.rest == new.encoded.rest and old.annotations == new.annotations else UPDATE_ALL
-
-
-def _keys_on_tls_secret_change(old: View | None, new: View | None) -> Iterable[str]:
-    view = new or old
-    return UPDATE_ALL if view is not None and view.rest.get("type") == "kubernetes.io/tls" else ()
+def _choose_ingress_update_time(old: View | None, new: View | None) -> Iterable[str]:
+    """Another address in the status starts no update, because each member has a router with its own address."""
+    keys = choose_update_time(old, new)
+    if keys == UPDATE_LATER and new is not None and (new.status.get("loadBalancer") or {}).get("ingress"):
+        return ()
+    return keys

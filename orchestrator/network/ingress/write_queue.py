@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 from collections import OrderedDict
-from collections.abc import Awaitable, Callable, Collection, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator
 from contextlib import contextmanager
 
 from actors import Context, Timer
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.boundary import Guard
 from orchestrator.client.messages import Enqueue
+from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 
 RETRY_SECONDS = 10.0
+UPDATE_NOW, UPDATE_LATER = ("now",), ("later",)
+"""The only work queue keys of a router. Its ``ChangeLog`` says what has changed."""
+LATER_SECONDS = 5.0
+"""The delay before a router restores what it has written, so that two writers cannot keep each other busy."""
 
 Write = Callable[[], Awaitable[None]]
 Writes = dict[str, Write | None]
@@ -33,6 +38,13 @@ def request_update(context: Context) -> None:
     context.ref.tell_nowait(Enqueue("", [], [], 0))
 
 
+def choose_update_time(old: View | None, new: View | None) -> Iterable[str]:
+    """The keys for an object that a router serves. Every change needs an update, but its status is not urgent."""
+    if old is None or new is None or old.encoded.rest != new.encoded.rest:
+        return UPDATE_NOW
+    return UPDATE_LATER if (old.annotations, old.deleting) == (new.annotations, new.deleting) else UPDATE_NOW
+
+
 class WriteQueue:
     """Makes the latest write of each object in order, and reports the failures as ``work``."""
 
@@ -43,6 +55,11 @@ class WriteQueue:
         self._failures: dict[str, str] = {}
         self._timer: Timer | None = None
         self._is_writing = False
+        self._later_timer: Timer | None = None
+
+    def request_later_update(self, context: Context) -> None:
+        if self._later_timer is None:
+            self._later_timer = context.send_after(LATER_SECONDS, Enqueue("", [], [], 0))
 
     @property
     def failed_keys(self) -> Collection[str]:
@@ -55,6 +72,9 @@ class WriteQueue:
 
         If a write records a failure, the actor later gets another ``Enqueue``.
         """
+        if self._later_timer is not None:
+            self._later_timer.cancel()
+            self._later_timer = None
         writes: Writes = {}
         yield writes
         self._pending.update(writes)
