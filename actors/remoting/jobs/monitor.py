@@ -22,13 +22,13 @@ from actors.errors import Refused
 from actors.message import Progress
 from actors.patterns.job_handler import JobHandler, walk_interrupted_frames, was_waiting_for_thread
 from actors.remoting.jobs import channel
-from actors.remoting.jobs.programs import kill_process_tree
+from actors.remoting.jobs.programs import JobPrograms
 from actors.remoting.worker_probe import find_task_owner, track_task_owners
 from actors.system import System
 
 SAMPLE_SECONDS = 0.05
 
-_programs: ContextVar[list[Any] | None] = ContextVar("the Popen objects of the current job", default=None)
+_programs: ContextVar[JobPrograms | None] = ContextVar("the programs of the current job", default=None)
 
 
 class JobMonitor:
@@ -89,13 +89,13 @@ class MonitoredHandler(JobHandler):
         super().__init__(cell, job_seconds)
         self._monitor = monitor
         self._parent = system.remoting.gateway
-        self._programs: list[Any] = []
+        self._programs = JobPrograms()
         self.is_revoked = False
 
     def begin_job(self) -> None:
         if self.is_revoked:
             raise Refused(ABANDONED, "the job was ended before it began")
-        self._programs = []
+        self._programs = JobPrograms()
         _programs.set(self._programs)
         self._monitor.running.add(self.cell)
         self._monitor.send(channel.BEGIN, self.cell.path)
@@ -112,9 +112,8 @@ class MonitoredHandler(JobHandler):
         if interruption is not None or self.is_revoked:
             for frame in walk_interrupted_frames(interruption, depth=8):  # uvloop raises no audit event.
                 if isinstance(awaited := frame.f_locals.get("self"), asyncio.subprocess.Process):
-                    self._programs.append(awaited)
-            for program in filter(_is_running, self._programs):
-                kill_process_tree(program.pid)
+                    self._programs.add(awaited)
+            self._programs.kill()
         self._programs.clear()
         self._monitor.running.discard(self.cell)
         self._monitor.send(channel.END, self.cell.path, was_waiting_for_thread(interruption))
@@ -134,10 +133,5 @@ def _record_program(event: str, _: tuple[Any, ...]) -> None:
     """An audit hook. The event does not include the ``Popen`` object, but is raised by a method of that object."""
     if event == "subprocess.Popen" and (programs := _programs.get()) is not None:
         frame = inspect.currentframe()
-        if frame is not None and frame.f_back is not None:
-            programs[:] = [program for program in programs if getattr(program, "returncode", 0) is None]
-            programs.append(frame.f_back.f_locals.get("self"))
-
-
-def _is_running(program: Any) -> bool:
-    return getattr(program, "pid", None) is not None and program.returncode is None
+        if frame is not None and frame.f_back is not None and (program := frame.f_back.f_locals.get("self")):
+            programs.add(program)

@@ -7,6 +7,39 @@ import signal
 from collections import defaultdict
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
+from weakref import ref
+
+
+class JobPrograms:
+    """The programs that a job has started, as objects of ``Popen`` or of asyncio's ``Process``."""
+
+    def __init__(self) -> None:
+        self._running: list[Any] = []
+        self._all: list[ref[Any]] = []  # A strong reference would keep the pipes of an ended program open.
+
+    def add(self, program: Any) -> None:
+        self._running[:] = [earlier for earlier in self._running if getattr(earlier, "returncode", 0) is None]
+        self._running.append(program)
+        self._all[:] = [earlier for earlier in self._all if earlier() is not None]
+        self._all.append(ref(program))
+
+    def clear(self) -> None:
+        self._running.clear()
+        self._all.clear()
+
+    def kill(self) -> None:
+        """Kill the programs and their descendants. An orphan is recognized by the pipe that it has inherited."""
+        pipes = set()
+        for reference in self._all:
+            for stream in ("stdout", "stderr"):
+                with suppress(AttributeError, OSError, ValueError):  # The stream is not an open pipe.
+                    pipes.add(f"pipe:[{os.fstat(getattr(reference(), stream).fileno()).st_ino}]")
+        for program in self._running:
+            if getattr(program, "pid", None) is not None and program.returncode is None:
+                kill_process_tree(program.pid)
+        if pipes:
+            _kill_writers(pipes)
 
 
 def kill_process_tree(root: int) -> None:
@@ -20,6 +53,16 @@ def kill_process_tree(root: int) -> None:
         for kill in (os.killpg, os.kill):
             with suppress(ProcessLookupError, PermissionError):
                 kill(process_id, signal.SIGKILL)
+
+
+def _kill_writers(pipes: set[str]) -> None:
+    """On Linux, kill the processes whose standard output or standard error is one of ``pipes``."""
+    for folder in Path("/proc").glob("[0-9]*"):
+        for descriptor in ("1", "2"):
+            with suppress(OSError):  # The process has ended, or belongs to another user.
+                if os.readlink(folder / "fd" / descriptor) in pipes:
+                    kill_process_tree(int(folder.name))
+                    break
 
 
 def _list_dependents() -> dict[int, set[int]]:

@@ -76,6 +76,14 @@ class Worker(Actor):
     async def run_program_in_thread(self, folder):
         await self.context.blocking(subprocess.run, ["sh", "-c", SCRIPT, folder])
 
+    async def await_orphan(self, folder):
+        script = 'sleep 600 & touch "$0/$!"'
+        shell = await asyncio.create_subprocess_exec("sh", "-c", script, folder, stdout=subprocess.PIPE)
+        await wait_until(lambda: shell.returncode is not None)
+        await (await asyncio.create_subprocess_exec("true")).wait()  # A later program must not displace the shell.
+        self.context.progress("orphaned")
+        await shell.communicate()
+
     async def use_blocking(self, gate):
         await self.context.blocking(block_until_deleted, Path(gate))
 
@@ -189,6 +197,20 @@ async def test_cancelling_a_job_ends_its_programs(method, loop, tmp_path):
         assert await job.cancel()
         await wait_until(lambda: not any(map(is_running, list_programs(tmp_path))))
         assert await queue.ask(Work("block"), 60.0) is None
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+async def test_cancelling_a_job_ends_its_orphaned_program_and_spares_that_of_a_neighbour(tmp_path_factory):
+    """SEMANTICS 16.12"""
+    folders = [tmp_path_factory.mktemp("programs") for _ in range(2)]
+    async with run_queue(2, loop="asyncio") as queue:
+        jobs = [await submit(queue, Work("await_orphan", str(folder))) for folder in folders]
+        for job in jobs:
+            await wait_for_progress(job, "orphaned")
+        for job, [orphan] in zip(jobs, map(list_programs, folders), strict=True):
+            assert is_running(orphan)
+            assert await job.cancel()
+            await wait_until(lambda orphan=orphan: not is_running(orphan))
 
 
 async def test_the_program_of_an_attempt_ends_before_the_next_attempt(tmp_path):
