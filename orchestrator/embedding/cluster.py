@@ -15,7 +15,6 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import ExitStack, asynccontextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -212,7 +211,14 @@ class Cluster(ClusterVerbs):
         with self._runtime.request_time_context():
             dump = decode_store_objects((await PastStoreClient(source, at).range("")).values)
         now = datetime.fromtimestamp(self.system.clock.time(), UTC)
-        return partial(Fork, dump, self._runtime.rules, begin=now, serve=serve, **self._list_fork_options())
+        rules, options, record = self._runtime.rules, self._list_fork_options(), self._runtime.record
+
+        def create_fork() -> Fork:
+            fork = Fork(dump, rules, begin=now, serve=serve, **options)
+            fork._used_rules = record.rules_used_by_forks
+            return fork
+
+        return create_fork
 
     def _list_fork_options(self) -> dict[str, Any]:
         """The arguments that shape this cluster, with their current values. None leads to its files or containers."""
@@ -240,6 +246,8 @@ class Fork(Cluster):
         super().__init__(0, clock="virtual", **options)
         self._dump = dump
         self._inherited_rules = rules
+        self._used_rules: set[str] = set()
+        """Gets the rules that this copy has used, for the record of the original."""
         self.skipped = []
         self.before: PodsByWorkload = {}
         """The pods of each workload when this copy of a cluster started."""
@@ -248,6 +256,8 @@ class Fork(Cluster):
         from orchestrator.embedding.forks.forking import read_workload_pods, restore_in_place
 
         await super().__aenter__()
+        record = self._runtime.record
+        self._runtime.cleanup.callback(lambda: self._used_rules.update(record.read_findings().used_rules))
         try:
             self.behave(*self._inherited_rules)
             self.skipped = await restore_in_place(self, self._dump)

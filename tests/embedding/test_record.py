@@ -121,6 +121,13 @@ async def test_a_late_rule_is_used_only_if_its_failure_can_still_happen(cluster,
     assert list_causes(cluster) == causes
 
 
+async def test_a_failure_in_a_fork_counts_for_the_rule_of_the_original(cluster):
+    cluster.behave(Rule(Behaviour(exit_code=1)))
+    async with cluster.fork() as copy:
+        await run_pod(copy)
+    assert get_runtime(cluster).record.read_findings().format_lines() == []
+
+
 async def test_a_crash_counts_for_its_rule_after_that_rule_was_replaced(cluster):
     cluster.behave(Rule(Behaviour(run_seconds=20, exit_code=1)))
     await run_pod(cluster)

@@ -124,6 +124,7 @@ class RunRecord:
         """The latest distinct execs, log reads and port-forwards of simulated containers, oldest first."""
         self._entries: dict[Cause, dict[str, _Entry]] = {cause: {} for cause in Cause}
         self._used_rules: dict[str, None] = {}
+        self.rules_used_by_forks: set[str] = set()
         self._ignored: list[Cause] = []
 
     def add_session(self, description: str) -> None:
@@ -195,7 +196,7 @@ class RunRecord:
             for text, entry in entries.items()
             if entry.applies()
         ]
-        return Findings(notices, list(self._used_rules))
+        return Findings(notices, [*self._used_rules, *self.rules_used_by_forks])
 
     def take_findings(self) -> Findings:
         """Empty the record for the next test of a shared cluster."""
