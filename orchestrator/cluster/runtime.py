@@ -240,7 +240,7 @@ class ClusterRuntime:
         self.node_factory.update_shared_config(**self.node_overrides)
         await self.network.prepare(system)
         await self.node_factory.prepare()
-        self.network.check_pod_access(self.node_factory.runtime)
+        self.network.check_pod_access(self.node_factory.runtime, is_embedded=not self.is_daemon)
         self._bind_kubelet_ports()
         self.network.pod_interfaces = self.node_factory.has_pod_interfaces
         self.network.pod_ranges = self.node_factory.pod_ranges

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
+from pathlib import Path
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
@@ -15,7 +18,10 @@ from orchestrator.cluster.network.service_range import (
     is_new_cluster,
     uses_network_container,
 )
-from orchestrator.cluster.nodes.engines import check_cri, check_docker
+from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
+from orchestrator.cluster.owner_labels import PODMAN_MARKER
+from orchestrator.kubelet.runtime.docker.podman import get_shared_service, may_use_podman
+from orchestrator.private_files import create_private_directory
 
 
 def prepare_real_nodes(config: ClusterConfig, cleanup: ExitStack, *, is_disposable: bool) -> ClusterConfig:
@@ -23,7 +29,10 @@ def prepare_real_nodes(config: ClusterConfig, cleanup: ExitStack, *, is_disposab
     assert config.data_dir is not None
     data_dir = config.data_dir.absolute()  # Containers mount parts of it.
     config = replace(config, data_dir=data_dir)
-    if config.nodes and is_new_cluster(data_dir):
+    if _needs_podman(config, data_dir):
+        _select_podman(data_dir)
+        config = replace(config, runtime="docker")
+    elif config.nodes and is_new_cluster(data_dir):
         _require_engine(config)
     assigned = assign_service_range(
         config, is_available=lambda services: reserve_until_exit(format_reservation(services), cleanup)
@@ -31,6 +40,26 @@ def prepare_real_nodes(config: ClusterConfig, cleanup: ExitStack, *, is_disposab
     if is_disposable and config.runtime == "docker" and not uses_network_container(assigned):
         raise _explain_missing_services(config)
     return assigned
+
+
+def _needs_podman(config: ClusterConfig, data_dir: Path) -> bool:
+    if config.runtime not in ("auto", "docker") or not may_use_podman():
+        return False
+    if not is_new_cluster(data_dir):
+        return (data_dir / PODMAN_MARKER).exists()
+    (data_dir / PODMAN_MARKER).unlink(missing_ok=True)
+    return config.runtime == "docker" and config.nodes > 0 and check_docker() is not None
+
+
+def _select_podman(data_dir: Path) -> None:
+    if not get_shared_service().is_running():  # The first cluster of the process checks Podman for all.
+        with ThreadPoolExecutor(1) as thread:  # The caller's thread may have an event loop already.
+            problem = thread.submit(asyncio.run, check_podman()).result()
+        if problem is not None:
+            get_shared_service().stop()
+            raise ConfigError("runtime", f"{problem.reason}; {problem.remedy}")
+    create_private_directory(data_dir)
+    (data_dir / PODMAN_MARKER).touch()
 
 
 def _require_engine(config: ClusterConfig) -> None:

@@ -20,6 +20,7 @@ from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
+from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
@@ -172,6 +173,10 @@ class EmbeddedRuntime(FaultyCluster):
             keep_alives, monotonic = get_keep_alives(self.system), self.system.clock.monotonic
             self._idle = IdleHeartbeats(self.node_factory.heartbeats, keep_alives, monotonic, self._can_pause)
         await super()._start_components()
+        if self.config.runtime == "docker" and self.config.data_dir and (self.config.data_dir / PODMAN_MARKER).exists():
+            from orchestrator.kubelet.runtime.docker.podman import PodmanKeeper
+
+            await self.system.spawn(PodmanKeeper, name="podman")
         if self._idle is not None:
             await self.system.spawn(IdlenessMonitor, self._idle, name="idleness")
             self.informers.on_subscribe = self._wake_for_subscriber

@@ -14,14 +14,17 @@ from pathlib import Path
 import pytest
 
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from podium import Cluster
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import IMAGE, build_busybox_archive, require_docker
 from tests.e2e.ordinary import ROOT, ordinary_user
+from tests.e2e.podman_machine import start_podman_machine
 from tests.polling import block_until
 
 pytestmark = pytest.mark.e2e
 
+PROJECT = Path(__file__).with_name("embedded_project")
 POSTGRES_IMAGE = "postgres:embedded"
 
 
@@ -64,7 +67,7 @@ def user():
     if subprocess.run(["docker", "image", "inspect", POSTGRES_IMAGE], capture_output=True).returncode:
         import_postgres_image()
     with ordinary_user(docker=True) as account:
-        shutil.copytree(Path(__file__).with_name("embedded_project"), account.home, dirs_exist_ok=True)
+        shutil.copytree(PROJECT, account.home, dirs_exist_ok=True)
         yield account
 
 
@@ -107,6 +110,35 @@ def test_nothing_remains_after_the_pytest_of_an_ordinary_user_is_killed(user, wo
         finally:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
+
+
+def test_a_cluster_starts_podman_if_no_engine_answers(user):
+    container = {"name": "main", "image": PAUSE_IMAGE}
+    program = f"""
+import os, podium
+with podium.Cluster.start(runtime="docker") as cluster:
+    cluster.apply({build_pod("one", "") | {"spec": {"containers": [container]}}})
+    print(cluster.wait("pod/one").status.phase, os.environ.get("DOCKER_HOST"))
+"""
+    with start_podman_machine() as machine:
+        assert machine.run(f"{user.python}; podman ps -aq; podman network ls -q", program) == "Running None\npodman\n"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_an_ordinary_user_with_only_podman_runs_the_same_test_and_nothing_remains(user, is_killed):
+    with start_podman_machine() as machine:
+        home = machine.user.home
+        shutil.copytree(PROJECT, home, dirs_exist_ok=True)
+        (home / "image.tar").write_bytes(subprocess.check_output(["docker", "save", POSTGRES_IMAGE]))
+        machine.run("podman load -i image.tar")
+        run = "TMPDIR=$HOME SHOP_TESTS=1 PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 "
+        run += f"{user.python} -m pytest -p pytest_podium shop.py"
+        machine.run(
+            f"SHOP_HANGS=1 {run} & until [ -e hanging ]; do kill -0 $!; sleep 1; done; kill -9 $!" if is_killed else run
+        )
+        block_until(lambda: not any(home.glob("podium-*")), timeout_seconds=120, description="the clean-up")
+        assert machine.run("podman ps -aq; podman network ls -q") == "podman\n"
 
 
 @pytest.mark.real_loop

@@ -32,6 +32,7 @@ from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.cleanup import DaemonMarker, remove_orphaned_networks
 from orchestrator.cluster.network.degradations import (
     CONTAINER_DOWN,
+    EMBEDDED_REMEDY,
     LOCAL_ADDRESSES,
     NO_SERVICES,
     RESTART_REMEDY,
@@ -52,8 +53,8 @@ from orchestrator.cluster.network.nftables_rules import (
     release_rules,
 )
 from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
+from orchestrator.cluster.nodes.engines import find_cluster_engine
 from orchestrator.cluster.owner_labels import compute_owner_hash
-from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.network.dns.resolv import MachineNameservers
 from orchestrator.network.kernel_changes import KernelChanges
 from orchestrator.network.proxy.addresses import DNS_HOST_NUMBER, LoopbackAddresses, RoutedAddresses, ServiceAddresses
@@ -198,13 +199,13 @@ class ClusterNetwork:
             )
             self.node_ipv6_network = ipv6_range
 
-    def check_pod_access(self, runtime: str) -> None:
+    def check_pod_access(self, runtime: str, *, is_embedded: bool = False) -> None:
         """Record what keeps the pods of a daemon from Services. Call it after ``prepare``, with the runtime in use."""
         config, self._runtime = self._config, runtime
         if not self._has_real_nodes or config.data_dir is None or (config.listen is None and not config.node_name):
             return
         if degradation := find_service_degradation(config, runtime, has_container=self.contained is not None):
-            self._report_degradation(*degradation)
+            self._report_degradation(degradation.problem, EMBEDDED_REMEDY if is_embedded else degradation.remedy)
         elif (
             config.kubelet_ports and not (config.member or config.node_name) and not reserve_range(config.service_cidr)
         ):
@@ -556,7 +557,7 @@ def _create_container_addresses(config: ClusterConfig) -> ContainerServiceAddres
 def _has_docker(config: ClusterConfig) -> bool:
     """Whether pods run on an engine that has a socket on this machine."""
     with suppress(ValueError):
-        return config.runtime in ("auto", "docker") and find_address().is_usable()
+        return config.runtime in ("auto", "docker") and find_cluster_engine(config.data_dir).is_usable()
     return False
 
 

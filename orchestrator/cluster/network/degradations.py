@@ -11,6 +11,7 @@ from orchestrator.health import BackgroundWork
 NO_SERVICES = "pods reach neither Services nor DNS"
 RESTART_REMEDY = "correct that, then restart the cluster"
 NEW_CLUSTER = "create another cluster with `podium up NAME`"
+EMBEDDED_REMEDY = "use the docker or process runtime with a new data_dir and without service_cidr"
 CONTAINER_DOWN = Degradation(
     f"{NO_SERVICES}, because the cluster's network container does not run",
     "check that Docker runs, and read `podium logs --daemon`, which says why the container ended",

@@ -13,8 +13,8 @@ import socket
 from typing import Any, NamedTuple
 
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.nodes.engines import find_cluster_engine
 from orchestrator.cluster.owner_labels import compute_owner_hash
-from orchestrator.kubelet.runtime.docker.address import find_address
 from orchestrator.machine_network.usage import Usage, UsedNetwork, read_used_networks
 
 RESPONSE_TIMEOUT_SECONDS = 30.0
@@ -38,7 +38,7 @@ def query_used_ranges(config: ClusterConfig) -> UsedRanges | None:
     Desktop, and the engine of a container in which this process runs.
     """
     try:
-        address = find_address()
+        address = find_cluster_engine(config.data_dir)
         if config.runtime not in ("auto", "docker") or not address.is_usable():
             return None
         info, machine = get_engine_json(str(address.socket), "/info"), os.uname()

@@ -15,6 +15,7 @@ from actors import System
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.privileges import read_lowest_bindable_port
+from orchestrator.cluster.nodes.engines import find_cluster_engine
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
 from orchestrator.cluster.specs import build_component_spec
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine
@@ -43,7 +44,7 @@ class ContainerServiceAddresses:
         assert config.data_dir is not None
         self.cidr = config.service_cidr
         services, path = ipaddress.IPv4Network(self.cidr), config.data_dir / NETWORK_DIRECTORY / "socket"
-        self.engine = DockerEngine()
+        self.engine = DockerEngine(find_cluster_engine(config.data_dir))
         self.network = network_for_service_range(compute_owner_hash(config.data_dir), services)
         self.sockets = ContainerSockets(path, services)
         self._detour: ConnectionRedirector | None = None

@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.nodes.engine_advice import describe_installation, format_move_command
+from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
-from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, find_address, probe_socket
+from orchestrator.kubelet.runtime.docker.address import DEFAULT_SOCKET, EngineAddress, find_address, probe_socket
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 PODMAN_REMEDIES = {
@@ -87,10 +88,23 @@ async def check_podman() -> EngineProblem | None:
     return None
 
 
-def check_docker(*, allow_remote: bool = False) -> EngineProblem | None:
+def find_cluster_engine(data_dir: Path | None) -> EngineAddress:
+    """The engine of a cluster on the docker runtime. Raises ``ValueError``.
+
+    A daemon names its Podman service in ``DOCKER_HOST``, but an embedded cluster leaves the environment alone.
+    """
+    if data_dir is not None and (data_dir / PODMAN_MARKER).exists():
+        from orchestrator.kubelet.runtime.docker.podman import get_shared_service, may_use_podman
+
+        if may_use_podman():
+            return get_shared_service().address
+    return find_address()
+
+
+def check_docker(*, allow_remote: bool = False, data_dir: Path | None = None) -> EngineProblem | None:
     """Why this user cannot use the engine of the ``docker`` command; None if the engine accepts connections."""
     try:
-        address = find_address()
+        address = find_cluster_engine(data_dir)
     except ValueError as error:
         return EngineProblem(str(error), "correct the configuration of the docker command")
     if address.socket is None:

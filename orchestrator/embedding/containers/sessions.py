@@ -23,14 +23,14 @@ MAX_LINE_BYTES = 1024 * 1024
 
 
 class SessionOwner(Actor):
-    """The parent of one session's actor. ``started`` gets the session."""
+    """Gives a session to ``started``. The session ends with this actor, whose child the kubelet monitors."""
 
     def __init__(self, started: Callable[[KubeletSession], None]) -> None:
         self._started = started
         self._session = KubeletSession(self)
 
     async def start(self) -> None:
-        self._started(self._session)
+        self._started(await self._session.__aenter__())
 
     async def stop(self, exit: object) -> None:
         self._session.frames.put_nowait(SessionFinished(error="the cluster has stopped"))
@@ -41,8 +41,7 @@ async def create_session(system: System) -> AsyncIterator[KubeletSession]:
     sessions: list[KubeletSession] = []
     owner = await system.spawn(SessionOwner, sessions.append, restart=temporary)
     try:
-        async with sessions[0] as session:
-            yield session
+        yield sessions[0]
     finally:
         await system.stop_actor(owner)
 

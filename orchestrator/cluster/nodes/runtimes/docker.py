@@ -15,7 +15,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
-from orchestrator.cluster.nodes.engines import check_docker
+from orchestrator.cluster.nodes.engines import check_docker, find_cluster_engine
 from orchestrator.cluster.nodes.image_disks import measure_docker_disk
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime, PodBridge
 from orchestrator.cluster.nodes.stopping import PodStopOptions
@@ -48,7 +48,7 @@ class DockerNodeFactory(HostNodeFactory):
     ) -> None:
         super().__init__(config, clock)
         try:
-            self._engine = engine or DockerEngine()
+            self._engine = engine or DockerEngine(find_cluster_engine(config.data_dir))
         except ValueError as error:
             raise ConfigError("runtime", str(error)) from error
         self._network = network
@@ -101,7 +101,7 @@ class DockerNodeFactory(HostNodeFactory):
 
     def list_degradations(self) -> list[Degradation]:
         degradations = super().list_degradations()
-        if problem := check_docker(allow_remote=True):
+        if problem := check_docker(allow_remote=True, data_dir=self.config.data_dir):
             degradations.append(Degradation(f"no pod can start ({problem.reason})", problem.remedy))
         return degradations
 
