@@ -186,6 +186,7 @@ class ServiceProxy(Actor):
         self._pods: Cache | None = None
         """The pod cache. Pods are watched only once a Service's endpoints depend on the client's node."""
         self._policies: Cache | None = None
+        self._nodes: Cache | None = None
         self._dataplane: Dataplane
         self._services: Cache
         self._slices: Cache
@@ -326,9 +327,17 @@ class ServiceProxy(Actor):
         endpoints = (endpoint for endpoint_slice in slices for endpoint in endpoint_slice.get("endpoints") or ())
         if not any((endpoint.get("hints") or {}).get("forZones") for endpoint in endpoints):
             return {}
-        nodes = await self._informers.cache(NODES)
-        views = map(nodes.get_key, (self._location.node, *dict(self._location.nodes)))
+        if self._nodes is None:
+            self._nodes = await self._informers.subscribe(NODES, self.context.ref, self._keys_for_node, "nodes")
+        views = map(self._nodes.get_key, (self._location.node, *dict(self._location.nodes)))
         return {view.name: view.labels.get(ZONE_LABEL, "") for view in views if view is not None}
+
+    def _keys_for_node(self, old: View | None, new: View | None) -> Iterable[str]:
+        """All Services, if the zone of one of this machine's nodes has changed."""
+        before, after = (view.labels.get(ZONE_LABEL) if view is not None else None for view in (old, new))
+        if before == after or (node := new or old) is None:
+            return ()
+        return self._services.keys() if node.name in (self._location.node, *dict(self._location.nodes)) else ()
 
     async def _sync_dataplane(self, keys: Collection[str] | None = None) -> None:
         """``keys`` are the Services that have changed; None stands for all Services."""
@@ -448,8 +457,11 @@ class ServiceProxy(Actor):
         return self._merge_ports(self._port_index.list_ports(self._scope))
 
     def _merge_ports(self, ports: Iterable[ServicePort]) -> dict[Frontend, ServicePort]:
-        """Choose one port for each frontend. The outdated ports of a suspended Service yield to those of others."""
-        ordered = sorted(ports, key=lambda port: port.service not in self._boundary.suspended)
+        """Choose one port for each frontend. The outdated ports of a suspended Service yield to those of others.
+
+        The name decides between equal claims, because a restart does not repeat the order of the changes.
+        """
+        ordered = sorted(ports, key=lambda port: (port.service not in self._boundary.suspended, port.service))
         merged = merge_service_ports(
             chain(self._dns_ports.values(), ordered), self._cluster_ips.values, self._balancer_ports
         )
@@ -556,18 +568,8 @@ def _owning_service_key(view: View) -> Iterable[str]:
 
 
 def _service_keys(old: View | None, new: View | None) -> Iterable[str]:
-    if old is not None and new is not None and _encoded_spec_and_status(old) == _encoded_spec_and_status(new):
-        return ()
     view = new or old
     return (view.key,) if view is not None else ()
-
-
-def _encoded_spec_and_status(view: View) -> tuple[bytes, bytes]:
-    """The encoded spec and status of a Service, which determine its listeners.
-
-    The status has load balancer addresses.
-    """
-    return view.encoded.rest, view.encoded.status
 
 
 def _slice_keys(old: View | None, new: View | None) -> Iterable[str]:
