@@ -31,6 +31,7 @@ LIMITS = {
     "powercut": 2000,
     "store": 5000,
     "cluster": 1000,
+    "histories": 1000,
     "remoting": 500,
     "differential": 300,
     "operations": 20,

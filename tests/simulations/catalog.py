@@ -29,6 +29,7 @@ SIMULATIONS = {
     simulation.name: simulation
     for simulation in (
         Simulation("cluster", "tests.cluster.simulation", 60, 240, timeout_seconds=600, collect_interval=8),
+        Simulation("histories", "tests.histories.simulation", 60, 2000, timeout_seconds=300, collect_interval=8),
         Simulation("store", "tests.store.simulation.seed", 1000, 3000, timeout_seconds=600, collect_interval=25),
         Simulation("actors", "tests.actors.simulation", 300, 1700, timeout_seconds=20),
         Simulation("remoting", "tests.remoting.simulation", 100, 400, timeout_seconds=15),
