@@ -21,7 +21,7 @@ from orchestrator.scheduler.constraints.siblings import OwnerSelector, SiblingIn
 from orchestrator.scheduler.cycle import MAX_RUN, SchedulingRun
 from orchestrator.scheduler.decision import Diagnosis
 from orchestrator.scheduler.framework import Profile
-from orchestrator.scheduler.hints import FOREIGN_TOPOLOGY, ChangeKind, ClusterEvent
+from orchestrator.scheduler.hints import FOREIGN_TOPOLOGY, ChangeKind, ClusterEvent, list_claim_keys
 from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.outcome import Assignment, Attempt, ClaimWork, CycleOutcome, UnschedulablePod, VolumeWork
 from orchestrator.scheduler.plugins.inter_pod_affinity import REASON_EXISTING
@@ -433,7 +433,8 @@ class SchedulingEngine:
         self._expected_nodes[pod.key, pod.uid] = node
         if plan:
             work = VolumeWork(assignment, plan)
-            self._volume_bindings.start_binding(work, now + self._profiles[pod.shape.scheduler].volume_seconds)
+            deadline = now + self._profiles[pod.shape.scheduler].volume_seconds
+            self._volume_bindings.start_binding(work, list_claim_keys(pod.shape), deadline)
             outcome.volumes.append(work)
 
     def _poll_volume_bindings(self, outcome: CycleOutcome, now: float) -> None:

@@ -177,3 +177,18 @@ async def test_a_pod_that_waits_for_its_volume_is_scheduled_again_after_a_loss(l
             await cluster.apply(VOLUME % "second")
         await cluster.faults.heal()
         assert await read_node(cluster, "db") in [node.metadata.name for node in await cluster.list("nodes")]
+
+
+async def test_a_pod_stops_waiting_for_a_provisioner_when_its_bound_claim_is_deleted():
+    bound = {"storageClassName": "late", "volumeName": "first", "accessModes": ["ReadWriteOnce"]}
+    bound["resources"] = {"requests": {"storage": "1Gi"}}
+    claim = {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": "logs"}, "spec": bound}
+    volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in ("data", "logs")]
+    async with start_cluster() as cluster:
+        await cluster.apply(STORAGE.replace("kubernetes.io/no-provisioner", "example.com/absent"))
+        await cluster.apply(VOLUME % "first")
+        await create(cluster, claim, build_pod("db", volumes=volumes))
+        assert (await cluster.get("pod/db")).status.nominatedNodeName == "node-1"
+        await cluster.delete("pvc/logs")
+        await cluster.advance(5)
+        assert "nominatedNodeName" not in (await cluster.get("pod/db")).status

@@ -173,12 +173,18 @@ class ResourceClaimController(Controller, kind=RESOURCECLAIMS):
         )
 
     async def _owns_existing_claim(self, view: View, name: str | None) -> bool:
-        """Whether the claim in a pod's status exists and is its own. An entry without a name needs no claim."""
+        """Whether the claim in a pod's status exists and is its own. An entry without a name needs no claim.
+
+        A pod keeps an orphaned claim that is reserved for the pod, because a new claim would never be allocated.
+        """
         if name is None:
             return True
         claim = self.cache(RESOURCECLAIMS).get(view.namespace, name)
         claim = claim or await self._fetch_live_object(RESOURCECLAIMS, name, view.namespace)
-        return claim is not None and claim.owner is not None and claim.owner.uid == view.uid
+        if claim is None:
+            return False
+        is_reserved = any(consumer["uid"] == view.uid for consumer in claim.status.get("reservedFor") or ())
+        return is_reserved or (claim.owner is not None and claim.owner.uid == view.uid)
 
     async def _create_claim(self, key: str, view: View, entry: str, template_name: str) -> str:
         """Creates the pod's claim from a template, unless an earlier attempt did. Returns the claim's name."""

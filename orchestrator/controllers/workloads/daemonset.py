@@ -23,7 +23,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -79,7 +79,7 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         return [
             WatchedKind(DAEMONSETS, own_keys),
             WatchedKind(PODS, TrackingKeys(keys, self._snapshots), {ORPHANS: index_orphans}),
-            WatchedKind(CONTROLLERREVISIONS, owner_keys(DAEMONSETS), {ORPHANS: index_orphans}),
+            WatchedKind(CONTROLLERREVISIONS, keys, {ORPHANS: index_orphans}),
             WatchedKind(NODES, self._keys_for_node),
         ]
 

@@ -19,7 +19,7 @@ from orchestrator.client.view import View
 from orchestrator.controllers.framework.adoption import change_owners
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.dependents import DependentsTracker, TrackingKeys
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys, workload_keys
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys, workload_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import (
     ORPHANS,
@@ -86,7 +86,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         return [
             WatchedKind(STATEFULSETS, own_keys, {BY_CLAIM_PREFIX: index_by_claim_prefix}),
             WatchedKind(PODS, TrackingKeys(keys, self._members), {ORPHANS: index_orphans}),
-            WatchedKind(CONTROLLERREVISIONS, owner_keys(STATEFULSETS), {ORPHANS: index_orphans}),
+            WatchedKind(CONTROLLERREVISIONS, keys, {ORPHANS: index_orphans}),
             WatchedKind(PERSISTENTVOLUMECLAIMS, self._keys_for_volume_claim),
         ]
 

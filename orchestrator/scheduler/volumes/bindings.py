@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 class _PendingVolumeBinding:
     work: VolumeWork
     deadline: float
+    claim_keys: list[str]
+    """All claims of the pod, including those that were bound already."""
 
 
 class VolumeBindings:
@@ -41,11 +43,11 @@ class VolumeBindings:
         if self._bindings:
             self._waiting.report_change(key)
 
-    def start_binding(self, work: VolumeWork, deadline: float) -> None:
+    def start_binding(self, work: VolumeWork, claim_keys: list[str], deadline: float) -> None:
         self._volumes.assume(work.plan, work.assignment.node)
-        self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline)
+        self._bindings[work.assignment.uid] = _PendingVolumeBinding(work, deadline, claim_keys)
         volumes = [volume.name for volume, _ in work.plan.static_bindings]
-        object_keys = [work.assignment.node, *volumes, *_list_claim_keys(work.plan)]
+        object_keys = [work.assignment.node, *volumes, *claim_keys]
         self._waiting.add_pod(work.assignment.uid, object_keys, deadline)
 
     def is_waiting(self, uid: str) -> bool:
@@ -71,7 +73,9 @@ class VolumeBindings:
         failed: list[Assignment] = []
         for uid in self._waiting.take_due_pods(now) if self._bindings else ():
             binding = self._bindings[uid]
-            if self._is_node_unusable(binding.work):
+            claims = map(self._volumes.claim, binding.claim_keys)
+            has_lost_claim = any(claim is None or claim.deleting or claim.lost for claim in claims)
+            if has_lost_claim or self._is_node_unusable(binding.work):
                 failed.append(binding.work.assignment)
             elif self._is_bound(binding.work.plan):
                 self.revert_binding(uid)  # A claim may have got another volume than the assumed volume.
@@ -97,7 +101,7 @@ class VolumeBindings:
         volumes = self._volumes
         for planned_claim in _list_claims(work.plan):
             claim = volumes.claim(planned_claim.key)
-            if claim is None or claim.deleting or claim.lost or claim.uid != planned_claim.uid:
+            if claim is None or claim.uid != planned_claim.uid:
                 return True
         for planned, planned_claim in work.plan.static_bindings:
             volume = volumes.volumes.get(planned.name)
