@@ -16,7 +16,7 @@ from orchestrator.testing.swarm.log import OBJECT_PARTS
 IGNORED_RESOURCES = ("events", "leases")
 IGNORED_FIELDS = {"managedFields", "generation", "observedGeneration", "message", "annotations", "images"}
 COMPARED_TEXTS = {"phase", "type", "status", "kind", "image", "finalizers", "key", "effect", "pods", "cpu", "storage"}
-GENERATED_NAME = re.compile(r"pvc-[-0-9a-f]{36}|[0-9a-f]{24,}|\d+\.\d+\.\d+\.\d+|\d{8}")
+GENERATED_NAME = re.compile(r"pvc-[-0-9a-f]{36}|[0-9a-f]{24,}|\d+\.\d+\.\d+\.\d+|\d{8}|(?<=-resources-)\w+")
 
 
 class History:

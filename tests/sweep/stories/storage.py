@@ -78,7 +78,8 @@ async def device_claim(cluster):
     await cluster.reach("pod/web", "deleted")
 
 
-@story()
+# The claim of a failed attempt is deleted, and the next attempt creates another claim.
+@story(allowances={"*:create pods/binding:*": ["resourceclaims/* was created"]})
 async def device_as_extended_resource(cluster):
     await cluster.set_up(
         [DEVICE_SLICE, build_object(f"{DEVICES}/DeviceClass", "gpu", spec={"extendedResourceName": "example.com/gpu"})]

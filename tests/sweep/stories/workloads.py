@@ -62,7 +62,12 @@ async def replication_controller(cluster):
     await cluster.reach(f"pod/{pod.metadata.name}", lambda pod: not pod.metadata.get("ownerReferences"))
 
 
-@story()
+# Only the reconcile that has scaled the target records that step in the status.
+@story(
+    allowances={
+        "*:horizontal-pod-autoscaler:update *:1:*": ["*.lastScaleTime", "*.desiredReplicas=*", "*.ScaledToZero.*"]
+    }
+)
 async def autoscaler(cluster):
     await cluster.set_up(build_workload("ReplicaSet", "web", replicas=2))
     spec = {"scaleTargetRef": {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web"}, "maxReplicas": 1}
