@@ -15,6 +15,7 @@ kube-proxy. A pod that is sent to itself is always masqueraded, or it would repl
 | ``choose/N`` | chain | one of N endpoints, at random |
 | ``at/I`` | chain, map | the endpoint with the number I of each address and port |
 | ``own/I`` | set | detects a client pod that is itself endpoint I |
+| ``served`` | set | the keys of ``fronts``, for rules that need no verdict |
 | ``external`` | set | the addresses and ports at which pods are masqueraded too |
 | ``service/...`` | chain | a Service with session affinity, or whose endpoints or admission depend on the client |
 | ``pods/NODE`` | set | the addresses of a node's pods, where they matter |
@@ -134,6 +135,7 @@ class _FamilyRulesBuilder:
         dnat = f"meta l4proto {{ tcp, udp, sctp }} dnat {family.keyword} to {family.key} map"
         marks = (_build_outsider_mark(family, self._pod_ranges), f"{family.key} @{prefix}external {SET_MARK}")
         lookups[f"{prefix}fronts"] = NftLookup(f"{family.frontend_type} : verdict", self._frontends)
+        lookups[f"{prefix}served"] = NftLookup(family.frontend_type, dict.fromkeys(self._frontends, ""))
         lookups[f"{prefix}external"] = NftLookup(family.frontend_type, self._external)
         for count in self._endpoint_counts:
             choice = _build_random_choice([f"{prefix}at/{index}" for index in range(count)])

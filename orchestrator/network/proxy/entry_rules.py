@@ -40,12 +40,6 @@ RELAY_HOOKS = {"to-relays": ChainHook("filter", "prerouting", -150), "from-relay
 HAS_LISTENER = "socket transparent { 0, 1 }"
 """Matches if any socket would receive the packet."""
 IS_MARKED = f"ct mark & {MASQUERADE_MARK:#x} != 0"
-MASQUERADE_RULES = (
-    # Masquerading on the loopback interface would fail on a machine without a global address.
-    *(f'{IS_MARKED} oifname "lo" snat {keyword} to {keyword} daddr' for keyword in (IPV4.keyword, IPV6.keyword)),
-    # Random source ports keep simultaneous connections from racing for the same port.
-    f"{IS_MARKED} masquerade fully-random",
-)
 
 
 class PlanScope(NamedTuple):
@@ -102,7 +96,7 @@ def build_service_ruleset(plan: DnatPlan, pods: Mapping[str, Collection[str]], o
         "admitting": (*(f"{match} return" for match in origin.interface_matches), "drop"),
         "local": ("fib daddr type != local accept", *(f"{match} accept" for match in shared), *dispatch),
         "refusing": ("ct status dnat accept", *_build_refusals(IPV4), *_build_refusals(IPV6)),
-        "masquerading": MASQUERADE_RULES,
+        "masquerading": (*_build_masquerading(IPV4), *_build_masquerading(IPV6)),
     }
     if not plan.local_relays:
         return Ruleset(HOOKS, chains, lookups)
@@ -124,9 +118,23 @@ def _build_lookups(plan: DnatPlan, family: IpFamily) -> dict[str, NftLookup]:
     return {
         f"{family.prefix}fronts": NftLookup(f"{family.frontend_type} : verdict"),
         f"{family.prefix}virtual": NftLookup(family.address, dict.fromkeys(addresses, "")),
+        f"{family.prefix}served": NftLookup(family.frontend_type),
         f"{family.prefix}shared": build_frontend_set(plan.shared),
         f"{family.prefix}private": build_frontend_set(plan.private),
     }
+
+
+def _build_masquerading(family: IpFamily) -> tuple[str, ...]:
+    """Other programs, such as wg-quick, set the same bit of the mark. So the destination must be a Service too."""
+    keyword = family.keyword
+    destination = f"ct original {keyword} daddr . meta l4proto . ct original proto-dst"
+    match = f"{IS_MARKED} ct status dnat meta l4proto {{ tcp, udp, sctp }} {destination} @{family.prefix}served"
+    return (
+        # Masquerading on the loopback interface would fail on a machine without a global address.
+        f'{match} oifname "lo" snat {keyword} to {keyword} daddr',
+        # Random source ports keep simultaneous connections from racing for the same port.
+        f"{match} masquerade fully-random",
+    )
 
 
 def _build_refusals(family: IpFamily) -> tuple[str, ...]:
