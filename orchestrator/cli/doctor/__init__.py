@@ -1,7 +1,7 @@
 """``podium doctor``: checks this machine and a cluster, and prints a remedy for each finding.
 
 ``findings`` defines the result of a check. ``machine``, ``cluster``, ``objects`` and ``container`` have the checks,
-which change nothing.
+which change nothing. ``pod_network`` runs ``pod_probe`` in temporary pods.
 """
 
 from __future__ import annotations

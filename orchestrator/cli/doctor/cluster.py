@@ -7,7 +7,7 @@ import os
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from orchestrator.apiserver.bootstrap import misplaced_objects
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
@@ -31,6 +31,9 @@ from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
 from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
 from orchestrator.daemon.kubeconfig_entries import index_section
 from orchestrator.version import __version__
+
+if TYPE_CHECKING:
+    from orchestrator.cli.remote.connection import ApiConnection
 
 Object = dict[str, Any]
 EXPIRY_WARNING_SECONDS = 14 * 86400
@@ -120,6 +123,7 @@ def check_api(daemon_dir: Path) -> Iterator[Finding]:
         try:
             status = connection.get(STATUS_PATH)
             object_findings = list(check_objects(connection))
+            object_findings += _measure_pod_network(connection, status, daemon_dir)
         finally:
             connection.close()
     except CommandError as error:
@@ -130,6 +134,20 @@ def check_api(daemon_dir: Path) -> Iterator[Finding]:
         return
     yield from check_status(status, daemon_dir)
     yield from object_findings
+
+
+def _measure_pod_network(connection: ApiConnection, status: Object, daemon_dir: Path) -> Iterator[Finding]:
+    from orchestrator.cli.doctor.pod_network import SUBJECT, check_pod_network
+
+    record = datadir.read_record(daemon_dir)
+    if record is None or record.runtime not in ("docker", "cri") or not record.nodes:
+        return
+    unready = {node["name"] for node in status.get("unready") or ()}
+    names = {folder.name for folder in daemon_dir.glob("nodes/*") if folder.is_dir()} - unready
+    if not names:
+        yield report_warning(SUBJECT, "it was not measured: no node of this machine is ready", "run `podium why`")
+        return
+    yield from check_pod_network(connection, min(names), (record.settings or {}).get("clusterDomain", "cluster.local"))
 
 
 def check_status(status: Object, data_dir: Path) -> Iterator[Finding]:
