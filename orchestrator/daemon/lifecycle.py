@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import select
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -22,6 +23,7 @@ from orchestrator.daemon.systemd import ServiceNotifier, WatchdogPinger
 
 if TYPE_CHECKING:
     from actors import System
+    from orchestrator.client.informers import Informers
 
 
 def check_not_abandoned(data_dir: Path, ready_fd: int | None) -> None:
@@ -61,6 +63,15 @@ def prepare_start(config: ClusterConfig, notifier: ServiceNotifier, *, detached:
     config = asyncio.run(runtime_choice.resume_runtime(config, seconds, report_wait))
     check_runtime_endpoint(config)
     return config, note
+
+
+async def open_node_ports(system: System, informers: Informers, config: ClusterConfig, names: Iterable[str]) -> None:
+    """Keep the machine's firewall open for the pods of the nodes ``names``, if this daemon may change it."""
+    from orchestrator.cluster.network.node_openings import NodePortOpener
+    from orchestrator.cluster.specs import build_component_spec
+
+    if config.kernel and config.runtime != "simulated":
+        await system.spawn(build_component_spec(NodePortOpener, "node-openings", informers, config.data_dir, names))
 
 
 async def announce_start(

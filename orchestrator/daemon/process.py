@@ -42,7 +42,7 @@ from orchestrator.daemon.datadir import (
     write_record,
 )
 from orchestrator.daemon.encryption_key import record_key_file, register_key_user
-from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, prepare_start
+from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, open_node_ports, prepare_start
 from orchestrator.daemon.log.run_record import record_run
 from orchestrator.daemon.log.setup import STANDARD_STREAMS, log_as_daemon
 from orchestrator.daemon.log.setup import configure_logging as configure_logging
@@ -271,6 +271,7 @@ def _load_keys(config: ClusterConfig, directory: Path) -> Pki:
 
 async def _start_daemon_actors(cluster: ClusterRuntime, directory: Path, control: RunControl) -> None:
     """Add what only a daemon has to a started cluster, and wait until the statuses of its pods are current."""
+    from orchestrator.cluster.membership import list_node_names
     from orchestrator.cluster.specs import build_component_spec
     from orchestrator.controllers.framework.standalone import iter_installed_controllers
     from orchestrator.daemon.log.observers import MemberObserver, NodeObserver
@@ -281,6 +282,7 @@ async def _start_daemon_actors(cluster: ClusterRuntime, directory: Path, control
         await cluster.run(controller, name)
     await cluster.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
     await cluster.system.spawn(build_component_spec(NodeObserver, "node-observer", cluster.informers))
+    await open_node_ports(cluster.system, cluster.informers, cluster.config, list_node_names(cluster.config))
     if cluster.peers is not None:
         await cluster.system.spawn(build_component_spec(MemberObserver, "member-observer", cluster.store))
     await _start_backup_scheduler(cluster, directory)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 from tests.e2e.images import USERS
@@ -37,6 +38,7 @@ POD: dict[str, Any] = {
         {"name": "pod", "downwardAPI": {"items": [{"path": "name", "fieldRef": {"fieldPath": "metadata.name"}}]}},
         {"name": "projected", "projected": {"defaultMode": 0o444, "sources": [{"secret": {"name": "seen"}}]}},
         {"name": "image", "image": {"reference": USERS, "pullPolicy": "IfNotPresent"}},
+        {"name": "file", "hostPath": {"path": "/etc/hosts", "type": "FileOrCreate"}},
         {"name": "node", "hostPath": {"path": "/proc", "type": "Directory"}},
     ],
 }
@@ -139,6 +141,7 @@ FIELD_CHECKS = (
     FieldCheck("containers.env.valueFrom.secretKeyRef", "plain", "echo $HIDDEN", "closed"),
     FieldCheck("containers.envFrom", "plain", "echo $ALL_word", "open"),
     FieldCheck("containers.volumeMounts.subPath", "plain", "echo 1 > /below/file; cat /empty/x/y/file", "1"),
+    FieldCheck("securityContext.fsGroup: subPath", "plain", "busybox stat -c '%a %g' /below", "2777 5000"),
     FieldCheck("containers.volumeMounts.subPathExpr", "plain", "echo 2 > /named/file; cat /empty/seen/file", "2"),
     FieldCheck(
         "containers.volumeMounts.readOnly",
@@ -217,3 +220,10 @@ def parse_field_output(log: str) -> dict[str, str]:
     """What a container has printed for each field."""
     parts = [part.partition("\n") for part in log.replace("\r", "").split("@")[1:]]
     return {field: text.strip("\n") for field, _, text in parts}
+
+
+def find_differences(read_log: Callable[[str], str]) -> dict[str, str | None]:
+    """What the containers have printed for the fields that lack the expected result."""
+    logs = {name: parse_field_output(read_log(name)) for name in CONTAINERS}
+    results = ((check, logs[check.container].get(check.field)) for check in FIELD_CHECKS)
+    return {check.field: result for check, result in results if result != check.expected}

@@ -6,6 +6,8 @@ import re
 
 import pytest
 
+from tests.e2e import pod_fields
+from tests.e2e.images import USERS, build_busybox_archive
 from tests.e2e.podman_machine import start_podman_machine
 from tests.e2e.registry import PASSWORD, USER
 from tests.e2e.workloads import pod, service
@@ -80,3 +82,16 @@ def test_a_podman_that_cannot_run_containers_leads_to_processes_and_stops_no_clu
         refusal = machine.run("podium up -d --runtime docker")
         assert "Podman cannot run a container" in refusal
         assert "` first" not in refusal
+
+
+@pytest.mark.nightly
+def test_every_field_has_the_same_effect_as_for_root_or_an_event():
+    with start_podman_machine() as machine:
+        (machine.user.home / "image.tar").write_bytes(build_busybox_archive())
+        machine.run(f"podman import --change 'ENV PATH=/bin' image.tar {USERS}; podium up -d")
+        machine.apply(*pod_fields.build_manifests())
+        machine.wait("podium get pod seen | grep Completed || { podium describe pod seen; false; }")
+        differences = pod_fields.find_differences(lambda name: machine.run(f"podium logs seen -c {name}"))
+        events = machine.run("podium get events --field-selector reason=NotEnforced")
+        events = events.replace("emptyDir.medium", "emptyDir.sizeLimit")
+        assert {field: result for field, result in differences.items() if f"spec.{field}:" not in events} == {}

@@ -17,6 +17,7 @@ import pytest
 from dnslib import DNSRecord
 
 from orchestrator.cluster.owner_labels import compute_owner_hash
+from tests.e2e import pod_fields
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.ordinary import UID, OrdinaryDaemon, OrdinaryUser, ordinary_user
@@ -293,3 +294,27 @@ def test_pods_find_the_machine_and_the_logs_of_their_node(shop: NamespaceClient)
     shop.apply(pod("reader", container, volumes=[{"name": "logs", "hostPath": {"path": "/var/log"}}]))
     shop.wait("the log", lambda: "stdout F hello" in shop.exec("reader", "cat /var/log/containers/reader_shop_*"))
     shop("delete", "pod", "reader", "--now")
+
+
+def test_every_field_has_the_same_effect_as_for_root_or_an_event(shop: NamespaceClient) -> None:
+    shop.apply(*pod_fields.build_manifests())
+    shop("wait", "--for=jsonpath={.status.phase}=Succeeded", "pod/seen", "--timeout=80s")
+    differences = pod_fields.find_differences(lambda name: shop("logs", "seen", "-c", name))
+    assert list(differences) == ["volumes.emptyDir.sizeLimit"], differences
+    shop.told("NotEnforced", "spec.volumes.emptyDir.medium")
+
+
+def test_a_secret_that_the_daemon_may_not_read_any_more_is_updated(shop: NamespaceClient) -> None:
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "key"}}
+    container = shell("docker", "sleep 600", volumeMounts=[{"name": "key", "mountPath": "/key"}])
+    volumes = [{"name": "key", "secret": {"secretName": "key", "defaultMode": 0o400}}]
+    shop.apply(secret | {"stringData": {"a": "old"}}, pod("keyed", container, volumes=volumes))
+    shop.ready("keyed")
+    shop.apply(secret | {"stringData": {"a": "new"}})
+    shop.wait("the update", lambda: shop.exec("keyed", f"{pod_fields.MODE} /key/a; cat /key/a") == "400 0 0\nnew")
+
+
+def test_doctor_measures_the_network_from_a_pod(shop: NamespaceClient) -> None:
+    report = shop.daemon.podium("doctor", "--data-dir", str(shop.daemon.data_dir))
+    assert "a pod reaches another pod, a Service, cluster DNS, the API server, its node\n" in report
+    assert "doctor" not in shop("get", "namespaces")

@@ -14,7 +14,7 @@ import tempfile
 from pathlib import Path
 
 from tests.e2e.binaries import require_binary
-from tests.engines.root import CACHE, build_root_command, ensure_root, find_missing_requirement
+from tests.engines.root import CACHE, STORE_DIRECTORY, build_root_command, ensure_root, find_missing_requirement
 from tests.polling import block_until
 
 CANNOT_RUN_STATUS = 77
@@ -23,13 +23,26 @@ COMMON_TESTS = (
     "tests/e2e/test_pod_fields.py",
     "tests/engines/test_registry.py",
 )
-DOCKER_TESTS = ("tests/kubelet/runtime/test_docker.py", *COMMON_TESTS, "-k", "docker")
+DOCKER_FILES = ("tests/kubelet/runtime/test_docker.py", *COMMON_TESTS)
+DOCKER_TESTS = (*DOCKER_FILES, "-k", "docker")
 TESTS = {
     "docker": DOCKER_TESTS,
+    "docker-containerd-store": (*DOCKER_FILES, "tests/engines/test_containerd_store.py", "-k", "docker"),
     "containerd": ("tests/kubelet/runtime/test_cri.py", *COMMON_TESTS, "-k", "cri or containerd"),
     "podman": DOCKER_TESTS,
 }
-SERVERS = {"docker": ["dockerd"], "podman": ["podman", "system", "service", "--time=0", "unix:///run/docker.sock"]}
+DOCKER_29_DEFAULTS = f"""
+mount -t tmpfs -o size=600m tmpfs {STORE_DIRECTORY}
+ulimit -Sn 1024; ulimit -Hn 8192
+containerd &
+until [ -S /run/containerd/containerd.sock ]; do sleep 0.1; done
+exec dockerd --feature containerd-snapshotter --containerd /run/containerd/containerd.sock
+"""
+SERVERS = {
+    "docker": ["dockerd"],
+    "docker-containerd-store": ["sh", "-ec", DOCKER_29_DEFAULTS],
+    "podman": ["podman", "system", "service", "--time=0", "unix:///run/docker.sock"],
+}
 """The tests start containerd themselves."""
 PODMAN_FILES = {
     "CONTAINERS_CONF_OVERRIDE": '[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "file"\n',
@@ -67,7 +80,7 @@ def start_engine(engine: str) -> None:
 def run_tests(engine: str, pytest_arguments: list[str]) -> int:
     """Run inside the root. With ``CI=true``, a missing program fails a test instead of skipping the test."""
     subprocess.run(["sh", "-ec", NETWORK_SETUP], check=True)
-    subprocess.run([engine, "--version"], check=True)
+    subprocess.run([engine.partition("-")[0], "--version"], check=True)
     if engine in SERVERS:
         start_engine(engine)
     command = [sys.executable, "-m", "pytest", "-q", "-m", "e2e or engines", *TESTS[engine], *pytest_arguments]

@@ -30,6 +30,7 @@ mkdir -p "$1/etc/initramfs-tools/conf.d"
 echo MODULES=list > "$1/etc/initramfs-tools/conf.d/vm"
 printf '%s\\n' virtio_pci virtio_blk ext4 > "$1/etc/initramfs-tools/modules"
 """
+STORE_DIRECTORY = Path("/var/lib/containerd")
 PATH = "/usr/local/bin:/usr/sbin:/usr/bin"
 WRITABLE_DIRECTORIES = ("tmp", "root", "var/lib/docker", "var/lib/containerd", "var/lib/containers", "var/lib/cni")
 

@@ -42,7 +42,8 @@ def _build_node_stats(usage: NodeUsage, rate: Object | None, timestamp: str) -> 
         stats["startTime"] = rfc3339(machine.started_at)
         if machine.disk is not None:
             stats["fs"] = _build_filesystem_stats(machine.disk, timestamp)
-            stats["runtime"] = {"imageFs": stats["fs"], "containerFs": stats["fs"]}
+            images = _build_filesystem_stats(machine.image_disk or machine.disk, timestamp)
+            stats["runtime"] = {"imageFs": images, "containerFs": images}
     cores = None if rate is None else Quantity.parse(rate["usage"]["cpu"]).nanos
     stats |= _build_cpu_memory_stats(timestamp, cpu, memory, cores)
     if machine is not None:

@@ -86,6 +86,8 @@ class MachineUsage(msgspec.Struct, frozen=True):
     rss_bytes: int = 0
     pressure: dict[str, dict[str, dict[str, float]]] = {}
     """Pressure stall information by resource, line and name, as in ``pressure["cpu"]["some"]["avg10"]``."""
+    image_disk: FilesystemStats | None = None
+    """The file system of images and of the files that containers write, if the runtime knows it."""
 
 
 class ContainerUsage(msgspec.Struct, frozen=True):

@@ -10,8 +10,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.network.machine_ranges import list_bridge_names
+from orchestrator.cluster.network.node_openings import remove_openings
 from orchestrator.cluster.network.service_range import read_stored_ranges
 from orchestrator.health import BackgroundWork
+from orchestrator.kubelet.runtime.docker.engine import PODMAN_BRIDGES
 from orchestrator.kubelet.runtime.docker.network.pod_network import DOCKER_BRIDGE
 from orchestrator.kubelet.runtime.process import firewall
 from orchestrator.machine_network.netlink import SERVICES_PROTOCOL, read_marked_routes
@@ -89,14 +91,16 @@ def build_service_input_step(interface: str, service_ranges: Sequence[str]) -> R
 
 def remove_service_input_rules(data_dir: Path) -> None:
     """Remove the rules that a daemon has left. Call it before the routes of Services are removed. Blocking."""
+    remove_openings(data_dir)
     for bridge in list_bridge_names(data_dir):
         firewall.disallow_services(bridge, firewall.list_allowed_service_ranges(bridge))
     # Clusters share Docker's default network. Only the routes reveal a range that was configured.
     routes = read_marked_routes(SERVICES_PROTOCOL, derive_owner_number(str(data_dir)))
-    for text in firewall.list_allowed_service_ranges(DOCKER_BRIDGE):
-        api_route = f"{ip_network(text).network_address + 1}/32"
-        if api_route in routes or text in (*routes, *read_stored_ranges(data_dir)):
-            firewall.disallow_services(DOCKER_BRIDGE, [text])
+    for bridge in (DOCKER_BRIDGE, *PODMAN_BRIDGES.values()):
+        for text in firewall.list_allowed_service_ranges(bridge):
+            api_route = f"{ip_network(text).network_address + 1}/32"
+            if api_route in routes or text in (*routes, *read_stored_ranges(data_dir)):
+                firewall.disallow_services(bridge, [text])
 
 
 def build_firewall_step(work: BackgroundWork, add_rules: Callable[[], str], subject: str = "") -> RestoreStep:

@@ -4,7 +4,7 @@ In reading order:
 
 - ``engine_advice``, ``podman_choice``, ``engines`` (chooses the runtime)
 - ``factory`` and ``runtimes`` (a kubelet with its runtime) with ``node_settings``, ``pod_isolation``,
-  ``image_disks`` and ``kubelet_ports``
+  and ``kubelet_ports``
 - ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``
 - ``joined_nodes``, ``remote_nodes``, ``join_record`` (nodes of other machines)
 - ``system_pods`` (the stand-ins in kube-system)

@@ -17,7 +17,7 @@ from orchestrator.daemon.datadir import DaemonRecord, process_start_ticks, recor
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.servers import refresh_addresses
-from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, prepare_start
+from orchestrator.daemon.lifecycle import announce_start, check_not_abandoned, open_node_ports, prepare_start
 from orchestrator.daemon.log.run_record import record_run
 from orchestrator.daemon.log.setup import log_as_daemon
 from orchestrator.daemon.process import (
@@ -104,6 +104,7 @@ async def serve_node(
     try:
         await node.system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
         await node.system.spawn(build_component_spec(NodeObserver, "node-observer", node.components.informers))
+        await open_node_ports(node.system, node.components.informers, config, [membership.name])
         await node.follow_addresses(control.request_restart)
         if config.backup is not None and config.backup.schedule and config.backup.volumes:
             from orchestrator.daemon.backup_scheduler import BackupScheduler, run_podium_process

@@ -163,17 +163,20 @@ class ImageCollector:
             image.id in used_ids for used_ids in self.pulled.used.values()
         ):
             return False
+        names = image.names or [image.id]
         try:
-            for name in image.names:
+            for name in names:
                 await self._store.remove_image(name)
         except RuntimeFailure as failure:
-            log.info("an image stays", image=image.names[0], reason=failure.message)
+            log.info("an image stays", image=names[0], reason=failure.message)
             if not isinstance(failure, ImageInUse):
-                IMAGE_REMOVAL.report_failure(failure.message, subject=image.names[0])
+                IMAGE_REMOVAL.report_failure(failure.message, subject=names[0])
             return False
-        IMAGE_REMOVAL.report_success(subject=image.names[0])
+        IMAGE_REMOVAL.report_success(subject=names[0])
+        if image.id in await self._images_by_id():
+            return False  # The image had a further name, such as a digest. The next collection removes that name.
         self.pulled.records.forget_image(image.id)
-        log.info("unused image deleted", image=image.names[0], bytes=image.size_bytes)
+        log.info("unused image deleted", image=names[0], bytes=image.size_bytes)
         return True
 
 

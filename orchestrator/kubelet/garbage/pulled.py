@@ -35,7 +35,7 @@ class PulledImage(msgspec.Struct):
     def owns(self, image: NodeImage) -> bool:
         """False if somebody else has tagged the image.
 
-        An image that lost its tag is listed by its digest, and still counts as ours.
+        An image that lost its tag is listed by its digest or without a name, and still counts as ours.
         """
         repositories = {get_repository(name) for name in self.names}
         return all(name in self.names or ("@" in name and get_repository(name) in repositories) for name in image.names)

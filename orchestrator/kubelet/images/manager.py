@@ -51,7 +51,7 @@ async def list_images(runtime: Runtime) -> NodeImageList:
     if not isinstance(runtime, ImageStore):
         return NodeImageList(note=f"the {runtime.name} runtime cannot list, load or remove images")
     try:
-        return NodeImageList(await runtime.images(), await runtime.image_store_id())
+        return NodeImageList([image for image in await runtime.images() if image.names], await runtime.image_store_id())
     except RuntimeFailure as failure:
         raise Refused("failed", failure.message) from failure
 

@@ -14,7 +14,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 OPERATION_SECONDS = 240.0
 """The most time for one operation, which may wait for its turn and make several requests. The Kubernetes kubelet allows
 as much for a sandbox."""
-UNLIMITED_OPERATIONS = frozenset(("ensure_image", "load_images", "unpack_image", "exec", "remove_tree", "regroup"))
+UNLIMITED_OPERATIONS = frozenset(("ensure_image", "load_images", "unpack_image", "exec", "remove_tree", "set_owners"))
 """The operations whose duration depends on an amount of data, or that get their timeout from the caller."""
 
 RuntimeClass = TypeVar("RuntimeClass", bound=type)

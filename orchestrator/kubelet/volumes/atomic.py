@@ -36,7 +36,6 @@ def write_atomically(directory: Path, payload: Payload, group: int | None = None
     """Make ``directory`` contain exactly ``payload``. False if nothing had to change.
 
     ``group`` may read the files in addition to whom their modes allow."""
-    directory.mkdir(parents=True, exist_ok=True)
     current = directory / DATA_LINK
     existing = _read_generation(current) if current.is_symlink() else {}
     payload = {
@@ -47,11 +46,28 @@ def write_atomically(directory: Path, payload: Payload, group: int | None = None
     }
     if current.is_symlink() and existing == {path: file.content for path, file in payload.items()}:
         return False
-    before = os.readlink(current) if current.is_symlink() else ""
-    generation = _generation_after(before)
-    _write_files(directory / generation, payload)
+    generation = stage_generation(directory, payload)
+    for path, file in payload.items():
+        if file.user is not None:
+            set_file_owner(directory / generation / path, file.user)
     if group is not None:
         apply_fs_group(directory, group, read_only=True)
+    publish_generation(directory, generation, payload)
+    return True
+
+
+def stage_generation(directory: Path, payload: Payload) -> str:
+    """Write the next generation, which programs do not see yet, and return its name."""
+    directory.mkdir(parents=True, exist_ok=True)
+    current = directory / DATA_LINK
+    generation = _generation_after(os.readlink(current) if current.is_symlink() else "")
+    _write_files(directory / generation, payload)
+    return generation
+
+
+def publish_generation(directory: Path, generation: str, payload: Payload) -> None:
+    current = directory / DATA_LINK
+    before = os.readlink(current) if current.is_symlink() else ""
     link = directory / "..data_tmp"
     link.unlink(missing_ok=True)
     link.symlink_to(generation)
@@ -59,7 +75,6 @@ def write_atomically(directory: Path, payload: Payload, group: int | None = None
     _link_names(directory, {path.split("/", 1)[0] for path in payload})
     if before:
         shutil.rmtree(directory / before, ignore_errors=True)
-    return True
 
 
 def preserve_generation_path(path: Path, name: str) -> Path:
@@ -87,7 +102,8 @@ def _generation_after(before: str) -> str:
 
 def _read_generation(link: Path) -> dict[str, bytes]:
     root = link.resolve()
-    return {str(path.relative_to(root)): path.read_bytes() for path in root.rglob("*") if path.is_file()}
+    files = (path for path in root.rglob("*") if path.is_file())
+    return {str(path.relative_to(root)): path.read_bytes() if os.access(path, os.R_OK) else b"" for path in files}
 
 
 def _write_files(folder: Path, payload: Payload) -> None:
@@ -99,8 +115,6 @@ def _write_files(folder: Path, payload: Payload) -> None:
         target.touch(mode=0o600)
         target.write_bytes(file.content)
         target.chmod(file.mode)
-        if file.user is not None:
-            set_file_owner(target, file.user)
 
 
 def _link_names(directory: Path, names: set[str]) -> None:

@@ -17,7 +17,7 @@ from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
-from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group, has_fs_group
+from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 log = Log(name="orchestrator.kubelet")
@@ -44,13 +44,13 @@ class ClaimedVolumes:
         self,
         sources: VolumeSources,
         local: LocalVolumeDirectories,
-        regroup: ApplyFsGroup | None = None,
+        engine: OwnerSetter | None = None,
         host_paths: Sequence[PathMapping] = (),
     ) -> None:
         self._host_paths = host_paths
         self._sources = sources
         self._local = local
-        self._regroup = regroup
+        self._engine = engine
         self._users: dict[Path, set[str]] = {}
         """The UIDs of the pods that use each directory."""
 
@@ -67,21 +67,18 @@ class ClaimedVolumes:
         await asyncio.to_thread(_ensure_path_exists, location)
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
-            await asyncio.to_thread(
-                _apply_fs_group_if_needed,
-                location.path,
-                group,
-                read_only=read_only,
-                on_mismatch=volume_access.on_mismatch,
-            )
-            if self._regroup is not None and not (
-                volume_access.on_mismatch
-                and await asyncio.to_thread(has_fs_group, location.path, group, read_only=read_only)
-            ):
-                await self._regroup(location.path, group, read_only)
+            await self._apply_fs_group(location.path, group, read_only=read_only, on_mismatch=volume_access.on_mismatch)
         elif group is not None and location.path.stat().st_gid != group:
             log.warning("the volume is in use with another fsGroup", pod=pod.title, volume=volume["name"], group=group)
         users.add(pod.uid)
+
+    async def _apply_fs_group(self, path: Path, group: int, *, read_only: bool, on_mismatch: bool) -> None:
+        if on_mismatch and await asyncio.to_thread(has_fs_group, path, group, read_only=read_only):
+            return
+        if self._engine is not None and self._engine.sets_owners:
+            await self._engine.set_owners(path, {}, group, read_only=read_only)
+        else:
+            await asyncio.to_thread(apply_fs_group, path, group, read_only=read_only)
 
     async def find_path(self, pod: Pod, volume: Object) -> Path:
         """The path of a volume, checked again for each container, because a runtime creates a missing mount source."""
@@ -151,8 +148,3 @@ def _ensure_path_exists(location: VolumeLocation) -> None:
         location.path.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise RuntimeFailure("FailedMount", str(error)) from error
-
-
-def _apply_fs_group_if_needed(path: Path, group: int, *, read_only: bool, on_mismatch: bool) -> None:
-    if not (on_mismatch and has_fs_group(path, group, read_only=read_only)):
-        apply_fs_group(path, group, read_only=read_only)

@@ -1,8 +1,8 @@
 """Gives the files of a volume the group and modes that ``fsGroup`` requires, as ``pkg/volume/volume_linux.go`` does.
 Blocking.
 
-The kernel lets only root choose any group. A daemon of another user instead gives everybody the permissions that the
-group should have; its data directory is closed to other users of the machine.
+The kernel lets only root choose any group. Without an ``OwnerSetter``, a daemon of another user gives everybody the
+permissions that the group should have; its data directory is closed to other users of the machine.
 """
 
 from __future__ import annotations
@@ -10,19 +10,25 @@ from __future__ import annotations
 import contextlib
 import os
 import stat
-from collections.abc import Awaitable, Callable
+from collections.abc import Mapping
 from pathlib import Path
+from typing import Protocol, runtime_checkable
 
 READ_ONLY_MODE = 0o440
 WRITABLE_MODE = 0o660
 DIRECTORY_MODE = stat.S_ISGID | 0o110
 """Added to the mode of directories, so that new files inherit the group."""
 
-ApplyFsGroup = Callable[[Path, int, bool], Awaitable[None]]
-"""Applies ``fsGroup`` through a container engine where ``apply_fs_group`` lacks permission.
 
-Its arguments are the directory, the group and ``read_only``.
-"""
+@runtime_checkable
+class OwnerSetter(Protocol):
+    """A runtime whose engine sets the owners of files for a daemon without root, if ``sets_owners`` is true."""
+
+    @property
+    def sets_owners(self) -> bool: ...
+
+    async def set_owners(self, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool) -> None:
+        """Give the relative paths in ``owners`` to their users, and apply ``fsGroup``. Raises ``RuntimeFailure``."""
 
 
 def apply_fs_group(root: Path, group: int, *, read_only: bool) -> None:

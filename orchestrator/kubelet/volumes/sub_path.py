@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import stat
+import subprocess
+import sys
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -12,6 +14,8 @@ from orchestrator.kubelet.container_config.paths import check_sub_path
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.isolation.beneath import DIRECTORY, FILE, open_beneath
 from orchestrator.kubelet.runtime.runtime import Mount
+
+MKDIR_PROGRAM = "import os, sys; os.mkdir(sys.argv[1], int(sys.argv[2]), dir_fd=int(sys.argv[3]))"
 
 
 def resolve_sub_path(volume: Path, relative_path: str) -> Path:
@@ -52,17 +56,22 @@ def _create_directories(root: Path, names: tuple[str, ...]) -> None:
     folder = os.open(root, os.O_RDONLY | os.O_DIRECTORY)
     try:
         for name in names:
-            created = _try_mkdir(folder, name)
+            created = _try_mkdir(folder, name, mode)
             inner = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=folder)
             os.close(folder)
             folder = inner
-            if created:
+            # A user outside the directory's group would clear its setgid bit with any change of the mode.
+            if created and stat.S_IMODE(os.fstat(folder).st_mode) != mode:
                 os.fchmod(folder, mode)
     finally:
         os.close(folder)
 
 
-def _try_mkdir(folder: int, name: str) -> bool:
+def _try_mkdir(folder: int, name: str, mode: int) -> bool:
+    if mode & stat.S_ISGID and os.geteuid() != 0:  # Only another process can have another umask.
+        command = [sys.executable, "-I", "-S", "-c", MKDIR_PROGRAM, name, str(mode), str(folder)]
+        if subprocess.run(command, pass_fds=[folder], umask=0, capture_output=True).returncode == 0:
+            return True
     try:
         os.mkdir(name, dir_fd=folder)
     except FileExistsError:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 
@@ -24,6 +25,7 @@ from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
+from orchestrator.kubelet.volumes.engine_owned import EngineOwnedFiles, depends_on_owners
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
@@ -35,7 +37,7 @@ from orchestrator.kubelet.volumes.memory import (
 )
 from orchestrator.kubelet.volumes.metrics import LOCAL_PLUGIN, VolumeMetrics
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
-from orchestrator.kubelet.volumes.ownership import ApplyFsGroup, apply_fs_group
+from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL, RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.secret import create_secret_volume, holds_secrets, remove_secret_volume
@@ -72,7 +74,7 @@ class PodVolumes:
         plugins: Path | None = None,
         images: ImageVolumes | None = None,
         mounts: VolumeMounter | None = None,
-        regroup: ApplyFsGroup | None = None,
+        engine: OwnerSetter | None = None,
         *,
         local: LocalVolumeDirectories,
         shares_memory: Callable[[], Awaitable[bool]] | None = None,
@@ -95,9 +97,10 @@ class PodVolumes:
         self._remove = remove
         self._sources = sources
         self.local = local
-        self._claimed = ClaimedVolumes(sources, local, regroup, host_paths)
+        self._claimed = ClaimedVolumes(sources, local, engine, host_paths)
         self._host_paths = host_paths
-        self._regroup = regroup
+        self._engine = engine
+        self._engine_files = EngineOwnedFiles()
         self._shares_memory = shares_memory
         self._metrics = VolumeMetrics()
 
@@ -140,7 +143,10 @@ class PodVolumes:
         folder = self._volume_path(pod.uid, volume["name"])
         if any(kind in volume for kind in FILE_VOLUME_TYPES):
             payload = await build_volume_payload(pod, volume, placement, self._sources, volume_access)
-            await asyncio.to_thread(write_atomically, folder, payload, volume_access.group)
+            if self._engine and self._engine.sets_owners and depends_on_owners(payload, volume_access.group):
+                await self._engine_files.write(self._engine, pod.uid, folder, payload, volume_access.group)
+            else:
+                await asyncio.to_thread(write_atomically, folder, payload, volume_access.group)
         elif "hostPath" in volume:
             await self._prepare_host_path(pod, volume)
         elif self.mounts is not None and (plugin := await self.mounts.prepare(pod, volume, volume_access)):
@@ -158,15 +164,23 @@ class PodVolumes:
     async def _prepare_empty_dir(
         self, pod: Pod, folder: Path, source: Object, placement: PodPlacement, group: int | None
     ) -> None:
-        is_new = group is not None and not await asyncio.to_thread(folder.exists)
+        engine = self._engine if self._engine and self._engine.sets_owners and group is not None else None
+        local_group = None if engine else group
+        pending = folder.with_name(f".{folder.name}.pending")  # Lets a later attempt complete the work.
+        if engine and not await asyncio.to_thread(folder.exists):
+            await asyncio.to_thread(pending.mkdir, parents=True, exist_ok=True)
         mode = source.get("mode")
         if source.get("medium"):
             sizes = memory_volume_size(source, placement), get_volume_bytes(spec_resources(pod.spec), folder.name)
-            await asyncio.to_thread(create_memory_volume, folder, min(filter(None, sizes), default=0), group, mode=mode)
+            await asyncio.to_thread(
+                create_memory_volume, folder, min(filter(None, sizes), default=0), local_group, mode=mode
+            )
         else:
-            await asyncio.to_thread(_create_empty_dir, folder, group, mode)
-        if is_new and group is not None and self._regroup is not None:
-            await self._regroup(folder, group, False)
+            await asyncio.to_thread(_create_empty_dir, folder, local_group, mode)
+        if engine and await asyncio.to_thread(pending.exists):
+            # With a mode of its own, the directory stays the daemon's, which must create the paths of subPath.
+            await engine.set_owners(folder, {".": 0} if mode is None else {}, group, read_only=False)
+            await asyncio.to_thread(shutil.rmtree, pending, True)
 
     async def resize_memory_volume(self, pod_uid: str, name: str, size_bytes: int, placement: PodPlacement) -> None:
         """Change the size of an ``emptyDir`` in memory; 0 means the node's memory. Raises ``RuntimeFailure``."""
@@ -264,6 +278,7 @@ class PodVolumes:
     async def remove_pod_volumes(self, pod_uid: str) -> None:
         self._sources.forget_pod(pod_uid)
         self._claimed.forget_pod(pod_uid)
+        self._engine_files.forget_pod(pod_uid)
         self._metrics.forget_pod(pod_uid)
         await self.release(pod_uid)
         try:
@@ -301,7 +316,7 @@ def _check_host_path(source: Object) -> None:
     path, kind = Path(source["path"]), source.get("type") or ""
     if kind == "DirectoryOrCreate":
         path.mkdir(parents=True, exist_ok=True)
-    elif kind == "FileOrCreate":
+    elif kind == "FileOrCreate" and not path.exists():
         path.touch(exist_ok=True)
     name, check = HOST_PATH_TYPES.get(kind, ("", None))
     if check is not None and not check(path):

@@ -63,8 +63,10 @@ class FakeImageRuntime(SimulatedRuntime):
     async def remove_image(self, name: str) -> None:
         if name == self.busy:
             raise RuntimeFailure("RemoveFailed", "a container uses it")
-        remaining = {image_id: [tag for tag in names if tag != name] for image_id, names in self.names.items()}
-        self.names = {image_id: names for image_id, names in remaining.items() if names}
+        self.names.pop(name, None)
+        self.names = {
+            image_id: [tag for tag in names if tag != name] for image_id, names in self.names.items() if names != [name]
+        }
 
     async def disk(self) -> FilesystemStats:
         return FilesystemStats(100 * GIB, int((100 - self.other_gib - 4 * len(self.names)) * GIB), 0, 0, 0)
@@ -102,6 +104,14 @@ async def test_the_least_recently_used_go_from_the_high_threshold_to_the_low(
     engine.other_gib = 70
     await make_collector(engine, tmp_path).collect()  # of the next daemon
     assert sorted(engine.names) == ["a", "d"]
+
+
+async def test_an_image_that_has_lost_all_names_is_deleted_by_its_id(engine: FakeImageRuntime, tmp_path: Path) -> None:
+    images = make_collector(engine, tmp_path)
+    await use_images(images, "replaced:1")
+    engine.names = {"replaced": [], "foreign": []}
+    assert await images.delete_unused(())
+    assert engine.names == {"foreign": []}
 
 
 async def test_only_what_the_cluster_has_pulled_is_deleted(engine: FakeImageRuntime, tmp_path: Path) -> None:

@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Iterator
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
-from orchestrator.cluster.nodes.image_disks import measure_cri_disk
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime
 from orchestrator.cluster.owner_labels import CRI_DIRECTORY
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.cri.address import find_socket, is_installed
+from orchestrator.kubelet.runtime.image_disk import measure_folder_disk
 
 if TYPE_CHECKING:
     from orchestrator.network.restorer import RestoreStep
@@ -43,5 +43,7 @@ class CriNodeFactory(HostNodeFactory):
         label, mirrors = self._format_node_label(config.name), self.config.registry_mirrors
         ipv6, rotation = get_pod_ipv6_range(self.config), config.settings.log_rotation
         runtime = CriRuntime(label, folder / CRI_DIRECTORY, socket, mirrors, ipv6, log_rotation=rotation)
-        images = self._create_image_collector(config, folder, runtime, partial(measure_cri_disk, runtime))
+        images = self._create_image_collector(
+            config, folder, runtime, lambda: asyncio.to_thread(measure_folder_disk, runtime.image_folder)
+        )
         return NodeRuntime(runtime, images, socket)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import ipaddress
 from collections.abc import Iterator
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,7 +15,6 @@ from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.network.dual_stack import get_pod_ipv6_range
 from orchestrator.cluster.nodes.engines import check_docker, find_cluster_engine
-from orchestrator.cluster.nodes.image_disks import measure_docker_disk
 from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, NodeRuntime, PodBridge
 from orchestrator.cluster.nodes.stopping import PodStopOptions
 from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, KIND_NAME_FILE, compute_owner_hash
@@ -53,6 +51,7 @@ class DockerNodeFactory(HostNodeFactory):
             raise ConfigError("runtime", str(error)) from error
         self._network = network
         """None for Docker's default network."""
+        self._default_bridge = DOCKER_BRIDGE
         self._engine_rules: EngineRules | None = None
 
     @property
@@ -62,13 +61,14 @@ class DockerNodeFactory(HostNodeFactory):
 
     @property
     def _pod_interface(self) -> str:
-        return super()._pod_interface or DOCKER_BRIDGE
+        return super()._pod_interface or self._default_bridge
 
     async def prepare(self) -> None:
         try:
             settings = await self._engine.fetch_settings()
         except RuntimeFailure:  # The nodes report an engine that does not respond.
             settings = EngineSettings()
+        self._default_bridge = settings.podman_bridge or DOCKER_BRIDGE
         if self.config.kernel and (_needs_own_network(self.config) or not settings.default_network_connects_pods):
             self._network = await self._open_network()
         if self.config.kernel and self._engine.address.socket is not None:
@@ -118,7 +118,7 @@ class DockerNodeFactory(HostNodeFactory):
         containers.mkdir(parents=True, exist_ok=True)
         label, network = self._format_node_label(config.name), self._network.name if self._network else ""
         runtime = DockerRuntime(label, containers, self._engine, self.config.registry_mirrors, network)
-        images = self._create_image_collector(config, folder, runtime, partial(measure_docker_disk, self._engine))
+        images = self._create_image_collector(config, folder, runtime, runtime.measure_image_disk)
         return NodeRuntime(runtime, images, self._engine.address.socket, runtime.remove_tree)
 
 

@@ -22,6 +22,7 @@ from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.network.monitor import NETWORK_CHECK, NetworkMonitor, remove_pod_route
+from orchestrator.cluster.network.node_openings import remove_openings
 from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.cluster.nodes.node_settings import open_static_manifests
 from orchestrator.cluster.nodes.pod_isolation import MemorySharing
@@ -49,6 +50,7 @@ from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
+from orchestrator.kubelet.volumes.ownership import OwnerSetter
 from orchestrator.kubelet.volumes.removal import RemoveDirectory, remove_directory
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
@@ -161,6 +163,8 @@ class HostNodeFactory(ABC):
         await asyncio.gather(*(remove_pods(runtime, stopping, archive) for runtime, archive in self.runtimes))
         if self.runtimes and self.config.data_dir is not None:
             await self._release_volume_mounts(self.config.data_dir)
+        if self.config.kernel and self.config.data_dir is not None:
+            await asyncio.to_thread(remove_openings, self.config.data_dir)
         if self.config.kernel and self._pod_interface:
             await asyncio.to_thread(disallow_services, self._pod_interface, self._service_ranges)
             with suppress(OSError):  # Without netlink, there is no such route.
@@ -202,7 +206,7 @@ class HostNodeFactory(ABC):
             None if plugins is None else plugins.folder,
             ImageVolumes(node.runtime, folder / "images", folder / "volumes", node.remove_tree, provider),
             VolumeMounter(root, sources, csi),
-            getattr(node.runtime, "regroup", None),
+            node.runtime if isinstance(node.runtime, OwnerSetter) else None,
             local=local,
             host_paths=config.settings.host_paths,
             shares_memory=MemorySharing(node.runtime, node.engine_socket).is_shared,

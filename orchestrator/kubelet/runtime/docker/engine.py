@@ -35,6 +35,8 @@ HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check. An engine with a deadlock still answers pings, but not questions about its networks."""
 DEFAULT_NETWORKS = ("bridge", "podman")
 """The names of the default network in Docker and in Podman."""
+PODMAN_BRIDGES = {"netavark": "podman0", "cni": "cni-podman0"}
+"""The interface of Podman's default network, by network backend."""
 ICC_OPTION = "com.docker.network.bridge.enable_icc"
 
 
@@ -45,6 +47,7 @@ class EngineSettings(NamedTuple):
     """False with ``"icc": false`` or ``"bridge": "none"``."""
     remaps_users: bool = False
     """True with ``userns-remap``."""
+    podman_bridge: str = ""
 
 
 def parse_engine_settings(info: Mapping[str, Any], networks: list[dict[str, Any]]) -> EngineSettings:
@@ -141,7 +144,12 @@ class DockerEngine:
         try:
             with translate_engine_errors("EngineFailed"):
                 async with asyncio.timeout(HEALTH_CHECK_SECONDS):
-                    return parse_engine_settings(await docker.system.info(), await request_json(docker, "networks"))
+                    info = await docker.system.info()
+                    settings = parse_engine_settings(info, await request_json(docker, "networks"))
+                    if "BuildahVersion" not in info:
+                        return settings
+                    backend = (await request_json(docker, "libpod/info"))["host"].get("networkBackend", "cni")
+                    return settings._replace(podman_bridge=PODMAN_BRIDGES.get(backend, ""))
         finally:
             await disconnect(docker)
 

@@ -69,10 +69,13 @@ def read_pulled_names(inspected: Mapping[str, Any], engine_info: Mapping[str, An
 
     Podman and Docker's containerd image store give a digest to every image, even to an image that was built locally.
     """
-    driver_status = dict(engine_info.get("DriverStatus") or ())
-    if "BuildahVersion" in engine_info or driver_status.get("driver-type") == CONTAINERD_STORE:
+    if "BuildahVersion" in engine_info or uses_containerd_store(engine_info):
         return []
     return list(inspected.get("RepoDigests") or ())
+
+
+def uses_containerd_store(engine_info: Mapping[str, Any]) -> bool:
+    return dict(engine_info.get("DriverStatus") or ()).get("driver-type") == CONTAINERD_STORE
 
 
 def identify_image_store(engine_info: Mapping[str, Any]) -> str:
@@ -161,17 +164,19 @@ async def _local_image_id(docker: aiodocker.Docker, image: str) -> str:
 
 
 async def list_images(docker: aiodocker.Docker) -> list[NodeImage]:
-    """The images that have a name."""
+    """All images. With the containerd image store, an image that has lost its tag has no name at all."""
     with translate_engine_errors("ListFailed"):
         entries = await docker.images.list()
     images = [NodeImage(entry["Id"], image_names(entry), int(entry.get("Size") or 0)) for entry in entries]
-    return sorted((image for image in images if image.names), key=lambda image: image.names)
+    return sorted(images, key=lambda image: image.names)
 
 
 def image_names(entry: Mapping[str, Any]) -> list[str]:
     """The tagged names of an image, or its digests if it has no tag."""
     tags = [name for name in entry.get("RepoTags") or () if name != NO_TAG]
-    return sorted(tags or (name for name in entry.get("RepoDigests") or () if not name.startswith("<none>")))
+    return sorted(
+        tags or (name for name in entry.get("RepoDigests") or () if not name.startswith(("<none>", "moby-dangling@")))
+    )
 
 
 async def load_images(docker: aiodocker.Docker, archive: AsyncIterator[bytes]) -> list[str]:
@@ -181,12 +186,20 @@ async def load_images(docker: aiodocker.Docker, archive: AsyncIterator[bytes]) -
             str(progress.get("stream") or "") async for progress in docker.images.import_image(archive, stream=True)
         ]
     lines = [line for text in messages for line in text.splitlines()]
-    return [line.partition(": ")[2] for line in lines if line.startswith(LOADED_PREFIX)]
+    # The containerd image store reports this failure as progress, after it has called the image loaded.
+    if error := next((line for line in lines if line.startswith("Error unpacking image")), ""):
+        raise RuntimeFailure("LoadFailed", error)
+    lists = [line.partition(": ")[2] for line in lines if line.startswith(LOADED_PREFIX)]
+    names = [name for text in lists for name in text.split(",")]  # Podman names all images in one line.
+    if not names or not all([await _local_image_id(docker, name) for name in names]):
+        raise RuntimeFailure("LoadFailed", "the engine ended the load without storing every image")
+    return names
 
 
 async def remove_image(docker: aiodocker.Docker, name: str) -> None:
     import aiodocker
 
+    image_id = await _local_image_id(docker, name)
     with translate_engine_errors("RemoveFailed"):
         try:
             await docker.images.delete(name)
@@ -194,6 +207,8 @@ async def remove_image(docker: aiodocker.Docker, name: str) -> None:
             if error.status == 409:
                 raise ImageInUse(str(error.message)) from error
             raise
+    if "@" not in name and await _local_image_id(docker, name) == image_id:  # A digest stays while a tag leads to it.
+        raise RuntimeFailure("RemoveFailed", f"the engine still has {name} after its removal")
 
 
 async def create_pause_container(
@@ -228,4 +243,6 @@ async def ensure_pause_image(docker: aiodocker.Docker) -> None:
             body = build_pause_archive(version["Arch"])
             query = open_request(docker, "images/create", "POST", params=params, data=body, headers=headers)
             async with query as response:
-                await response.read()
+                progress = await response.text()
+            if not await _local_image_id(docker, PAUSE_IMAGE):
+                raise RuntimeFailure("EngineFailed", f"{PAUSE_IMAGE} was not stored: {progress.strip()}") from None

@@ -12,18 +12,19 @@ import contextlib
 import json
 import os
 import shutil
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+
+import msgspec
 
 from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.client.nodes.images import NodeImage
-from orchestrator.client.nodes.usage import MachineUsage
-from orchestrator.health import BackgroundWork
+from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.deadlines import add_deadlines
-from orchestrator.kubelet.runtime.docker import images, parsing, specification
+from orchestrator.kubelet.runtime.docker import images, limits, parsing, specification
 from orchestrator.kubelet.runtime.docker.containerd_check import ContainerdMonitor
 from orchestrator.kubelet.runtime.docker.engine import (
     DockerEngine,
@@ -42,13 +43,14 @@ from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
 from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
-from orchestrator.kubelet.runtime.docker.support import SUPPORT, SUPPORT_WITH_POD_LIMITS
+from orchestrator.kubelet.runtime.docker.support import SUPPORT, build_support
 from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
-from orchestrator.kubelet.runtime.docker.tool import apply_fs_group, is_local_container_process, remove_tree
+from orchestrator.kubelet.runtime.docker.tool import is_local_container_process, remove_tree, set_owners
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.docker.watcher import EngineWatcher
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
+from orchestrator.kubelet.runtime.image_disk import find_snapshot_folder, measure_folder_disk
 from orchestrator.kubelet.runtime.oom_group import enable_group_kill
 from orchestrator.kubelet.runtime.oom_log import KILLED_EXIT_CODE, was_oom_killed
 from orchestrator.kubelet.runtime.process.proc_stats import machine_usage
@@ -85,15 +87,6 @@ CHECK_SECONDS = 10.0
 MAX_FAILED_CHECKS = 2
 """The number of consecutive failed health checks after which the engine counts as down."""
 
-REGROUPING = BackgroundWork(
-    "fs-group",
-    "a volume did not get its fsGroup",
-    "check the container engine and its log, then create the pod again",
-    min_failures=1,
-    min_seconds=0,
-    expiry_seconds=3600,
-)
-
 log = Log(name="orchestrator.kubelet")
 
 
@@ -126,6 +119,9 @@ class DockerRuntime:
         self._privileges = CapabilityLimits()
         self._image_users = ImageUserCache()
         self._limits_pods = False
+        self._image_folder = ""
+        self._open_files = limits.OpenFileLimit()
+        self._missing_controllers: list[str] = []
         self._is_podman = False
         self._owner = owner
         self._root = root
@@ -162,6 +158,7 @@ class DockerRuntime:
             await self.machine()  # The kind of engine determines how containers are created and removed.
         await images.ensure_pause_image(self._docker_client)
         await self._remove_unstarted_containers()
+        self._image_folder = self._image_folder or await self._find_image_folder()
         if self._watcher is None:
             self._watcher = EngineWatcher(
                 self._owner,
@@ -233,7 +230,13 @@ class DockerRuntime:
         # Podman would put its own monitor processes into a pod's group, where they use about 13 MiB of the limit.
         may_group_pods = has_local_cgroups and not self._is_podman
         self._limits_pods = may_group_pods and await asyncio.to_thread(pod_cgroup.is_available)
-        self.support = SUPPORT_WITH_POD_LIMITS if self._limits_pods else SUPPORT
+        self._missing_controllers = await limits.list_missing_controllers(self._docker_client, info)
+        self.support = build_support(
+            self._missing_controllers,
+            limits_pods=self._limits_pods,
+            is_rootless=limits.is_rootless(info),
+            may_mount=os.geteuid() == 0,
+        )
         return parsing.parse_machine_info(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
 
     async def pods(self) -> list[RuntimePod]:
@@ -370,19 +373,16 @@ class DockerRuntime:
         """Delete a directory with the files that containers created in it. Raises ``RuntimeFailure``."""
         await remove_tree(self._docker_client, folder)
 
-    async def regroup(self, folder: Path, group: int, read_only: bool) -> None:
-        """Apply ``fsGroup`` through the engine if the daemon is not root.
+    @property
+    def sets_owners(self) -> bool:
+        """Whether the daemon needs the engine to set the owners of files, and containers would see these owners."""
+        remaps_users = "name=userns" in (self._info.get("SecurityOptions") or ())
+        has_own_files = self._engine.address.socket is None or self._info.get("Name") != os.uname().nodename
+        is_needed = os.geteuid() != 0 and not remaps_users and not has_own_files
+        return is_needed and shutil.which("chown", path="/usr/bin:/bin") is not None
 
-        Such a daemon can only make its own files accessible to everybody.
-        """
-        if os.geteuid() != 0:
-            try:
-                await apply_fs_group(self._docker_client, folder, group, read_only=read_only)
-            except RuntimeFailure as failure:
-                log.warning("a volume did not get its fsGroup", folder=str(folder), reason=failure.message)
-                REGROUPING.report_failure(failure.message, subject=str(folder))
-            else:
-                REGROUPING.report_success(subject=str(folder))
+    async def set_owners(self, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool) -> None:
+        await set_owners(self._docker_client, folder, owners, group, read_only=read_only)
 
     async def _delete_container(self, container_id: str) -> None:
         self._messages.pop(container_id, None)
@@ -412,6 +412,11 @@ class DockerRuntime:
         spec["Labels"][specification.REPO_DIGEST] = repo_digest
         if self._is_podman:  # Docker shares the host name together with the network.
             spec["HostConfig"]["UTSMode"] = f"container:{pod.sandbox.id}"
+        else:
+            sandbox = self._inspect_cache.get_cached(pod.sandbox.id) or await self._inspect_container(pod.sandbox.id)
+            spec["HostConfig"]["Ulimits"] = await self._open_files.build_ulimits(self._docker_client, sandbox)
+        if limits.is_rootless(self._info):
+            spec["HostConfig"] = limits.restrict_to_rootless(spec["HostConfig"], self._missing_controllers)
         spec["HostConfig"] = await self._privileges.restrict_host_config(self._docker_client, spec["HostConfig"])
         name = specification.engine_container_name(config.name, names, config.attempt)
         with translate_engine_errors("CreateContainerError"):
@@ -570,9 +575,20 @@ class DockerRuntime:
     async def remove_image(self, name: str) -> None:
         await images.remove_image(self._docker_client, name)
 
+    async def _find_image_folder(self) -> str:
+        """The result is "" if the engine's files are on another machine, such as a virtual machine."""
+        root: str = self._info.get("DockerRootDir") or ""
+        if self._engine.address.socket is None or await asyncio.to_thread(measure_folder_disk, root) is None:
+            return ""
+        return await find_snapshot_folder(self._docker_client) if images.uses_containerd_store(self._info) else root
+
+    async def measure_image_disk(self) -> FilesystemStats | None:
+        return await asyncio.to_thread(measure_folder_disk, self._image_folder)
+
     async def machine_usage(self) -> MachineUsage | None:
         """The usage of this machine; None if the engine is reached over the network and so runs on another machine."""
-        return await asyncio.to_thread(machine_usage, self._root) if self._engine.address.socket is not None else None
+        usage = await asyncio.to_thread(machine_usage, self._root) if self._engine.address.socket is not None else None
+        return usage and msgspec.structs.replace(usage, image_disk=await self.measure_image_disk())
 
     async def _fetch_container_stats(self, container: RuntimeContainer) -> ContainerMetrics | None:
         async with self._stats_slots:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 import msgspec
 
 from orchestrator.kubelet.support import RuntimeSupport
@@ -45,5 +47,24 @@ SUPPORT = RuntimeSupport(
     },
 )
 
-SUPPORT_WITH_POD_LIMITS = msgspec.structs.replace(SUPPORT, unenforced={})
-"""The supported fields on machines where each pod has its own control group."""
+ROOTLESS_LIMITS = {
+    "containers.securityContext.privileged": "a rootless engine grants only the privileges of its user",
+    "hostNetwork": "with a rootless engine, the pod reaches neither Services nor cluster DNS",
+}
+
+
+def build_support(
+    missing_controllers: Collection[str], *, limits_pods: bool, is_rootless: bool, may_mount: bool
+) -> RuntimeSupport:
+    """The support on one machine. ``limits_pods`` says that each pod has its own control group."""
+    unenforced = {} if limits_pods or len(missing_controllers) > 1 else dict(SUPPORT.unenforced)
+    for name in missing_controllers:
+        reason = f"the rootless engine may not use the cgroup controller {name}"
+        unenforced |= dict.fromkeys((f"resources.limits.{name}", f"containers.resources.limits.{name}"), reason)
+        if name == "cpu":
+            unenforced["containers.resources.requests.cpu"] = reason
+    if is_rootless:
+        unenforced |= ROOTLESS_LIMITS
+    if not may_mount:
+        unenforced["volumes.emptyDir.medium"] = "without root, only the eviction of the pod enforces the volume's size"
+    return msgspec.structs.replace(SUPPORT, unenforced=unenforced)

@@ -34,8 +34,13 @@ containers."""
 KILL_SCRIPT = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
 """Kills process $2 and its group if the process is in container $1."""
 KILL_INSIDE_SCRIPT = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
-FS_GROUP_SCRIPT = 'chgrp -hR "$2" "$1" && chmod -R "ug+$3" "$1" && find "$1" -type d -exec chmod ug+x,g+s {} +'
-"""A script that applies ``fsGroup``: it sets group $2 and adds permissions $3 below $1. It follows no links."""
+OWNERS_SCRIPT = """
+exec 2>&1; cd "$1"; group=$2 permissions=$3; shift 3
+while [ $# != 0 ]; do chown -h "$1:0" "./$2"; shift 2; done
+[ -n "$group" ] || exit 0
+chgrp -hR "$group" .; chmod -R "ug+$permissions" .; find . -type d -exec chmod ug+x,g+s {} +
+"""
+"""Below $1, sets owners from pairs of user and path, then group $2 with permissions $3. It follows no links."""
 
 
 async def run_tool(
@@ -130,13 +135,17 @@ async def remove_tree(docker: aiodocker.Docker, folder: Path) -> None:
         raise RuntimeFailure("RemoveFailed", f"{folder} could not be deleted: rm ended with {result.code}")
 
 
-async def apply_fs_group(docker: aiodocker.Docker, folder: Path, group: int, *, read_only: bool) -> None:
-    """Give a volume to the ``fsGroup`` of a pod, with the files of all users. Raises ``RuntimeFailure``."""
+async def set_owners(
+    docker: aiodocker.Docker, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool
+) -> None:
+    """Give the paths in ``owners`` to their users, and the whole volume to ``group``. Raises ``RuntimeFailure``."""
     folder = await asyncio.to_thread(folder.resolve)
-    command = ["/bin/sh", "-c", FS_GROUP_SCRIPT, "regroup", str(folder), str(group), "r" if read_only else "rw"]
-    result = await run_tool(docker, command, folder=folder)
+    arguments = [str(folder), "" if group is None else str(group), "r" if read_only else "rw"]
+    arguments += [word for path, user in owners.items() for word in (str(user), path)]
+    result = await run_tool(docker, ["/bin/sh", "-ec", OWNERS_SCRIPT, "owners", *arguments], folder=folder)
     if result.code:
-        raise RuntimeFailure("FailedMount", f"chgrp, chmod or find ended with {result.code}")
+        error = result.output.decode(errors="replace").partition("\n")[0]
+        raise RuntimeFailure("FailedMount", f"the engine could not set the owners of the files: {error}")
 
 
 def try_remove_locally(folder: Path) -> bool:

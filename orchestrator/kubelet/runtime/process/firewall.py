@@ -38,6 +38,7 @@ def allow_egress(bridge: str, network: str) -> str:
             enable_ipv4_forwarding()
         if shutil.which(program):
             _add_missing_rules(program, egress_rules(bridge, network))
+            _remove_outdated_rule(program, bridge)
         elif not shutil.which("nft"):
             return f"neither {program} nor nft is installed"
         elif f"saddr {network} " not in _list_nft_table(family, bridge):
@@ -60,7 +61,9 @@ def append_outgoing_rules(bridge: str, network: str) -> None:
 
 def allow_service_clients(bridge: str, network: str) -> str:
     """Let the clients of Services on other machines reach the endpoints. Returns the error, or "" on success."""
-    return _add_rules_if_installed(network, _service_forward_rules(bridge))
+    error = _add_rules_if_installed(network, _service_forward_rules(bridge))
+    _remove_outdated_rule(_program_and_family(network)[0], bridge)
+    return error
 
 
 def has_service_client_rules(bridge: str, network: str) -> bool:
@@ -208,6 +211,7 @@ def remove_egress(bridge: str, network: str) -> None:
             for table, chain, rule in egress_rules(bridge, network):
                 with suppress(subprocess.SubprocessError):
                     _run_iptables("-t", table, "-D", chain, *rule, program=program)
+            _remove_outdated_rule(program, bridge)
             disallow_cluster_machines(bridge, network)
         elif shutil.which("nft"):
             _run_nft(f"add table {family} {bridge}\ndelete table {family} {bridge}\n")
@@ -231,11 +235,27 @@ def _outgoing_rules(bridge: str, network: str) -> list[IptablesRule]:
 def _service_forward_rules(bridge: str) -> list[IptablesRule]:
     """Accept the connections to Services: those translated to a pod of this machine, and the masqueraded ones, which
     may lead to another machine."""
-    marked = ["-m", "connmark", "--mark", f"{MASQUERADE_MARK:#x}/{MASQUERADE_MARK:#x}"]
+    translated = ["-m", "conntrack", "--ctstate", "DNAT"]
     return [
-        ("filter", "FORWARD", ["-o", bridge, "-m", "conntrack", "--ctstate", "DNAT", "-j", "ACCEPT"]),
-        ("filter", "FORWARD", [*marked, "-m", "comment", "--comment", bridge, "-j", "ACCEPT"]),
+        ("filter", "FORWARD", ["-o", bridge, *translated, "-j", "ACCEPT"]),
+        ("filter", "FORWARD", [*translated, *_accept_marked(bridge)]),
     ]
+
+
+def _accept_marked(bridge: str) -> list[str]:
+    mark = f"{MASQUERADE_MARK:#x}/{MASQUERADE_MARK:#x}"
+    return ["-m", "connmark", "--mark", mark, "-m", "comment", "--comment", bridge, "-j", "ACCEPT"]
+
+
+def _remove_outdated_rule(program: str, bridge: str) -> None:
+    """Earlier releases accepted every marked connection, even if it led to no Service."""
+    with suppress(OSError, subprocess.SubprocessError):
+        _run_iptables("-D", "FORWARD", *_accept_marked(bridge), program=program)
+
+
+def apply_filter_commands(commands: Sequence[str]) -> None:
+    """Change the table ``filter`` in one transaction. Raises ``OSError`` and ``SubprocessError``."""
+    _run_checked(["iptables-restore", "-w", "--noflush"], "\n".join(("*filter", *commands, "COMMIT", "")))
 
 
 def nftables_ruleset(bridge: str, network: str, others: Sequence[str] = ()) -> str:
