@@ -78,6 +78,10 @@ def is_podman() -> bool:
     return b"Podman" in subprocess.check_output(["docker", "version", "--format", "{{json .Server.Components}}"])
 
 
+def uses_containerd_store() -> bool:
+    return b"io.containerd.snapshotter" in subprocess.check_output(["docker", "info"])
+
+
 def allows_pod_cgroups() -> bool:
     """Whether Podium can give a pod its own cgroup on this engine. Most machines with systemd do not allow that."""
     driver = subprocess.check_output(["docker", "info", "--format", "{{.CgroupDriver}}"], text=True)

@@ -65,6 +65,8 @@ def serve_registry(
     allowed = f"Basic {base64.b64encode(f'{USER}:{PASSWORD}'.encode()).decode()}"
 
     class Handler(BaseHTTPRequestHandler):
+        default_request_version = "HTTP/1.0"  # containerd gives up TLS only after an error with a status line.
+
         def do_HEAD(self) -> None:
             self._answer(body=False)
 

@@ -76,6 +76,8 @@ def proxy(registry):
     """A second address of the registry. The registry has no rate limit, so the proxy adds one while ``is_limited``."""
 
     class Handler(BaseHTTPRequestHandler):
+        default_request_version = "HTTP/1.0"  # containerd gives up TLS only after an error with a status line.
+
         def do_GET(self):
             if server.is_limited and "/manifests/" in self.path:
                 body = json.dumps({"errors": [{"code": "TOOMANYREQUESTS", "message": "too many requests"}]}).encode()

@@ -34,6 +34,11 @@ def is_late_session_message(entry: Entry) -> bool:
     return is_receiver_gone and entry.get("message") in SESSION_MESSAGES
 
 
+def is_write_to_ending_namespace(entry: Entry) -> bool:
+    """A controller tries to replace what the deletion of a namespace removes, until its own object is gone too."""
+    return entry.get("event") == "reconcile fails" and "because it is being terminated" in str(entry.get("reason"))
+
+
 class _RepeatProcessor:
     """The structlog processor that withholds repetitions. A thread writes their summaries, also if the loop is busy."""
 
@@ -45,7 +50,7 @@ class _RepeatProcessor:
         self._thread: threading.Thread | None = None
 
     def __call__(self, logger: object, method: str, entry: Entry) -> Entry:
-        if is_late_session_message(entry):
+        if is_late_session_message(entry) or is_write_to_ending_namespace(entry):
             raise self._drop_event
         with self._lock:
             if self.filter.admit(entry):

@@ -13,7 +13,7 @@ REMEDIES = {
     r"x509: |failed to verify certificate": (
         "Make the node's container engine trust the registry's certificate, and check its name and expiry date."
     ),
-    r"HTTP response to HTTPS client": (
+    r"HTTP response to HTTPS client|does not look like a TLS handshake": (
         "Give the registry a TLS certificate, or list it as an insecure registry in the node's container engine."
     ),
     r"proxyconnect |proxy authentication": "Check the proxy of the node's container engine (HTTPS_PROXY and NO_PROXY).",

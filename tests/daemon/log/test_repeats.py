@@ -131,3 +131,9 @@ def test_only_session_messages_for_an_ended_session_are_left_out():
         assert is_late_session_message(entry)
     assert not is_late_session_message(entry | {"reason": "full"})
     assert not is_late_session_message(entry | {"message": type_name(OpenLog)})
+
+
+def test_a_failed_reconcile_is_left_out_only_in_a_namespace_that_is_being_deleted():
+    reason = "unable to create new content in namespace a because it is being terminated"
+    assert is_write_to_ending_namespace({"event": "reconcile fails", "reason": reason})
+    assert not is_write_to_ending_namespace({"event": "reconcile fails", "reason": "exceeded quota"})

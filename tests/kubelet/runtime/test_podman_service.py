@@ -6,8 +6,10 @@ import sys
 from pathlib import Path
 
 import pytest
+from aiohttp import web
 
-from orchestrator.kubelet.runtime.docker.address import probe_socket
+from orchestrator.kubelet.runtime.docker.address import EngineAddress, probe_socket
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect
 from orchestrator.kubelet.runtime.docker.podman import PodmanService, may_use_podman
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from tests.polling import block_until
@@ -67,3 +69,21 @@ def test_podman_does_not_replace_an_engine_that_the_user_has_named(program, monk
     assert may_use_podman()
     monkeypatch.setenv("DOCKER_HOST", f"unix://{program}.sock")
     assert not may_use_podman()
+
+
+@pytest.mark.real_loop
+async def test_podman_is_healthy_while_it_answers_only_pings(tmp_path_factory):
+    async def respond(request):
+        return web.json_response(
+            {"ApiVersion": "1.41", "message": "busy"}, status=500 if "networks" in request.path else 200
+        )
+
+    path, runner = tmp_path_factory.mktemp("engine") / "s", web.ServerRunner(web.Server(respond))
+    await runner.setup()
+    await web.UnixSite(runner, path).start()
+    engine = DockerEngine(EngineAddress(f"unix://{path}"))
+    docker = engine.connect()
+    problems = [bool(await engine.check_health(docker, is_podman=is_podman)) for is_podman in (True, False)]
+    await disconnect(docker)
+    await runner.cleanup()
+    assert problems == [False, True]

@@ -16,7 +16,7 @@ from orchestrator.kubelet.runtime.errors import ImageFailure
 from orchestrator.kubelet.runtime.pulling import is_missing_or_unreachable
 from orchestrator.kubelet.runtime.runtime import Login, Logins
 from tests.e2e.containerd import add_image, allow_plain_http, start_containerd
-from tests.e2e.images import IMAGE, is_podman, require_docker
+from tests.e2e.images import IMAGE, is_podman, require_docker, uses_containerd_store
 from tests.e2e.registry import PASSWORD, USER, serve_registry
 
 
@@ -96,7 +96,8 @@ async def test_only_a_local_image_replaces_a_failed_pull_on_docker(tmp_path):
         process = await asyncio.create_subprocess_exec("docker", "tag", IMAGE, name)
         assert await process.wait() == 0
 
-    records = PullRecords(tmp_path / "pulls") if is_podman() else None  # Podman does not know the origin of an image.
+    knows_origin = not is_podman() and not uses_containerd_store()
+    records = None if knows_origin else PullRecords(tmp_path / "pulls")
     await check_failed_pulls(DockerRuntime("test/node-1", tmp_path), tag_image, records=records)
 
 

@@ -113,7 +113,7 @@ class DockerEngine:
         """A forced removal on Podman sends SIGTERM and waits ten seconds, so the container is killed first."""
         with contextlib.suppress(RuntimeFailure), translate_engine_errors("KillFailed"):
             if self._is_podman is None:
-                self._is_podman = "Podman" in str(await docker.version())
+                self._is_podman = await detect_podman(docker)
             if self._is_podman:
                 await docker.containers.container(container_id).kill(signal="SIGKILL")
 
@@ -153,12 +153,13 @@ class DockerEngine:
         finally:
             await disconnect(docker)
 
-    async def check_health(self, docker: aiodocker.Docker) -> str:
+    async def check_health(self, docker: aiodocker.Docker, *, is_podman: bool) -> str:
         """Why the engine cannot work; "" if it answers."""
         try:
             with translate_engine_errors("EngineFailed"):
                 async with asyncio.timeout(HEALTH_CHECK_SECONDS):
-                    await request_json(docker, "networks")
+                    # Podman lists no networks while it unpacks a large image, so it gets only a ping.
+                    await (detect_podman(docker) if is_podman else request_json(docker, "networks"))
         except RuntimeFailure:
             return f"the Docker engine at {self.address.url} does not answer; restart it"
         return ""
@@ -174,6 +175,13 @@ def open_request(
 async def request_json(docker: aiodocker.Docker, path: str, method: str = "GET", **options: Any) -> Any:
     """Like ``open_request``, for a request and a response in JSON."""
     return await docker._query_json(path, method, **options)
+
+
+async def detect_podman(docker: aiodocker.Docker) -> bool:
+    """Ping the engine, and return whether it is Podman."""
+    async with open_request(docker, "_ping") as response:
+        await response.read()
+        return "Libpod-API-Version" in response.headers
 
 
 async def wait_for_exit(container: aiodocker.containers.DockerContainer) -> int:

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Mapping
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.client.nodes.images import NodeImage
-from orchestrator.kubelet.runtime.docker.engine import open_request, translate_engine_errors
+from orchestrator.kubelet.runtime.docker.engine import detect_podman, open_request, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
 from orchestrator.kubelet.runtime.errors import ImageFailure, ImageInUse, RuntimeFailure
@@ -104,7 +104,7 @@ async def _pull_image(docker: aiodocker.Docker, name: str, login: Login | None) 
         try:
             async with asyncio.timeout(PULL_SILENCE_SECONDS) as deadline:
                 progress: AsyncIterator[object]
-                if LOOPBACK_REGISTRY.match(name) and "Podman" in str(await docker.version()):
+                if LOOPBACK_REGISTRY.match(name) and await detect_podman(docker):
                     progress = _pull_without_tls(docker, name, auth)
                 else:
                     progress = docker.images.pull(name, auth=auth, stream=True)

@@ -152,7 +152,7 @@ class DockerRuntime:
         return self._client
 
     async def start(self, notify: Notify) -> None:
-        if self.problem and not await self._engine.check_health(self._ensure_connected()):
+        if self.problem and not await self._engine.check_health(self._ensure_connected(), is_podman=self._is_podman):
             self._clear_problem()  # The health checks ended with the previous kubelet.
         if self._machine is None:
             await self.machine()  # The kind of engine determines how containers are created and removed.
@@ -183,7 +183,7 @@ class DockerRuntime:
         misses = 0
         while True:
             await asyncio.sleep(CHECK_SECONDS)
-            error = await self._engine.check_health(self._ensure_connected())
+            error = await self._engine.check_health(self._ensure_connected(), is_podman=self._is_podman)
             misses = misses + 1 if error else 0
             if misses == MAX_FAILED_CHECKS:
                 log.error("the engine is lost", reason=error)
