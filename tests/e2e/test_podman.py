@@ -95,3 +95,17 @@ def test_every_field_has_the_same_effect_as_for_root_or_an_event():
         events = machine.run("podium get events --field-selector reason=NotEnforced")
         events = events.replace("emptyDir.medium", "emptyDir.sizeLimit")
         assert {field: result for field, result in differences.items() if f"spec.{field}:" not in events} == {}
+
+
+@pytest.mark.nightly
+def test_on_root_mismatch_keeps_the_modes_that_a_database_has_set():
+    security = {"runAsUser": 100, "fsGroup": 999, "fsGroupChangePolicy": "OnRootMismatch"}
+    with start_podman_machine() as machine:
+        machine.run("podium up -d")
+        for name in ("first", "second"):
+            command = ("sh", "-c", "mkdir -p -m 700 /data/db; ls -lnd /data/db")
+            machine.apply(
+                CLAIM, build_pod(name, "podium/sh", *command, securityContext=security, restartPolicy="Never")
+            )
+            assert re.match(r"drwx--[S-]--- +\d+ 100 +999 ", machine.wait(f"podium logs {name}"))
+            machine.run(f"podium delete pod {name}")

@@ -51,6 +51,7 @@ class ClaimedVolumes:
         self._sources = sources
         self._local = local
         self._engine = engine
+        self._groups: dict[Path, int] = {}
         self._users: dict[Path, set[str]] = {}
         """The UIDs of the pods that use each directory."""
 
@@ -68,16 +69,15 @@ class ClaimedVolumes:
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
             await self._apply_fs_group(location.path, group, read_only=read_only, on_mismatch=volume_access.on_mismatch)
-        elif group is not None and location.path.stat().st_gid != group:
+        elif group is not None and group not in (self._groups.get(location.path), location.path.stat().st_gid):
             log.warning("the volume is in use with another fsGroup", pod=pod.title, volume=volume["name"], group=group)
         users.add(pod.uid)
 
     async def _apply_fs_group(self, path: Path, group: int, *, read_only: bool, on_mismatch: bool) -> None:
-        if on_mismatch and await asyncio.to_thread(has_fs_group, path, group, read_only=read_only):
-            return
+        self._groups[path] = group
         if self._engine is not None and self._engine.sets_owners:
-            await self._engine.set_owners(path, {}, group, read_only=read_only)
-        else:
+            await self._engine.set_owners(path, {}, group, read_only=read_only, on_mismatch=on_mismatch)
+        elif not (on_mismatch and await asyncio.to_thread(has_fs_group, path, group, read_only=read_only)):
             await asyncio.to_thread(apply_fs_group, path, group, read_only=read_only)
 
     async def find_path(self, pod: Pod, volume: Object) -> Path:
@@ -136,6 +136,7 @@ class ClaimedVolumes:
             users.discard(pod_uid)
             if not users:
                 del self._users[path]
+                self._groups.pop(path, None)
 
 
 def _ensure_path_exists(location: VolumeLocation) -> None:

@@ -27,7 +27,9 @@ class OwnerSetter(Protocol):
     @property
     def sets_owners(self) -> bool: ...
 
-    async def set_owners(self, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool) -> None:
+    async def set_owners(
+        self, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool, on_mismatch: bool = False
+    ) -> None:
         """Give the relative paths in ``owners`` to their users, and apply ``fsGroup``. Raises ``RuntimeFailure``."""
 
 

@@ -9,7 +9,7 @@ from actors.message import type_name
 from orchestrator.client.errors import TransportError
 from orchestrator.client.nodes.sessions import OpenLog, SessionInput, SessionOutput
 from orchestrator.daemon.log.repeats import MAX_MESSAGES, REAL_BUDGET, SIMULATION_BUDGET, LineBudget, RepeatFilter
-from orchestrator.daemon.log.setup import format_line, is_late_session_message
+from orchestrator.daemon.log.setup import format_line, is_late_session_message, is_write_to_ending_namespace
 from orchestrator.occurrences import CHANGE_MARK
 
 

@@ -381,8 +381,10 @@ class DockerRuntime:
         is_needed = os.geteuid() != 0 and not remaps_users and not has_own_files
         return is_needed and shutil.which("chown", path="/usr/bin:/bin") is not None
 
-    async def set_owners(self, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool) -> None:
-        await set_owners(self._docker_client, folder, owners, group, read_only=read_only)
+    async def set_owners(
+        self, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool, on_mismatch: bool = False
+    ) -> None:
+        await set_owners(self._docker_client, folder, owners, group, read_only=read_only, on_mismatch=on_mismatch)
 
     async def _delete_container(self, container_id: str) -> None:
         self._messages.pop(container_id, None)

@@ -35,12 +35,15 @@ KILL_SCRIPT = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill
 """Kills process $2 and its group if the process is in container $1."""
 KILL_INSIDE_SCRIPT = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
 OWNERS_SCRIPT = """
-exec 2>&1; cd "$1"; group=$2 permissions=$3; shift 3
+exec 2>&1; cd "$1"; group=$2 permissions=$3
+if [ -n "$4" ] && [ -n "$(find . -prune -group "$group" -perm "-ug+${permissions}x,g+s")" ]; then exit 0; fi
+shift 4
 while [ $# != 0 ]; do chown -h "$1:0" "./$2"; shift 2; done
 [ -n "$group" ] || exit 0
 chgrp -hR "$group" .; chmod -R "ug+$permissions" .; find . -type d -exec chmod ug+x,g+s {} +
 """
-"""Below $1, sets owners from pairs of user and path, then group $2 with permissions $3. It follows no links."""
+"""Below $1, sets owners from pairs of user and path, then group $2 with permissions $3. It follows no links.
+With $4, a volume stays as it is if its root fits. Only a container sees the IDs that a rootless engine maps."""
 
 
 async def run_tool(
@@ -136,11 +139,17 @@ async def remove_tree(docker: aiodocker.Docker, folder: Path) -> None:
 
 
 async def set_owners(
-    docker: aiodocker.Docker, folder: Path, owners: Mapping[str, int], group: int | None, *, read_only: bool
+    docker: aiodocker.Docker,
+    folder: Path,
+    owners: Mapping[str, int],
+    group: int | None,
+    *,
+    read_only: bool,
+    on_mismatch: bool,
 ) -> None:
     """Give the paths in ``owners`` to their users, and the whole volume to ``group``. Raises ``RuntimeFailure``."""
     folder = await asyncio.to_thread(folder.resolve)
-    arguments = [str(folder), "" if group is None else str(group), "r" if read_only else "rw"]
+    arguments = [str(folder), "" if group is None else str(group), "r" if read_only else "rw", "yes" * on_mismatch]
     arguments += [word for path, user in owners.items() for word in (str(user), path)]
     result = await run_tool(docker, ["/bin/sh", "-ec", OWNERS_SCRIPT, "owners", *arguments], folder=folder)
     if result.code:
