@@ -46,7 +46,7 @@ def test_a_failing_renewal_shows_everywhere_until_it_succeeds(tmp_path, newest_k
             row, (before, command, _) = page.get_by_test_id("degradation"), entry["remedy"].split("`", 2)
             expect(row).to_contain_text(f"{entry['problem']}Next: {before}{command}")
             page.context.grant_permissions(["clipboard-read", "clipboard-write"])
-            row.get_by_role("button", name=f"Copy {command}").click()
+            row.get_by_role("button", name="Copy the command").first.click()
             assert page.evaluate("navigator.clipboard.readText()") == command
             assert list_accessibility_violations(page) == []
             keyring.unlink()

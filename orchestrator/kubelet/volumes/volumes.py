@@ -177,7 +177,7 @@ class PodVolumes:
             )
         else:
             await asyncio.to_thread(_create_empty_dir, folder, local_group, mode)
-        if engine and await asyncio.to_thread(pending.exists):
+        if engine is not None and await asyncio.to_thread(pending.exists):
             # With a mode of its own, the directory stays the daemon's, which must create the paths of subPath.
             await engine.set_owners(folder, {".": 0} if mode is None else {}, group, read_only=False)
             await asyncio.to_thread(shutil.rmtree, pending, True)

@@ -9,7 +9,7 @@ function Command({ text }: { text: string }) {
   return (
     <span class="command">
       <code>{text}</code>
-      <button type="button" aria-label={`Copy ${text}`} onClick={() => void navigator.clipboard.writeText(text)}>
+      <button type="button" aria-label="Copy the command" onClick={() => void navigator.clipboard.writeText(text)}>
         Copy
       </button>
     </span>

@@ -1,4 +1,4 @@
-import{_ as e,a as t,b as n,f as r,g as i,m as a,n as o,o as s,p as c,s as l,t as u,x as d}from"./index-CdMGxFpB.js";import{Text as f,n as p,r as m}from"./editor-AnoTCN9b.js";var h={Deployment:`apiVersion: apps/v1
+import{_ as e,a as t,b as n,f as r,g as i,m as a,n as o,o as s,p as c,s as l,t as u,x as d}from"./index-9rciyv9o.js";import{Text as f,n as p,r as m}from"./editor-CyO7W5O6.js";var h={Deployment:`apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: hello
