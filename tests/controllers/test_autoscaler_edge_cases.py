@@ -11,6 +11,8 @@ from orchestrator.controllers.workloads.autoscaler_behavior import ScalingHistor
 from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, Tolerances, propose_for_resource_metric
 from orchestrator.controllers.workloads.autoscaler_sources import MetricReading, read_aggregated_metrics
 from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget
+from podium import Behaviour, Cluster, Rule
+from tests.controllers.harness import deployment
 from tests.controllers.manifests import build_scalable_definition
 from tests.controllers.test_autoscaler import (
     HALF_CPU_METRIC,
@@ -117,3 +119,26 @@ async def test_a_target_that_changes_during_each_evaluation_is_still_scaled() ->
         load.milli = 100
         await system.clock.sleep(20.0)
         assert await get_replicas(client) == 4
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("code", [403, 409, 500])
+async def test_a_scale_that_is_refused_in_several_evaluations_is_written_afterwards(code: int) -> None:
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        cluster.behave(Rule(Behaviour(cpu_curve=lambda age, now: 200), image="web:*"))
+        await cluster.apply(deployment("web", replicas=1))
+        await cluster.advance(seconds=90)
+        await cluster.faults.refuse(code, verb="update", path="deployments/scale")
+        await cluster.apply("""
+            apiVersion: autoscaling/v2
+            kind: HorizontalPodAutoscaler
+            metadata: {name: web}
+            spec:
+              scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+              maxReplicas: 2
+              metrics: [{type: Resource, resource: {name: cpu, target: {type: AverageValue, averageValue: 100m}}}]
+        """)
+        await cluster.advance(seconds=40)
+        assert (await cluster.get("deployment/web")).spec.replicas == 1
+        await cluster.faults.heal()
+        await cluster.wait("deployment/web", lambda web: web.spec.replicas == 2, timeout=16)

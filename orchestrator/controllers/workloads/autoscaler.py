@@ -347,7 +347,8 @@ class AutoscalerController(Controller, kind=HORIZONTALPODAUTOSCALERS):
         status = view.status
         if self._unchanged.get(view.uid) != (view, target, planned):
             status = await self._execute_plan(view, kind, target, planned, history)
-            if status != view.status or planned.warnings:
+            # A scale that is refused again leaves the status unchanged, but must still be written.
+            if status != view.status or planned.warnings or planned.replicas not in (None, target.replicas):
                 return status
             self._unchanged[view.uid] = view, target, planned
         if planned.recommended is not None and planned.is_stable_at(target.replicas) and not readings:
