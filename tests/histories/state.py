@@ -21,10 +21,6 @@ KUBERNETES_WAITS = {
     "zone of an endpoint": r"discovery.k8s.io/endpointslices/\S+ endpoints \d+ (zone|hints forZones)",
 }
 """The differences that Kubernetes has too. docs/development/simulations.md explains each."""
-KNOWN_FAULTS = {
-    "last state of a lost container": r"core/pods/\S+ containerStatuses \d+ lastState ",
-    "condition of an unfinished resize": r"core/pods/\S+ conditions PodResize(InProgress|Pending) ",
-}
 
 
 async def read_state(cluster, network, theme):
@@ -56,7 +52,7 @@ def find_listed_case(path, before):
     pod = re.match(r"(core/pods/\S+) (nominatedNodeName|conditions PodScheduled)", path)
     if pod and _waits_for_provisioner(pod[1], before):
         return "node of a pod that waits for a provisioner"
-    return next((name for name, pattern in (KUBERNETES_WAITS | KNOWN_FAULTS).items() if re.match(pattern, path)), None)
+    return next((name for name, pattern in KUBERNETES_WAITS.items() if re.match(pattern, path)), None)
 
 
 def _waits_for_provisioner(key, state):

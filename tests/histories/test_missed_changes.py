@@ -109,6 +109,13 @@ HISTORIES = {
         ),
         apply("storageclasses", provisioner="podium.io/local"),
     ],
+    "placement: a resize is deferred": [
+        apply_node(cpu="1"),
+        apply_pod(cpu="100m"),
+        apply_pod("b", "500m"),
+        change("resize", "pods", "1"),
+    ],
+    "placement: a node loses its containers": [*BACKEND, change("recreate", "nodes", "seen")],
     "placement: a nominated node is deleted": [
         apply_node(),
         apply_pod(terminationGracePeriodSeconds=100_000),

@@ -158,7 +158,17 @@ STEPS = [
             "ci",
             f"python -m tests.simulations {name} --seeds {CI_SEEDS.get(name, SIMULATIONS[name].seeds)}",
         )
-        for name in ("cluster", "store", "actors", "remoting", "powercut", "corruption", "kills", "members")
+        for name in (
+            "cluster",
+            "histories",
+            "store",
+            "actors",
+            "remoting",
+            "powercut",
+            "corruption",
+            "kills",
+            "members",
+        )
     ),
     *map(build_search_step, SIMULATIONS.values()),
     Step("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
@@ -169,7 +179,7 @@ STEPS = [
     Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
     *(
         Step(f"all-mutants-{suite}", "full", f"make mutants ARGS='--jobs 1 {suite}'")
-        for suite in ("cluster", "store", "actors", "remoting", "powercut", "differential", "operations")
+        for suite in ("cluster", "histories", "store", "actors", "remoting", "powercut", "differential", "operations")
     ),
     # Other versions of runtimes, tools and Python.
     *split_tests(

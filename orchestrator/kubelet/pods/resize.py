@@ -14,7 +14,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apimachinery.timestamps import rfc3339
+from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.kubelet.pods import action
 from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.pod import Container, Pod, PodSpec, Resources, is_sidecar
@@ -156,7 +156,17 @@ def restore_resize(pod: Pod) -> ResizeState | None:
     for key in list_volume_keys(wanted):
         # The status does not report the sizes of volumes, so those of a changed pod are applied again.
         allocated[key], actuated[key] = wanted[key], NO_RESOURCES if pod.metadata.generation > 1 else wanted[key]
-    return None if wanted == allocated == actuated else ResizeState(allocated, actuated)
+    if wanted == allocated == actuated:
+        return None
+    return ResizeState(allocated, actuated, _read_condition(pod, PENDING), _read_condition(pod, IN_PROGRESS))
+
+
+def _read_condition(pod: Pod, condition_type: str) -> ResizeCondition | None:
+    for stored in pod.status.get("conditions") or ():
+        if stored["type"] == condition_type and stored.get("lastTransitionTime"):
+            generation, since = stored.get("observedGeneration", 0), parse_time(stored["lastTransitionTime"])
+            return ResizeCondition(stored.get("reason", ""), stored.get("message", ""), generation, since)
+    return None
 
 
 def is_resize_done(resize: ResizeState, running: Iterable[str]) -> bool:

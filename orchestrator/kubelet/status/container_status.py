@@ -64,6 +64,8 @@ def build_container_status(
         last = {"terminated": terminated_state(former, runtime)}
     elif not last and current.attempt and _follows_reset(pod, observed, current):
         last = {"terminated": RESET_STATE}
+    elif not last and current.attempt:
+        last = _read_stored_last_state(pod, current)
     resize = observed.resize
     actuated = allocated = container.resources
     if resize is not None:
@@ -110,6 +112,14 @@ def _build_mount_status(mount: VolumeMount) -> Object:
         status["readOnly"] = True
         status["recursiveReadOnly"] = "Enabled" if mount.recursive_read_only == "Enabled" else "Disabled"
     return status
+
+
+def _read_stored_last_state(pod: Pod, current: Seen) -> Object:
+    """The end of the previous attempt, which only the pod's status still has."""
+    stored = pod.last_container_status(current.name)
+    last_state: Object = stored.get("lastState") or {}
+    is_current = (last_state.get("terminated") or {}).get("containerID") == stored.get("containerID")
+    return last_state if stored.get("restartCount") == current.attempt and not is_current else {}
 
 
 def _follows_reset(pod: Pod, observed: ObservedPod, current: Seen) -> bool:
