@@ -58,7 +58,6 @@ from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.node.shutdown import SHUTDOWN_REJECTION, NodeShutdown
 from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
 from orchestrator.kubelet.node_fit import NodeFitChecker, is_new, needs_fit_check
-from orchestrator.kubelet.node_requests import NodeRequestHandler
 from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.boundary import ADMISSION, FIT_CHECK, READING, PodBoundary
 from orchestrator.kubelet.pods.clock_shift import shift_deadlines
@@ -86,6 +85,7 @@ from orchestrator.store.protocol import Changes, Event, WatchEnded
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.housekeeping import Housekeeping
+    from orchestrator.kubelet.node_requests import NodeRequestHandler
     from orchestrator.kubelet.static.manifests import ManifestReader
     from orchestrator.kubelet.static.pods import StaticPodManager
 
@@ -305,6 +305,8 @@ class Kubelet(Reflector):
             self.context.task(_run_with_lock(self._watch_turns, work), "pod watch")
 
     def _create_request_handler(self) -> NodeRequestHandler:
+        from orchestrator.kubelet.node_requests import NodeRequestHandler  # Most tests read no log and no metric.
+
         terminations = None if self._pod_services is None else self._pod_services.pod_worker.terminations
         mirrors = None if self._static is None else self._static.mirrors
         parts = (self.context, self._config, self._runtime, self._volume_manager, self._pod_states)
@@ -455,6 +457,8 @@ class Kubelet(Reflector):
         self._heartbeat_count += 1
         if self._heartbeat_count % STATUS_HEARTBEATS == 0:
             await self._run_apart(self._report_node_status(), "node status")
+        elif self._node.may_have_changed and self._node.has_lease:
+            await self._run_apart(self._node.correct_status(), "node status")
 
     # Static pods
 

@@ -15,13 +15,13 @@ from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, Op
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
+from orchestrator.kubelet.metrics.terminations import TerminationCounter
 from orchestrator.kubelet.node.configuration import build_kubelet_configuration
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
 from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.pods.boundary import PodBoundary
 from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.streaming.session_opener import open_session
 from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager

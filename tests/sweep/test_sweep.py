@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from orchestrator.client import workqueue
 from orchestrator.controllers.registry import CONTROLLERS
-from orchestrator.kubelet.pods.executor import ActionExecutor
+from orchestrator.kubelet.pods.stopper import ContainerStopper
 from tests.sweep.__main__ import select_cases
 from tests.sweep.required import REAL_TIME_WRITES, RUNTIME_METHODS, find_writes, iter_writes
 from tests.sweep.runs import find_problem, list_cases, play_undisturbed
@@ -74,10 +74,10 @@ def test_a_failed_call_changes_nothing(pattern):
 def test_the_sweep_notices_a_signal_that_counts_as_sent_before_the_call(monkeypatch):
     async def send_stop_signal(self, local_state, container_id):
         local_state.stopping = replace(local_state.stopping, signalled=True)
-        await self._runtime.stop_container(container_id)
+        await self.runtime.stop_container(container_id)
 
     play_undisturbed("restarts")
-    monkeypatch.setattr(ActionExecutor, "_send_stop_signal", send_stop_signal)
+    monkeypatch.setattr(ContainerStopper, "_send_stop_signal", send_stop_signal)
     assert "SIGTERM for main: 0 times" in list_problems("restarts:*:runtime stop_container:1:before")[0]
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from contextlib import suppress
 from sys import intern
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -20,7 +20,6 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.node.objects import (
     HEARTBEAT_SECONDS,
     LEASE_NAMESPACE,
@@ -37,6 +36,9 @@ from orchestrator.kubelet.node.status_digest import compute_status_digest
 from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import MachineInfo, Runtime
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.devices.plugins import DevicePlugins
 
 REGISTRATION = BackgroundWork(
     "node-registration",
@@ -121,8 +123,8 @@ class NodeReporter:
         # The version of the devices in the node's status.
         self._status_digest = 0
         # The digest of the stored status after the last write.
-        self.may_have_changed = False
-        """Whether the next heartbeat looks for others' changes of the status. With I/O, every heartbeat does."""
+        self.may_have_changed = runtime.does_io
+        """Whether ``correct_status`` follows the next heartbeat. With I/O, it does unless a call is under way."""
         self.uid = ""
         """The uid of the Node object; empty until the node is registered."""
 
@@ -217,7 +219,7 @@ class NodeReporter:
 
     async def heartbeat(self) -> bool:
         """Renew or create the lease. Write the status too after ``SILENCE_SECONDS`` without a lease, if the runtime
-        broke down or recovered, if the last write of the status failed, or if somebody else has changed the status.
+        broke down or recovered, or if the last write of the status failed.
 
         Returns True if the API server answers again after an outage."""
         try:
@@ -241,11 +243,10 @@ class NodeReporter:
         changed = changed or (self.devices is not None and self.devices.version != self._reported_device_version)
         if silence > SILENCE_SECONDS or self._get_runtime_problem() != self._reported_runtime_error or changed:
             await self.report_status()
-        elif self.may_have_changed or self._runtime.does_io:
-            await self._correct_status()
         return regained
 
-    async def _correct_status(self) -> None:
+    async def correct_status(self) -> None:
+        """Write the status if somebody else has changed it."""
         self.may_have_changed = False
         try:
             node = await self._client.get(NODES, self.config.name)
@@ -254,6 +255,7 @@ class NodeReporter:
             return
         if _compute_node_digest(node) != self._status_digest:
             await self.report_status(node)
+        self.may_have_changed |= self._runtime.does_io
 
     def skip_pause(self, resumed_at: float) -> int:
         """Do not count a pause of the heartbeats as silence. Returns the number of heartbeats that were left out."""

@@ -6,7 +6,7 @@ In reading order:
   pod), ``archive`` (what has run, on the node's disk), ``pruned`` (containers that the runtime no longer has)
 - ``worker`` (the loop), ``wake_queue`` (when it runs next), ``clock_shift`` (follows jumps of the clock)
 - ``plan``, ``termination_plan``, ``restart``, ``backoff``, ``retries`` (pure: decide what to do), ``action``
-- ``executor``, ``hook`` (lifecycle hooks), ``events``, ``terminations`` (counts ended containers)
+- ``executor``, ``stopper`` (signals), ``hook`` (lifecycle hooks), ``events``
 - ``boundary`` (keeps an exception within its pod), ``unreadable``, ``teardown`` (ends a suspended pod)
 - ``resize`` (pure), ``resizer`` (in-place resize)
 """

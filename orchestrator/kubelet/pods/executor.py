@@ -41,7 +41,6 @@ from orchestrator.kubelet.pods.observed import (
     ContainerState,
     ObservedPod,
     StartFailure,
-    StopProgress,
     TerminationVerdict,
 )
 from orchestrator.kubelet.pods.pod import Container
@@ -50,8 +49,8 @@ from orchestrator.kubelet.pods.resizer import Resizer
 from orchestrator.kubelet.pods.restart import next_restart_time, will_restart
 from orchestrator.kubelet.pods.retries import add_retry
 from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.pods.stopper import ContainerStopper
 from orchestrator.kubelet.pods.teardown import tear_down_pod
-from orchestrator.kubelet.pods.termination_plan import MIN_GRACE_SECONDS
 from orchestrator.kubelet.refusals.container import check_container
 from orchestrator.kubelet.refusals.earlier_runs import has_container_run, has_pod_run
 from orchestrator.kubelet.refusals.sandbox import check_sandbox
@@ -124,6 +123,7 @@ class ActionExecutor:
         "_runtime",
         "_sandboxes",
         "_spawn",
+        "_stopper",
         "_volume_manager",
     )
 
@@ -162,6 +162,7 @@ class ActionExecutor:
         self._clock = clock
         self._host = host
         self._spawn = spawn
+        self._stopper = ContainerStopper(runtime, hooks, reporter, clock, host.ip, boundary, spawn, request_sync)
         self._request_sync = request_sync
         self._request_orphan_search = request_orphan_search
 
@@ -485,7 +486,11 @@ class ActionExecutor:
         hook = container.lifecycle.post_start
         assert hook is not None
         error = await self._hooks.run(
-            container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=UNLIMITED_SECONDS
+            container,
+            hook,
+            container_id=container_id,
+            ip=pod_state.observed.get_ip(self._host.ip),
+            seconds=UNLIMITED_SECONDS,
         )
         self._post_start_hooks.pop((pod_state.uid, container.name), None)
         local_state = pod_state.observed.container_state(container.name)
@@ -500,85 +505,6 @@ class ActionExecutor:
         for name in names:
             if (hook := self._post_start_hooks.pop((pod_state.uid, name), None)) is not None:
                 hook.cancel()
-
-    async def _stop_container(self, pod_state: PodState, action: StopContainer) -> None:
-        now = self._clock.time()
-        container = pod_state.pod().container(action.name)
-        current = pod_state.observed.containers[action.name]
-        local_state = pod_state.observed.container_state(action.name)
-        lifecycle = container.lifecycle if container is not None and action.runs_hook else None
-        hook = None if lifecycle is None else lifecycle.pre_stop
-        local_state.stopping = StopProgress(
-            now, action.deadline, hook_running=hook is not None and action.deadline > now
-        )
-        if container is not None and container.image != current.image and pod_state.observed.terminating_since is None:
-            local_state.replaced_attempt = current.attempt
-        self._reporter.normal(pod_state, "Killing", action.message, action.name)
-        if action.deadline <= now:
-            await self._send_kill_signal(local_state, current.id)
-        elif hook is not None and container is not None:
-            run_hook = partial(self._run_pre_stop_hook, pod_state, container, current.id)
-            self._spawn(
-                self._boundary.run_with_retries(pod_state, f"preStop of {current.id}", run_hook),
-                f"pre-stop {pod_state.title} {action.name}",
-            )
-        else:
-            await self._send_stop_signal(local_state, current.id)
-
-    async def _run_pre_stop_hook(self, pod_state: PodState, container: Container, container_id: str) -> None:
-        assert container.lifecycle is not None
-        hook, local_state = container.lifecycle.pre_stop, pod_state.observed.container_state(container.name)
-        assert hook is not None
-        if local_state.stopping is None or not local_state.stopping.hook_running or local_state.stopping.killed_at:
-            return  # The container has been stopped before a retry.
-        # The plan sends the stop signal at the deadline. The hook may go on until its container is killed.
-        attempt, seconds = (
-            local_state.attempt,
-            local_state.stopping.deadline - self._clock.time() + 2 * MIN_GRACE_SECONDS,
-        )
-        error = await self._hooks.run(
-            container, hook, container_id=container_id, ip=self._pod_ip(pod_state), seconds=seconds
-        )
-        if error:
-            self._reporter.warning(pod_state, "FailedPreStopHook", f"PreStopHook failed: {error}", container.name)
-        if local_state.stopping is not None and local_state.attempt == attempt:
-            local_state.stopping = replace(local_state.stopping, hook_running=False)
-            self._request_sync(pod_state.uid)
-
-    async def _signal_container(self, pod_state: PodState, action: SignalContainer) -> None:
-        local_state = pod_state.observed.container_state(action.name)
-        spared_until = self._clock.time() + MIN_GRACE_SECONDS
-        await self._send_stop_signal(local_state, pod_state.observed.containers[action.name].id)
-        assert local_state.stopping is not None
-        if local_state.stopping.signal_failed_at:  # The time since then is part of ``signal_delay_seconds``.
-            spared_until = local_state.stopping.signal_failed_at + MIN_GRACE_SECONDS
-        local_state.stopping = replace(local_state.stopping, spared_until=spared_until)
-
-    async def _kill_container(self, pod_state: PodState, action: KillContainer) -> None:
-        await self._send_kill_signal(
-            pod_state.observed.container_state(action.name), pod_state.observed.containers[action.name].id
-        )
-
-    async def _send_stop_signal(self, local_state: ContainerState, container_id: str) -> None:
-        assert local_state.stopping is not None
-        start_time = self._clock.monotonic()
-        try:
-            await self._runtime.stop_container(container_id)
-        except RuntimeFailure:
-            if not local_state.stopping.signal_failed_at:
-                began_at = self._clock.time() - (self._clock.monotonic() - start_time)
-                local_state.stopping = replace(local_state.stopping, signal_failed_at=began_at)
-            raise
-        if failed_at := local_state.stopping.signal_failed_at:
-            delay = self._clock.time() - failed_at
-        else:
-            delay = self._clock.monotonic() - start_time if self._runtime.does_io else 0.0
-        local_state.stopping = replace(local_state.stopping, signalled=True, signal_delay_seconds=delay)
-
-    async def _send_kill_signal(self, local_state: ContainerState, container_id: str) -> None:
-        assert local_state.stopping is not None
-        await self._runtime.kill_container(container_id)
-        local_state.stopping = replace(local_state.stopping, signalled=True, killed_at=self._clock.time())
 
     async def _remove_container(self, pod_state: PodState, action: RemoveContainer) -> None:
         await self._remove_attempt(pod_state.observed, action.container_id)
@@ -630,10 +556,6 @@ class ActionExecutor:
     async def _delete_pod(self, pod_state: PodState, action: DeletePod) -> None:
         pod_state.finished = True
 
-    def _pod_ip(self, pod_state: PodState) -> str:
-        sandbox = pod_state.observed.sandbox
-        return sandbox.ip if sandbox is not None and sandbox.ip else self._host.ip
-
 
 def _needs_last_status(pod_state: PodState) -> bool:
     """Whether a pod gets a last status before its object is deleted even on a node of a large simulated cluster.
@@ -653,9 +575,9 @@ ACTION_HANDLERS: dict[type[Action], Callable[[ActionExecutor, PodState, Any], Co
     StopSandbox: ActionExecutor._stop_sandbox,
     RunContainer: ActionExecutor._run_container,
     ConfirmStart: ActionExecutor._confirm_start,
-    StopContainer: ActionExecutor._stop_container,
-    SignalContainer: ActionExecutor._signal_container,
-    KillContainer: ActionExecutor._kill_container,
+    StopContainer: lambda executor, pod_state, action: executor._stopper.stop_container(pod_state, action),
+    SignalContainer: lambda executor, pod_state, action: executor._stopper.signal_container(pod_state, action),
+    KillContainer: lambda executor, pod_state, action: executor._stopper.kill_container(pod_state, action),
     RemoveContainer: ActionExecutor._remove_container,
     ResetContainers: ActionExecutor._reset_containers,
     ResizeContainer: ActionExecutor._resize_container,

@@ -152,6 +152,9 @@ class ObservedPod(msgspec.Struct, gc=False):
     def forget_lost_container(self, container_id: str) -> None:
         self.lost_containers = tuple(lost for lost in self.lost_containers or () if lost.id != container_id)
 
+    def get_ip(self, host_ip: str) -> str:
+        return self.sandbox.ip if self.sandbox is not None and self.sandbox.ip else host_ip
+
     def is_lost(self, container_id: str) -> bool:
         return any(container.id == container_id for container in self.lost_containers or ())
 

@@ -13,11 +13,11 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
+from orchestrator.kubelet.metrics.terminations import STATUS_FIELDS
 from orchestrator.kubelet.pods.archive import select_latest_attempts
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.restart import has_final_exits
-from orchestrator.kubelet.pods.terminations import STATUS_FIELDS
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, RuntimePod
 from orchestrator.kubelet.status.container_status import LOST_EXIT_CODE
 from orchestrator.kubelet.status.phase import is_terminal

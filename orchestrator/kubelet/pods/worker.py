@@ -13,6 +13,7 @@ from actors.log import Log
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.garbage.old_containers import OldContainerRemover
 from orchestrator.kubelet.metrics.definitions import POD_START_DURATION, POD_WORKER_DURATION
+from orchestrator.kubelet.metrics.terminations import TerminationCounter
 from orchestrator.kubelet.node.shutdown import find_stop_verdict
 from orchestrator.kubelet.pods.archive import ContainerArchive, select_latest_attempts
 from orchestrator.kubelet.pods.boundary import SYNC, PodBoundary
@@ -22,7 +23,6 @@ from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.pruned import restore_lost_containers, restore_pruned_containers
 from orchestrator.kubelet.pods.restart import has_final_exits
 from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.pods.terminations import TerminationCounter
 from orchestrator.kubelet.probes.manager import ProbeManager
 from orchestrator.kubelet.probes.restoring import restore_probe_results
 from orchestrator.kubelet.probes.schedule import has_probes

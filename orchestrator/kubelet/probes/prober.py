@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol
 
 import msgspec
 
@@ -10,7 +10,9 @@ from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.kubelet.pods.pod import Container, GrpcAction, Probe
 from orchestrator.kubelet.probes.schedule import ProbeKind, resolve_port
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
-from orchestrator.kubelet.runtime.slow import SlowRuntime
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.runtime.slow import SlowRuntime
 
 
 class ProbeResult(msgspec.Struct, frozen=True):

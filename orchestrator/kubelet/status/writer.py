@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Coroutine
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from actors import Clock
 from actors.log import Log
@@ -14,10 +14,12 @@ from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Cause, PatchType, Request, Response, ResponseDetail, Verb
 from orchestrator.client.requests import attach_cause
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pods.boundary import PodBoundary
 from orchestrator.kubelet.pods.state import PodState, StatusUpdate
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.devices.plugins import DevicePlugins
 
 RETRY_SECONDS = 0.5
 """The delay before a batch that got no response is sent again."""

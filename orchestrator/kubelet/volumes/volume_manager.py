@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from functools import lru_cache
-from typing import Protocol, runtime_checkable
+from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.nodes.usage import VolumeUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
-from orchestrator.kubelet.devices.plugins import DevicePlugins
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, FindLogins, Sandbox, SandboxConfig
 from orchestrator.kubelet.volumes.sources import VolumeSources
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.devices.plugins import DevicePlugins
 
 MAX_QUANTITIES = 1024
 """The number of parsed memory limits to cache. Most containers use one of a few values."""

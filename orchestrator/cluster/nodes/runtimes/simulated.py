@@ -22,7 +22,6 @@ from orchestrator.kubelet.node.skewed_clock import SkewedClock
 from orchestrator.kubelet.probes.prober import Prober, SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule, describe_rule, read_rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
-from orchestrator.kubelet.runtime.slow import SlowRuntime
 from orchestrator.kubelet.volumes.simulated_volume_manager import SimulatedVolumeManager
 
 
@@ -61,6 +60,8 @@ class SimulatedNodeFactory:
 
     def _create_runtime(self, clock: Clock) -> tuple[SimulatedRuntime, Prober]:
         if self.latency_seconds:
+            from orchestrator.kubelet.runtime.slow import SlowRuntime
+
             slow_runtime = SlowRuntime(self.world, clock, self.latency_seconds)
             return slow_runtime, SlowProber(slow_runtime)
         runtime = SimulatedRuntime(self.world, self.world.machine, clock)
