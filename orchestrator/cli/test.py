@@ -25,6 +25,7 @@ from orchestrator.cli.errors import CommandError
 if TYPE_CHECKING:
     from orchestrator.cluster.early_listener import EarlyListener
     from orchestrator.kubelet.runtime.behaviour import Rule
+    from orchestrator.kubelet.runtime.notices import Findings
     from orchestrator.testing.companion import BackgroundCluster
 
 KEY_WRITING_SECONDS = 30.0
@@ -230,7 +231,7 @@ def _run_with_daemon(options: argparse.Namespace) -> int:
                 from orchestrator.testing.failure import SIMULATION_ADVICE
 
                 print(SIMULATION_ADVICE, file=sys.stderr)
-        return _report_notices(_read_daemon_notices(data_dir, options.runtime), code, options)
+        return _report_notices(_read_daemon_findings(data_dir), code, options)
 
 
 def _run_with_kind(options: argparse.Namespace) -> int:
@@ -307,18 +308,24 @@ def _wait_and_report(
     if code:
         _print_cluster_report(companion, f"{options.after[0]} ended with {code}")
     companion.started.wait(None if options.strict else KEY_WRITING_SECONDS)
-    return _report_notices(companion.read_findings().format_lines(), code, options)
+    return _report_notices(companion.read_findings(), code, options)
 
 
-def _report_notices(lines: list[str], code: int, options: argparse.Namespace) -> int:
-    """Returns the exit code of ``podium test`` for the exit code of its command."""
+def _report_notices(findings: Findings | None, code: int, options: argparse.Namespace) -> int:
+    """Returns the exit code of ``podium test`` for the exit code of its command. Unread findings are None."""
+    if findings is not None:
+        lines, fails_strict_run = findings.format_lines(advisory=True), findings.fails_strict_run()
+    elif options.runtime == "simulated":
+        lines, fails_strict_run = [UNREAD_RECORD_MESSAGE], True
+    else:
+        return code
     for line in lines:
         print(f"podium test: {line}", file=sys.stderr)
-    return code or int(options.strict and bool(lines))
+    return code or int(options.strict and fails_strict_run)
 
 
-def _read_daemon_notices(data_dir: Path, runtime: str) -> list[str]:
-    """End the faults of the daemon, and return the lines for its record."""
+def _read_daemon_findings(data_dir: Path) -> Findings | None:
+    """End the faults of the daemon, and return its findings, or None if they cannot be read."""
     from orchestrator.cli.remote.access import load_access
     from orchestrator.cli.remote.connection import ApiConnection
     from orchestrator.cli.verb.fault import FAULTS_PATH
@@ -330,10 +337,8 @@ def _read_daemon_notices(data_dir: Path, runtime: str) -> list[str]:
             api.request("POST", FAULTS_PATH, body={"fault": "heal"})
             findings = api.request("GET", FAULTS_PATH)[1].get("findings")
     except CommandError:  # The daemon takes no faults, or the command has stopped it.
-        findings = None
-    if findings is not None:
-        return decode_findings(*findings).format_lines()
-    return [UNREAD_RECORD_MESSAGE] if runtime == "simulated" else []
+        return None
+    return None if findings is None else decode_findings(*findings)
 
 
 def _report_cluster_failure(companion: BackgroundCluster, code: int) -> int:
