@@ -72,7 +72,8 @@ that much later than it could."""
 QUIET_SECONDS = 1.0
 """A cluster has settled when nothing but heartbeats was written for this long."""
 RESTART_SECONDS = 10.0
-"""How long ``apply`` retries while the API server restarts."""
+"""How long ``apply`` retries while the API server restarts, or while a new namespace lacks its ServiceAccount."""
+NO_DEFAULT_ACCOUNT = 'serviceaccount "default" not found'
 ESTABLISH_SECONDS = 10.0
 """How long a verb waits for the CustomResourceDefinition of its kind to be established."""
 INSTANT_SECONDS = 1e-6
@@ -158,8 +159,10 @@ class ClusterVerbs(ReleasedMembers):
             while True:  # apply is idempotent
                 try:
                     return wrap_object(await writing.apply_object(self.client, kind, obj, namespace))
-                except TransportError:
-                    if clock.monotonic() >= deadline:
+                except (TransportError, StatusError) as error:
+                    # With delays, a missing wait for a new namespace must fail as it does on Kubernetes.
+                    awaits_account = NO_DEFAULT_ACCOUNT in str(error) and not self._runtime.config.delays
+                    if not (isinstance(error, TransportError) or awaits_account) or clock.monotonic() >= deadline:
                         raise
                     await clock.sleep(POLL_SECONDS)
 

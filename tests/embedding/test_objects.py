@@ -229,3 +229,27 @@ async def test_goals_in_the_style_of_kubectl_or_of_assertions_work_or_are_explai
         await cluster.wait("node/node-1", "jsonpath={.kind}=Node")
     with pytest.raises(Unmet, match="it returns None"):
         await cluster.wait("node/node-1", lambda node: None, timeout=1)
+
+
+def build_namespace_with_pod(**spec):
+    spec["containers"] = [{"name": "main", "image": "app"}]
+    return [
+        {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}},
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "namespace": "shop"}, "spec": spec},
+    ]
+
+
+async def test_apply_waits_for_the_default_account_of_a_new_namespace():
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        await cluster.faults.refuse(500, verb="create", path="serviceaccounts", times=3)
+        _, pod = await cluster.apply(build_namespace_with_pod())
+        assert pod.spec.serviceAccountName == "default"
+
+
+@pytest.mark.parametrize(("delays", "account"), [(True, "default"), (False, "mistyped")])
+async def test_apply_does_not_wait_with_delays_or_for_another_account(delays, account):
+    async with Cluster(nodes=0, clock="virtual", delays=delays) as cluster:
+        started = cluster.system.clock.monotonic()
+        with pytest.raises(StatusError, match=f'serviceaccount "{account}" not found'):
+            await cluster.apply(build_namespace_with_pod(serviceAccountName=account))
+        assert cluster.system.clock.monotonic() - started < 1
