@@ -124,3 +124,16 @@ async def test_ports_and_followed_logs_end_with_the_cluster():
         await anext(lines)
     with pytest.raises(ConnectionRefusedError):
         await asyncio.open_connection(*address)
+
+
+async def test_a_cron_job_stands_for_the_newest_pod_of_its_own_jobs():
+    spec = {"schedule": "* * * * *", "jobTemplate": {"spec": JOB["spec"]}}
+    async with Cluster(nodes=1, clock="virtual", begin="2027-01-01T00:00:10Z") as cluster:
+        await cluster.apply(JOB | {"kind": "CronJob", "spec": spec})
+        for line in ("older", "newer"):
+            cluster.behave(Rule(Behaviour(log_lines=(line,))))
+            await cluster.advance(60)
+        cluster.behave()
+        await cluster.apply(JOB)
+        await cluster.wait("job/fail", "Complete")
+        assert await cluster.logs("cronjob/fail") == "newer\n"

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import controller_of
 from orchestrator.client.client import Client
-from orchestrator.client.kinds import PODS, Kind
+from orchestrator.client.kinds import CRONJOBS, JOBS, PODS, Kind
 from orchestrator.embedding.evidence import select_related_pods
 from orchestrator.embedding.kind_names import object_title
 from orchestrator.embedding.unmet import format_pod_phase, is_ready
@@ -18,10 +19,21 @@ async def find_pod(client: Client, kind: Kind, name: str, namespace: str) -> Obj
     obj = await client.get(kind, name, namespace)
     if kind == PODS:
         return obj
-    pods = select_related_pods(kind, obj, (await client.list(PODS, namespace)).objects())
+    pods = (await client.list(PODS, namespace)).objects()
+    if kind == CRONJOBS:  # A CronJob has no selector.
+        pods = _select_owned(pods, _select_owned((await client.list(JOBS, namespace)).objects(), [obj]))
+    else:
+        pods = select_related_pods(kind, obj, pods)
     if not pods:
         raise errors.status(404, "NotFound", f"{object_title(kind, name)} has no pods")
     return max(reversed(pods), key=lambda pod: (is_ready(pod), format_pod_phase(pod) not in ("Pending", "Terminating")))
+
+
+def _select_owned(objects: list[Object], owners: list[Object]) -> list[Object]:
+    """The objects that the owners control, oldest first."""
+    uids = {owner["metadata"]["uid"] for owner in owners}
+    owned = [obj for obj in objects if (owner := controller_of(obj["metadata"])) and owner["uid"] in uids]
+    return sorted(owned, key=lambda obj: obj["metadata"]["creationTimestamp"])
 
 
 def find_target_port(service: Object, port: int | str) -> int | str:
