@@ -208,3 +208,17 @@ async def test_arguments_that_cannot_mean_what_they_say_are_refused(cluster):
         await cluster.find("pod/a", "kube-system")
     await run_pod(cluster, {"name": "a", "version": "1"})
     assert len(await cluster.list("pods", name="a", version=1)) == 1
+
+
+@pytest.mark.parametrize("is_probed", [True, False])
+async def test_a_rule_of_http_errors_is_used_by_a_probe_or_a_connection(cluster, is_probed):
+    cluster.behave(Rule(Behaviour(http={"/": (500, "broken")})))
+    probe = {"httpGet": {"port": 80}, "initialDelaySeconds": 20}
+    await run_pod(cluster, containers=[PROBED | {"livenessProbe": probe}])
+    assert list_causes(cluster) == ["failure"]
+    if is_probed:
+        await cluster.advance(60)
+    else:
+        runtime = get_runtime(cluster).node_factory.simulation.runtimes["node-1"]
+        runtime.open_port(runtime.pods_nowait()[0].uid, 80)
+    assert list_causes(cluster) == []

@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Awaitable, Callable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from functools import cached_property
+from http import HTTPStatus
 from math import inf
 from numbers import Real
 from typing import Any
@@ -187,7 +188,16 @@ def stages_failure(behaviour: Behaviour, memory_limit: float = inf) -> bool:
     if behaviour.pull_error or (behaviour.memory_curve is None and behaviour.memory_bytes > memory_limit):
         return True
     fails_probes = not behaviour.ready or behaviour.flapping is not None or behaviour.healthy_seconds is not None
-    return behaviour.play is None and bool(behaviour.exit_code or fails_probes or stages_failed_stop(behaviour))
+    return behaviour.play is None and bool(
+        behaviour.exit_code or fails_probes or stages_failed_stop(behaviour) or stages_http_errors(behaviour)
+    )
+
+
+def stages_http_errors(behaviour: Behaviour) -> bool:
+    """Beside successful responses or other fields, an HTTP error only completes the description of a program."""
+    if not behaviour.http or any(status < HTTPStatus.BAD_REQUEST for status, _ in behaviour.http.values()):
+        return False
+    return list_named_fields(behaviour) <= {"http", "ports"}
 
 
 def stages_failed_stop(behaviour: Behaviour) -> bool:

@@ -31,6 +31,7 @@ from orchestrator.kubelet.runtime.behaviour import (
     prepare_stage,
     stages_failed_stop,
     stages_failure,
+    stages_http_errors,
 )
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.image_name import validate_image_name
@@ -162,6 +163,10 @@ class SimulatedRuntime:
         rules = self._world.behaviours
         rule = rules.after_pull.find_rule(container.image, self._labels.get(container.pod_uid, {}))
         return partial(rules.on_use, rule)
+
+    def _report_http_request(self, container: RuntimeContainer) -> None:
+        if stages_http_errors(self._behaviour_for(container)):
+            self._bind_failure_report(container)()
 
     async def machine(self) -> MachineInfo:
         return self._machine
@@ -497,6 +502,7 @@ class SimulatedRuntime:
             self._world.record.add(Cause.REQUEST, f"the connection to port {port} of pod {pod.namespace}/{pod.name}")
         if listener is None:
             raise ConnectionRefusedError(f"nothing listens on port {port}")
+        self._report_http_request(self._require_container(listener))
         return SimulatedHttpConnection(partial(self.http_responses, listener))
 
     def logs(self, container_id: str, options: LogOptions) -> AsyncIterator[bytes]:
@@ -545,6 +551,7 @@ class SimulatedRuntime:
             return False
         pages = self.http_responses(container_id)
         if path and pages and not MIN_OK_STATUS <= find_page(pages, path)[0] < MIN_ERROR_STATUS:
+            self._report_http_request(container)
             return False
         stage = self._stages.get(container_id)
         if stage is not None:
