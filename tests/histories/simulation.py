@@ -16,7 +16,7 @@ from orchestrator.testing.swarm.simulation import GuardedLoop
 from tests.histories.edits import KINDS, NoObject, draw_history, end_faults, get_theme, perform_edit
 from tests.histories.network import NetworkComponents, define_gateway_api, replace_sockets
 from tests.histories.objects import NAMES, NAMESPACES
-from tests.histories.state import compare_states, find_listed_case, read_state
+from tests.histories.state import compare_states, find_listed_case, has_chosen_other_victims, read_state
 
 SAFETY_NETS = (
     "orchestrator.scheduler.queue.UNSCHEDULABLE_SECONDS",
@@ -139,6 +139,9 @@ async def _compare_around_restart(cluster, network, theme, restarts, events):
     after = await read_state(cluster, network, theme) | {name: before[name] for name in network.readers}
     differences |= compare_states(before, after)
     events.update(f"compared {name}" for name in network.readers if before[name])
+    if has_chosen_other_victims(differences, before):
+        events["listed: other victims"] += 1
+        return {}
     cases = {path: find_listed_case(path, before) for path in differences}
     events.update({f"listed: {case}" for case in cases.values() if case})
     return {path: pair for path, pair in differences.items() if not cases[path]}

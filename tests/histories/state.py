@@ -8,6 +8,7 @@ import msgspec
 from orchestrator.api.volumes import SELECTED_NODE
 from orchestrator.client.kinds import Kind
 from orchestrator.embedding.verbs import get_runtime
+from orchestrator.scheduler.pod_info import POD_PREEMPTED
 from orchestrator.store.protocol import Range
 from tests.histories.objects import NAMES, NAMESPACES
 
@@ -53,6 +54,15 @@ def find_listed_case(path, before):
     if pod and _waits_for_provisioner(pod[1], before):
         return "node of a pod that waits for a provisioner"
     return next((name for name, pattern in KUBERNETES_WAITS.items() if re.match(pattern, path)), None)
+
+
+def has_chosen_other_victims(differences, before):
+    """Whether a pod has preempted again while it waited for a terminating pod. Many other objects then change too."""
+    if not any(new in (False, repr(POD_PREEMPTED)) for _, new in differences.values()):  # No victim is gone or marked.
+        return False
+    pods = [_read_fields(value) for key, value in before.items() if key.startswith("core/pods/")]
+    nodes = {pod[" spec nodeName"] for pod in pods if {" spec nodeName", " deletionTimestamp"} <= pod.keys()}
+    return any(path.endswith(" nominatedNodeName") and old in nodes for path, (old, _) in differences.items())
 
 
 def _waits_for_provisioner(key, state):
