@@ -4,7 +4,7 @@ import os
 import sys
 from pathlib import Path
 
-UNSHARE = ("unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "tini", "--")
+from tests.e2e.outages.sandbox import UNSHARE
 
 if sys.argv[1] == "--inside":
     from tests.e2e.outages.table import run_cell

@@ -10,6 +10,7 @@ from tests.e2e.machines import Machine
 from tests.polling import block_until
 
 CLONE_NEWNET = 0x40000000
+UNSHARE = ("unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "tini", "--")
 MOUNT_SYSFS = """
 mkdir /run/sys && mount -t sysfs sysfs /run/sys
 mount --rbind /sys/fs/cgroup /run/sys/fs/cgroup
