@@ -19,6 +19,7 @@ BENCHMARKS = {
     "actors.remote": ("--runs 1", r"remote_ask_64 +\d", ""),
     "api": ("--seconds 1 --rounds 1 --cells get patch", r"patch.*\d", "wrk"),
     "containers": ("--pods 2 --rounds 1", r"\d", "docker"),
+    "embedded_pod": ("--rounds 1", r"ratio \d", "docker"),
     "embedding": ("--rounds 1", r"\| *\d", ""),
     "endpoints": ("--services 3 --changes 3", r"median_ms \d", "nft"),
     "etcd": ("--nodes 2 --pods 10 --rounds 1", r"3 on etcd +\d", "etcd"),

@@ -32,11 +32,14 @@ RELEASE_TESTS = (
     "e2e-backup",
     *("e2e-high-availability", "e2e-members", "e2e-member-changes"),
     "e2e-network-policy",
-    *("e2e-incarnations", "e2e-kill", "e2e-full-disk"),  # recovery
+    *("e2e-incarnations", "e2e-kill", "e2e-full-disk", "e2e-failed-calls"),  # recovery
     *("docs-reference", "docs-types"),
 )
 """The steps of nightly tests that a release must pass."""
-ISOLATED_TESTS = ("e2e-upgrade", "e2e-release-data", "e2e-high-availability", "docs-reference", "docs-types")
+ISOLATED_TESTS = (
+    *("e2e-upgrade", "e2e-release-data", "e2e-high-availability", "e2e-failed-calls"),
+    *("docs-reference", "docs-types"),
+)
 """The steps of nightly tests that change neither Docker nor the machine's network, and so can run beside others."""
 READS_PROSE = re.compile(r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b""")
 
