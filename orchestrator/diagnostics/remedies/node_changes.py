@@ -10,13 +10,15 @@ from orchestrator.diagnostics.search import to_view
 from orchestrator.scheduler.rejections import Rejection, SchedulingExplanation, Views, explain_pending_pod
 
 NODE_COMMAND = re.compile(r"kubectl (?P<verb>uncordon|taint nodes|label node) (?P<node>\S+)(?P<arguments>.*)$")
+PLACEHOLDER = "KEY=VALUE"
+"""A command that the user must complete cannot be tried."""
 CORDON_TAINT = "node.kubernetes.io/unschedulable"
 
 
 def choose_checked_remedy(pod: View, views: Views, rejections: Sequence[Rejection]) -> str:
     """The first remedy after which the pod fits a node; else the first remedy, with the obstacle that would remain."""
     first_remedy, obstacles = rejections[0].reason.remedy, []
-    if not NODE_COMMAND.search(first_remedy):
+    if PLACEHOLDER in first_remedy or not NODE_COMMAND.search(first_remedy):
         return first_remedy
     for rejection in rejections:
         remedy = rejection.reason.remedy
