@@ -16,7 +16,13 @@ from orchestrator.testing.swarm.simulation import GuardedLoop
 from tests.histories.edits import KINDS, NoObject, draw_history, end_faults, get_theme, perform_edit
 from tests.histories.network import NetworkComponents, define_gateway_api, replace_sockets
 from tests.histories.objects import NAMES, NAMESPACES
-from tests.histories.state import compare_states, find_listed_case, has_chosen_other_victims, read_state
+from tests.histories.state import (
+    compare_states,
+    find_listed_case,
+    has_chosen_other_victims,
+    has_taken_reserved_claim,
+    read_state,
+)
 
 SAFETY_NETS = (
     "orchestrator.scheduler.queue.UNSCHEDULABLE_SECONDS",
@@ -141,6 +147,9 @@ async def _compare_around_restart(cluster, network, theme, restarts, events):
     events.update(f"compared {name}" for name in network.readers if before[name])
     if has_chosen_other_victims(differences, before):
         events["listed: other victims"] += 1
+        return {}
+    if differences and has_taken_reserved_claim(differences, before):
+        events["listed: reserved claim"] += 1
         return {}
     cases = {path: find_listed_case(path, before) for path in differences}
     events.update({f"listed: {case}" for case in cases.values() if case})

@@ -8,6 +8,7 @@ import msgspec
 from orchestrator.api.volumes import SELECTED_NODE
 from orchestrator.client.kinds import Kind
 from orchestrator.embedding.verbs import get_runtime
+from orchestrator.scheduler.plugins.volume_restrictions import REASON_CLAIM
 from orchestrator.scheduler.pod_info import POD_PREEMPTED
 from orchestrator.store.protocol import Range
 from tests.histories.objects import NAMES, NAMESPACES
@@ -63,6 +64,19 @@ def has_chosen_other_victims(differences, before):
     pods = [_read_fields(value) for key, value in before.items() if key.startswith("core/pods/")]
     nodes = {pod[" spec nodeName"] for pod in pods if {" spec nodeName", " deletionTimestamp"} <= pod.keys()}
     return any(path.endswith(" nominatedNodeName") and old in nodes for path, (old, _) in differences.items())
+
+
+def has_taken_reserved_claim(differences, before):
+    """Whether a pod has got a ReadWriteOncePod claim that was reserved for a pod which waits for a provisioner."""
+    reserved_claims, taken_claims = set(), set()
+    for key in (key for key in before if key.startswith("core/pods/")):
+        pod = _read_fields(before[key])
+        claims = {(pod[" namespace"], name) for path, name in pod.items() if path.endswith(" claimName")}
+        if _waits_for_provisioner(key, before):
+            reserved_claims |= claims
+        elif f"{key} spec nodeName" in differences and REASON_CLAIM in pod.get(" conditions PodScheduled message", ""):
+            taken_claims |= claims
+    return bool(reserved_claims & taken_claims)
 
 
 def _waits_for_provisioner(key, state):
