@@ -10,8 +10,10 @@ import socket
 import sys
 import threading
 import time
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from contextvars import ContextVar
+from functools import partial
 from typing import Any
 
 import msgpack
@@ -22,7 +24,7 @@ from actors.errors import Refused
 from actors.message import Progress
 from actors.patterns.job_handler import JobHandler, walk_interrupted_frames, was_waiting_for_thread
 from actors.remoting.jobs import channel
-from actors.remoting.jobs.programs import JobPrograms
+from actors.remoting.jobs.programs import JobPrograms, shield_program_start
 from actors.remoting.worker_probe import find_task_owner, track_task_owners
 from actors.system import System
 
@@ -49,6 +51,8 @@ class JobMonitor:
             self.has_workers = True
             track_task_owners(system.loop)
             sys.addaudithook(_record_program)
+            for method in ("subprocess_exec", "subprocess_shell"):
+                setattr(system.loop, method, partial(_start_program, getattr(system.loop, method)))
             threading.Thread(target=self._sample_forever, args=(system,), name="time jobs", daemon=True).start()
         MonitoredHandler(cell, job_seconds, self, system)
 
@@ -127,6 +131,11 @@ class MonitoredHandler(JobHandler):
 def _revoke_job(cell: Any) -> None:
     with suppress(AttributeError):  # The worker has ended.
         cell.actor.context._job_handler.is_revoked = True
+
+
+async def _start_program(method: Callable[..., Awaitable[Any]], /, *args: Any, **options: Any) -> Any:
+    start = method(*args, **options)
+    return await (start if _programs.get() is None else shield_program_start(start))
 
 
 def _record_program(event: str, _: tuple[Any, ...]) -> None:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 from collections import defaultdict
+from collections.abc import Awaitable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -40,6 +42,27 @@ class JobPrograms:
                 kill_process_tree(program.pid)
         if pipes:
             _kill_writers(pipes)
+
+
+async def shield_program_start(start: Awaitable[Any]) -> Any:
+    """Await an event loop's start of a program. After a cancellation, kill the program with its descendants.
+
+    The loop itself would kill only the program, after which the descendants could not be found.
+    """
+    task = asyncio.ensure_future(start)
+    try:
+        return await asyncio.shield(task)
+    except asyncio.CancelledError:
+        task.add_done_callback(_kill_started_program)
+        raise
+
+
+def _kill_started_program(start: asyncio.Future[Any]) -> None:
+    if not start.cancelled() and start.exception() is None:
+        transport, _ = start.result()
+        if transport.get_returncode() is None:
+            kill_process_tree(transport.get_pid())
+        transport.close()
 
 
 def kill_process_tree(root: int) -> None:

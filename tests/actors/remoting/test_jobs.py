@@ -73,6 +73,14 @@ class Worker(Actor):
     async def await_program(self, folder):
         await (await asyncio.create_subprocess_exec("sh", "-c", SCRIPT, folder, stdout=subprocess.PIPE)).communicate()
 
+    async def cancel_start_of_program(self, folder):
+        task = asyncio.create_task(self.await_program(folder))
+        for _ in range(2):  # The program then runs, and the event loop has yet to connect its pipe.
+            await asyncio.sleep(0)
+        block_until(lambda: list_programs(folder))
+        task.cancel()
+        await asyncio.wait([task])
+
     async def run_program_in_thread(self, folder):
         await self.context.blocking(subprocess.run, ["sh", "-c", SCRIPT, folder])
 
@@ -197,6 +205,16 @@ async def test_cancelling_a_job_ends_its_programs(method, loop, tmp_path):
         assert await job.cancel()
         await wait_until(lambda: not any(map(is_running, list_programs(tmp_path))))
         assert await queue.ask(Work("block"), 60.0) is None
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+@pytest.mark.parametrize("loop", ["asyncio", "uvloop"])
+async def test_a_cancellation_during_the_start_of_a_program_ends_its_descendants(loop, tmp_path):
+    """SEMANTICS 16.12"""
+    async with run_queue(loop=loop) as queue:
+        await queue.ask(Work("cancel_start_of_program", str(tmp_path)), 60.0)
+        [descendant] = list_programs(tmp_path)
+        await wait_until(lambda: not is_running(descendant))
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
