@@ -46,6 +46,8 @@ def list_job_pods(space: NamespaceClient, name: str) -> list[Any]:
 def test_a_cron_job_makes_a_job_that_it_owns(space: NamespaceClient) -> None:
     """By hand, so that the test need not wait for the next minute; schedules are tested in virtual time."""
     apply_example(space, "batch")
+    # If a minute begins during the test, the scheduled Job must not displace this Job from the history.
+    space("patch", "cronjob/minutely", "--patch", '{"spec": {"successfulJobsHistoryLimit": 5}}')
     space("create", "job", "now", "--from=cronjob/minutely")
     space("wait", "--for=condition=complete", "job/now", "--timeout=60s")
     owner = space.json("get", "job", "now")["metadata"]["ownerReferences"][0]
