@@ -17,6 +17,7 @@ from orchestrator.cli import last_start
 from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.daemon import datadir
+from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.private_files import create_private_directory, open_private_file, write_private_file
 
 START_SECONDS = 60.0
@@ -139,9 +140,13 @@ def wait_for_starting_daemon(data_dir: Path, command: str = "podium up") -> data
 
 
 def read_startup_report(descriptor: int, seconds: float) -> dict[str, Any]:
-    """The line that the daemon writes when it is up or has failed; {} if there is none in time."""
-    with os.fdopen(descriptor) as source:
-        ready, _, _ = select.select([source], [], [], seconds)
-        line = source.readline() if ready else ""
-    report: dict[str, Any] = json.loads(line) if line else {}
-    return report
+    """The line that the daemon writes when it is up or has failed; {} if the daemon is silent for ``seconds``."""
+    progress = None
+    with os.fdopen(descriptor, "rb", buffering=0) as source:  # A buffer would hide lines from ``select``.
+        while select.select([source], [], [], seconds)[0] and (line := source.readline()):
+            report: dict[str, Any] = json.loads(line)
+            if "progress" not in report:
+                return report
+            progress = progress or ProgressPrinter("")
+            progress.report(report["progress"])
+    return {}

@@ -76,7 +76,8 @@ def run(options: argparse.Namespace) -> int:
         print(f"there is no cluster in {directory}")
         return 0
     key_files = _list_key_files(directory, [*directories, *replaced])
-    if not options.yes and not _ask_for_confirmation(directory, key_files, replaced):
+    etcd_note = _describe_objects_in_etcd(directory)
+    if not options.yes and not _ask_for_confirmation(directory, key_files, replaced, etcd_note):
         return 1
     if container is not None:
         delete_container_and_volume(container)
@@ -90,6 +91,7 @@ def run(options: argparse.Namespace) -> int:
     notes = [f"deleted {path}, which a restore had moved aside" for path in replaced]
     notes += [f"kept {path.resolve()}, to which {path} was a link" for path in paths if path.is_symlink()]
     notes += filter(None, (_release_key_file(key_file, directories) for key_file in key_files))
+    notes += filter(None, [etcd_note])
     if not is_container_cluster(directory):
         _run_cleanup(_delete_folders(directories, paths))
     for path in paths:
@@ -103,6 +105,22 @@ def run(options: argparse.Namespace) -> int:
     containers_note = f" and {containers} containers that still existed" if containers else ""
     print(f"deleted the cluster in {directory}{containers_note}", *notes, *_describe_kept_entries(directory), sep="\n")
     return 0
+
+
+def _describe_objects_in_etcd(directory: Path) -> str:
+    """A note if the cluster is stored in an etcd, which other daemons may still use."""
+    from orchestrator.cli.backup.settings import load_settings
+    from orchestrator.store.etcd_backend.encoding import DELETE_COMMAND
+
+    contents, store = datadir.inspect_data_dir(directory), ""
+    with suppress(BackupError, OSError, ValueError):  # A reset must also work on damaged files.
+        store = load_settings(contents).store
+    if contents.list_logs() or not (store or contents.kind is datadir.DataDirKind.EXTERNAL):
+        return ""
+    return (
+        f"the cluster's objects, including its Secrets, remain in {store or 'its etcd, if it had one'}; "
+        f"when no daemon uses them any more, `{DELETE_COMMAND}` deletes them"
+    )
 
 
 def _list_key_files(directory: Path, folders: list[Path]) -> list[Path]:
@@ -167,11 +185,12 @@ def _expand_mount_points(paths: list[Path]) -> list[Path]:
     ]
 
 
-def _ask_for_confirmation(directory: Path, key_files: list[Path], replaced: list[Path]) -> bool:
+def _ask_for_confirmation(directory: Path, key_files: list[Path], replaced: list[Path], etcd_note: str) -> bool:
+    question = f"{etcd_note}\ndelete all keys" if etcd_note else "delete all objects"
     earlier_data = ", including those that a restore has moved aside" if replaced else ""
     keys = ", and the encryption key if Podium has created it for this cluster alone" if key_files else ""
     try:
-        answer = input(f"delete all objects and volumes in {directory}{earlier_data}{keys}? [y/N] ")
+        answer = input(f"{question} and volumes in {directory}{earlier_data}{keys}? [y/N] ")
     except EOFError:
         print()
         raise CommandError("podium reset: found no answer in the input; --yes deletes without asking") from None

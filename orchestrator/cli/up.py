@@ -249,8 +249,11 @@ def check_data_dir(contents: datadir.DataDirContents, config: ClusterConfig, mem
     elif member_count != 1 and kind is not DataDirKind.GROUP:
         remedy = "start it without --members; `podium token create --control-plane` then adds members"
     elif config.store and contents.list_logs():
-        remedy = f"its state is not in {config.store}, so start it without that store, or choose another --data-dir"
+        remedy = f"its state is not in {config.store}, so start it without that store, or run `podium store move`"
     elif kind is DataDirKind.EXTERNAL and not config.store:
+        from orchestrator.daemon.setting_changes import check_not_moved
+
+        check_not_moved(path, config.store)
         remedy = f"name its etcd with --store, restore its log or a backup, or delete it and its volumes with `{reset}`"
     else:
         return

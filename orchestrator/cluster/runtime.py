@@ -154,6 +154,8 @@ class ClusterRuntime:
         """Actors that start first, and so also run while a member waits for a majority. Set them before the start."""
         self.gate_specs: list[ChildSpec] = []
         """Actors that start when the store serves, before the API server. Set them before the start."""
+        self.report_progress: Callable[[str], None] = lambda text: None
+        """Gets lines for the user while the store reads an etcd. Set it before the start."""
         self._has_router = False
         self.memory = MemoryLog() if self.config.data_dir is None else None
         self._local_nodes = dict.fromkeys(membership.list_node_names(self.config), "")
@@ -344,6 +346,11 @@ class ClusterRuntime:
         ]
         if self.pki is not None and self.config.data_dir is not None:
             parts.insert(1, child(self._make_incarnation_gate, name="incarnation", backoff=RESTART_BACKOFF))
+            if self.config.store:
+                from orchestrator.cluster.incarnation.ownership import OwnershipGate
+
+                create_gate = partial(OwnershipGate, self.store, self.config.data_dir, self.config.store)
+                parts.insert(1, child(create_gate, name="ownership", backoff=RESTART_BACKOFF))
         if (peers := self.peers) is not None:
             parts[1:1] = [
                 build_component_spec(lambda: PeerConnector(self.store, peers), CONNECTOR_NAME),
@@ -377,7 +384,12 @@ class ClusterRuntime:
         if self.config.etcd_endpoints:
             from orchestrator.store.etcd_backend.store import EtcdStore
 
-            return EtcdStore(self.config.etcd_endpoints, settings=self.config.etcd, rollback=self._etcd_rollback)
+            return EtcdStore(
+                self.config.etcd_endpoints,
+                settings=self.config.etcd,
+                rollback=self._etcd_rollback,
+                report_progress=self.report_progress,
+            )
         name, member_group = (
             membership.format_store_name(self.config),
             membership.build_raft_group(self.system, self.config, self._peering),

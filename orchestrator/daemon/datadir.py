@@ -21,6 +21,8 @@ from orchestrator.private_files import open_private_file, restrict_to_owner
 LOG_FILE = "store/log.sqlite"
 REMOVED_STORE = "store.removed"
 """Where the store of a former member is kept when its machine joins again."""
+MOVE_MARKER = "store/move.json"
+"""The file that exists from the beginning of ``podium store move`` until that move is undone."""
 NODE_FILE = "joined/node.json"
 FOUNDERS_FILE = "members.json"
 """The file that lists the members which ``podium up --members`` founded."""

@@ -225,6 +225,7 @@ async def serve_cluster(
     place = config.place if config.member else choose_placement(config.place, config.nodes, measure_free_cores)
     cluster = cluster_class(replace(config, place=place), pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
     cluster.is_daemon = True
+    cluster.report_progress = partial(_report_start_progress, ready_fd, notifier, ProgressPrinter(""))
     with explain_start_errors(cluster.system, directory, StartError):
         if not await start_cluster(cluster, control, check):
             return
@@ -422,6 +423,16 @@ def _build_record(config: ClusterConfig, runtime: str, note: str, seconds: float
         round(seconds, 3),
         settings=effective_settings,
     )
+
+
+def _report_start_progress(ready_fd: int | None, notifier: ServiceNotifier, lines: ProgressPrinter, text: str) -> None:
+    """Show the progress of a long start, and let the waiting command or the service manager wait for another minute."""
+    notifier.notify("EXTEND_TIMEOUT_USEC=60000000")
+    with suppress(OSError):
+        if ready_fd is None:
+            lines.report(text)
+        else:
+            os.write(ready_fd, json.dumps({"progress": text}).encode() + b"\n")
 
 
 def report_start_outcome(ready_fd: int | None, message: dict[str, Any]) -> None:

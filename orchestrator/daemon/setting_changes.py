@@ -7,6 +7,7 @@ restored backups and for the data of earlier releases. ``service_range_gate`` ch
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -18,7 +19,7 @@ from orchestrator.cluster.config import MAX_NODES, ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.network.service_range import DEFAULT_RANGE, RANGE_FILE
 from orchestrator.cluster.owner_labels import CRI_DIRECTORY, NETWORK_DIRECTORY
-from orchestrator.daemon.datadir import DaemonRecord, DataDirKind, has_kept_pods, inspect_data_dir
+from orchestrator.daemon.datadir import MOVE_MARKER, DaemonRecord, DataDirKind, has_kept_pods, inspect_data_dir
 from orchestrator.kubelet.runtime.cri.address import find_socket
 from orchestrator.private_files import write_private_file
 
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
 
 API_NAME_PREFIX = "kubernetes.default.svc."
 NEW_CLUSTER_REMEDY = "create another cluster with `podium up NAME --config FILE`"
+MOVE_REMEDY = "start it without that store, or stop it and move it there with `podium store move`"
 STOP_PODS_REMEDY = "stop the pods first: start with that value, and run `podium down`"
 
 
@@ -41,10 +43,20 @@ class SettingChangeError(StartError):
 def check_setting_changes(config: ClusterConfig) -> None:
     """Raise ``SettingChangeError`` for a change that a server cannot make. Call it before the keys are renewed."""
     assert config.data_dir is not None
+    check_not_moved(config.data_dir, config.store)
     if inspect_data_dir(config.data_dir).kind is not DataDirKind.EMPTY:
         _check_cluster_domain(config)
         _check_node_prefix(config, config.data_dir)
         _check_pod_range(config, config.data_dir)
+
+
+def check_not_moved(data_dir: Path, store: str) -> None:
+    """Raise ``StartError`` if the built-in store would start although a move to etcd has begun."""
+    if not store and os.path.exists(data_dir / MOVE_MARKER):
+        raise StartError(
+            f"`podium store move` has set the log of {data_dir} aside; name the etcd with --store or --config, "
+            "repeat that command if it was interrupted, or go back with `podium store move --undo`"
+        )
 
 
 def check_changes_before_stop(config: ClusterConfig, running: DaemonRecord) -> None:
@@ -53,7 +65,7 @@ def check_changes_before_stop(config: ClusterConfig, running: DaemonRecord) -> N
     _check_cluster_domain(config)
     _check_node_prefix(config, config.data_dir)
     if config.store and inspect_data_dir(config.data_dir).list_logs():
-        raise StartError(f"the cluster's state is not in {config.store}; {NEW_CLUSTER_REMEDY}")
+        raise StartError(f"the cluster's state is not in {config.store}; {MOVE_REMEDY}")
     current = (running.settings or {}).get("serviceCIDR", DEFAULT_RANGE)
     api_address = parse_networks(current)[0][1]
     if config.service_cidr != DEFAULT_RANGE and parse_networks(config.service_cidr)[0][1] != api_address:

@@ -135,8 +135,13 @@ class GrpcConnection(asyncio.Protocol):
         await finished.wait()
         return calls
 
-    async def stream_responses(self, method: str, request: bytes, token: str) -> AsyncGenerator[list[bytes], None]:
-        """Yield the responses that have arrived since the previous step. Ends by raising ``ConnectionError``."""
+    async def stream_responses(
+        self, method: str, request: bytes, token: str, on_data: Callable[[], None] = lambda: None
+    ) -> AsyncGenerator[list[bytes], None]:
+        """Yield the responses that have arrived since the previous step. Ends by raising ``ConnectionError``.
+
+        ``on_data`` is called when only a part of a response has arrived.
+        """
         changed, buffer = asyncio.Event(), bytearray()
         call = GrpcCall(method, token, _prefix_message(request), changed.set, is_streaming=True)
         self._unsent_calls.append(call)
@@ -154,6 +159,8 @@ class GrpcConnection(asyncio.Protocol):
                 read_bytes = 0
             if messages := _take_messages(buffer):
                 yield messages
+            elif buffer:
+                on_data()
         raise ConnectionError(call.reason or f"the call has ended with status {call.status}")
 
     def drain(self, reason: str = "the connection is being closed") -> None:

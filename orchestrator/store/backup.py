@@ -73,18 +73,24 @@ async def find_latest_log(paths: Sequence[str]) -> tuple[str, list[LogError]]:
         return paths[0], []
     ends, errors = {}, []
     for path in paths:
-        log = SqliteLog(path)
         try:
-            recovered = await log.open()
-            last = next(reversed(_list_entries_after_snapshot(recovered)), recovered.snapshot)
-            ends[path] = last.term, last.index
+            ends[path] = await read_log_end(path)
         except LogError as error:
             errors.append(error)
-        finally:
-            await log.close()
     if not ends:
         raise errors[0]
     return max(ends, key=ends.__getitem__), errors
+
+
+async def read_log_end(path: str) -> tuple[int, int]:
+    """The term and the index of the last entry in the log of a stopped store. Raises ``LogError``."""
+    log = SqliteLog(path)
+    try:
+        recovered = await log.open()
+    finally:
+        await log.close()
+    last = next(reversed(_list_entries_after_snapshot(recovered)), recovered.snapshot)
+    return last.term, last.index
 
 
 def _list_entries_after_snapshot(recovered: RecoveredLog) -> list[LogEntry]:

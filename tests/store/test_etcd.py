@@ -222,11 +222,11 @@ async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_re
     class FailingFirstGrant(EtcdClient):
         failed = False
 
-        async def call(self, path, body, *, safe=False):
+        async def call(self, path, body, **options):
             if path == "lease/grant" and not self.failed:
                 self.failed = True
                 raise EtcdUnavailable("no leader")
-            return await super().call(path, body, safe=safe)
+            return await super().call(path, body, **options)
 
     async with store_over_gateway() as made:
         url = await made.system.ref("gateway").ask(GetGatewayUrl())

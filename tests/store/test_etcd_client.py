@@ -4,7 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.store.etcd_backend.client import EtcdCompacted, EtcdRefused, _parse_response, _parse_watch_line
+from orchestrator.store.etcd_backend.client import (
+    EtcdCompacted,
+    EtcdRefused,
+    _check_watch_response,
+    _parse_response,
+    _parse_watch_line,
+)
 
 MESSAGE = "etcdserver: requested lease not found"
 
@@ -34,5 +40,5 @@ def test_what_is_no_json_is_a_refusal() -> None:
 
 def test_a_compacted_watch_names_the_oldest_revision() -> None:
     with pytest.raises(EtcdCompacted) as caught:
-        _parse_watch_line(b'{"result":{"header":{},"canceled":true,"compact_revision":"12"}}')
+        _check_watch_response(_parse_watch_line(b'{"result":{"header":{},"canceled":true,"compact_revision":"12"}}'))
     assert caught.value.revision == 12

@@ -12,12 +12,12 @@ from typing import NamedTuple
 import msgspec
 
 from orchestrator.apimachinery.addresses import format_url_host
-from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.client.nodes.incarnation import FIRST_INCARNATION, Incarnation
 from orchestrator.cluster.config import DEFAULT_PORT
 from orchestrator.cluster.host.addresses import is_loopback_host
 from orchestrator.cluster.incarnation.fence import list_succession_protocols
+from orchestrator.cluster.incarnation.gate import ID_KEY, decode_cluster_id
 from orchestrator.cluster.incarnation.record import read_incarnation_record
 from orchestrator.cluster.keys import ensure_member_certificate
 from orchestrator.cluster.members.location import parse_peer_address
@@ -28,7 +28,6 @@ from orchestrator.daemon.service_range_gate import DEFAULT_RANGE_KEY
 from orchestrator.pki.errors import PkiError
 from orchestrator.store.backup import read_snapshot_values
 
-ID_KEY = f"{resource_prefix('', 'namespaces')}kube-system"
 CONNECT_SECONDS = 5.0
 STOP_SECONDS = 30.0
 """How long the command waits for members to stop. Their pods may take longer."""
@@ -52,7 +51,7 @@ def read_original_cluster(snapshot: Path) -> OriginalCluster:
             host, port = parse_peer_address(record.address)
             if record.url or not is_loopback_host(host):  # Earlier releases publish no URL.
                 members[record.url or f"https://{format_url_host(host)}:{DEFAULT_PORT}"] = host, port
-    cluster_id = to_encoded_object(values[ID_KEY]).decode()["metadata"]["uid"] if ID_KEY in values else ""
+    cluster_id = decode_cluster_id(values.get(ID_KEY))
     ranges = values.get(DEFAULT_RANGE_KEY)
     return OriginalCluster(
         cluster_id, members, to_encoded_object(ranges).decode()["spec"]["cidrs"][0] if ranges else ""

@@ -11,6 +11,8 @@ from msgspec.structs import replace
 
 from actors import Actor, ActorError, Exit, Ref
 from actors.log import Log
+from orchestrator.apiserver.keys import object_key
+from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import NAMESPACES
 from orchestrator.client.nodes.incarnation import COPY, FIRST_INCARNATION, ROLLBACK, Incarnation
@@ -32,6 +34,7 @@ if TYPE_CHECKING:
 
 INCARNATION_KEY = "members/incarnation"
 """The key of the store that has the incarnation. The first incarnation has no key."""
+ID_KEY = object_key("", "namespaces", "", "kube-system")
 ASK_SECONDS = 20.0
 RETRY_SECONDS = 0.2
 STOP_SECONDS = 1.0
@@ -87,9 +90,10 @@ class IncarnationGate(Actor):
 
     async def _settle_incarnation(self, record: IncarnationRecord) -> tuple[Incarnation, int]:
         """The incarnation and the revision of the store, after beginning a new incarnation if that is needed."""
-        reply = await self._store.ask(Get([INCARNATION_KEY]), ASK_SECONDS)
-        [value] = reply.values
-        stored, cause = decode_incarnation(value), self._find_cause(record, reply.revision)
+        reply = await self._store.ask(Get([INCARNATION_KEY, ID_KEY]), ASK_SECONDS)
+        value, namespace = reply.values
+        began_at = value.mod_revision if value else namespace.create_revision if namespace else reply.revision
+        stored, cause = decode_incarnation(value), self._find_cause(record, reply.revision, began_at)
         successor = choose_successor(record, stored, self.context.clock.time(), cause)
         if successor is None:
             return stored, reply.revision
@@ -102,8 +106,11 @@ class IncarnationGate(Actor):
         self.context.log.warning(message, cause=stored.cause, incarnation=stored.number, revision=reply.revision)
         return stored, reply.revision
 
-    def _find_cause(self, record: IncarnationRecord, revision: int) -> str:
-        """What has made the state go back without a command of Podium; "" if nothing has."""
+    def _find_cause(self, record: IncarnationRecord, revision: int, began_at: int) -> str:
+        """What has made the state go back without a command of Podium; "" if nothing has.
+
+        ``began_at`` is the revision at which the stored incarnation began.
+        """
         if is_rolled_back(self._data_dir, record):
             return ROLLBACK
         return COPY if not self._is_member and is_copied(self._data_dir, record) else ""
@@ -140,8 +147,9 @@ class EtcdIncarnationGate(IncarnationGate):
         await super().start()
         self._rollback.needs_incarnation = False
 
-    def _find_cause(self, record: IncarnationRecord, revision: int) -> str:
-        return ROLLBACK if self._rollback.needs_incarnation or revision < record.revision else ""
+    def _find_cause(self, record: IncarnationRecord, revision: int, began_at: int) -> str:
+        is_restored = began_at < self._rollback.restored_before
+        return ROLLBACK if is_restored or self._rollback.needs_incarnation or revision < record.revision else ""
 
     async def _write_incarnation(self, change: Change, record: IncarnationRecord, revision: int) -> None:
         await self._store.ask(Batch([change]), ASK_SECONDS)
@@ -153,6 +161,11 @@ class EtcdIncarnationGate(IncarnationGate):
 
     def _write_record(self, record: IncarnationRecord) -> None:
         write_incarnation_record(self._data_dir, record)
+
+
+def decode_cluster_id(value: Value | None) -> str:
+    """The cluster's ID from the value of ``ID_KEY``; "" if the store has no cluster."""
+    return str(to_encoded_object(value).decode_metadata()["uid"]) if value else ""
 
 
 def decode_incarnation(value: Value | None) -> Incarnation:

@@ -8,6 +8,8 @@ order:
 - ``store``: the actor
 - ``settings``: TLS, authentication and compaction
 - ``mirror``: the state machine that follows etcd
+- ``loading``: fills the mirror at the start
+- ``moving``, ``revision_offset``: copy a built-in store into etcd, and continue its revisions
 - ``rollback``: detects that etcd was put back to an earlier state
 - ``txn_building``, ``batches``, ``transactions``: from changes to etcd's transactions
 - ``compaction``: compacts etcd, if the user may

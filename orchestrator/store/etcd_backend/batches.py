@@ -58,9 +58,9 @@ class EtcdBatchWriter:
     def _group_requests(self, changes: list[Change], values: list[Value | None]) -> Iterator[dict[int, bytes]]:
         """Yields groups of gRPC requests, by the positions of their changes."""
         requests: dict[int, bytes] = {}
-        size = 0
+        size, offset = 0, self._client.revision_offset
         for number, change in enumerate(changes):
-            if request := txn_building.encode_expected_change(change, values[number], self._prefix):
+            if request := txn_building.encode_expected_change(change, values[number], self._prefix, offset):
                 requests[number] = request
                 size += len(request)
                 if len(requests) == MAX_GROUP_CHANGES or size >= MAX_GROUP_BYTES:

@@ -10,7 +10,7 @@ import asyncio
 import ssl
 from collections.abc import AsyncGenerator, Callable, Sequence
 from contextlib import aclosing
-from typing import Any
+from typing import Any, cast
 from urllib.parse import urlsplit
 
 import aiohttp
@@ -23,6 +23,7 @@ from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, Requ
 from orchestrator.store.etcd_backend import messages
 from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.messages import WatchResponse
+from orchestrator.store.etcd_backend.revision_offset import shift_document, shift_revision, shift_watch_response
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 
 CALL_SECONDS = 10.0
@@ -89,6 +90,10 @@ class EtcdClient:
         self._login_lock = asyncio.Lock()
         self.last_failure = ""
         """Why an endpoint failed most recently."""
+        self.revision_offset = 0
+        """What this client adds to etcd's own revisions."""
+        self.watch_fragments = 0
+        """Counts the parts of incomplete watch responses. One response can have a thousand large values."""
         self._session: aiohttp.ClientSession | None = None
         self._end_watch: Callable[[], None] | None = None
         self._grpc: GrpcConnection | None = None
@@ -110,17 +115,18 @@ class EtcdClient:
         if self._session is not None:
             await self._session.close()
 
-    async def call(self, path: str, body: Json, *, safe: bool = False) -> Json:
+    async def call(self, path: str, body: Json, *, safe: bool = False, seconds: float | None = None) -> Json:
         """Sends one request to etcd and returns its response.
 
-        ``safe`` means that repeating the call is harmless. Raises ``EtcdRefused``, ``EtcdUnavailable`` or
-        ``EtcdOutcomeUnknown``.
+        ``safe`` means that repeating the call is harmless, and ``seconds`` replaces ``CALL_SECONDS``. Raises
+        ``EtcdRefused``, ``EtcdUnavailable`` or ``EtcdOutcomeUnknown``.
         """
-        data = orjson.dumps(body)
+        data = orjson.dumps(shift_document(body, -self.revision_offset))
         for _ in range(2 * len(self._endpoints)):
             endpoint = self._endpoints[0]
             try:
-                return await self._post_as_user(endpoint, path, data)
+                response = await self._post_as_user(endpoint, path, data, seconds or CALL_SECONDS)
+                return cast("Json", shift_document(response, self.revision_offset))
             except RequestNotSent as error:
                 self._switch_endpoint(endpoint, error)
             except (OSError, EtcdOutcomeUnknown) as error:
@@ -135,7 +141,7 @@ class EtcdClient:
             endpoint, request = self._endpoints[0], messages.encode_count_request(key.encode())
             [call] = await self._grpc.call_all(messages.RANGE_METHOD, [request], self._token, CALL_SECONDS)
             if call.status == OK:
-                return messages.decode_revision(call.response)
+                return messages.decode_revision(call.response) + self.revision_offset
             if call.status not in REFUSAL_CODES:
                 self._switch_endpoint(endpoint, EtcdUnavailable(call.reason))
         response = await self.call("kv/range", {"key": encode_key(key), "count_only": True}, safe=True)
@@ -159,18 +165,19 @@ class EtcdClient:
                 error = EtcdOutcomeUnknown(f"a write at {endpoint.url}: {call.reason}")
                 self._switch_endpoint(endpoint, error)
                 raise error
-        return [messages.decode_write_revision(call.response) if call.status == OK else None for call in calls]
+        revisions = (messages.decode_write_revision(call.response) if call.status == OK else None for call in calls)
+        return [revision and revision + self.revision_offset for revision in revisions]
 
-    async def _post_as_user(self, endpoint: ConnectionPool, path: str, data: bytes) -> Json:
+    async def _post_as_user(self, endpoint: ConnectionPool, path: str, data: bytes, seconds: float) -> Json:
         """Sends a request, and repeats it with a new token if etcd no longer accepts the current token."""
         token = self._token or await self._renew_token(endpoint, "")
         try:
-            return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS, token))
+            return _parse_response(await endpoint.post(f"/v3/{path}", data, seconds, token))
         except EtcdRefused as error:
             if not token or error.message not in TOKEN_ERRORS:
                 raise
         token = await self._renew_token(endpoint, token)
-        return _parse_response(await endpoint.post(f"/v3/{path}", data, CALL_SECONDS, token))
+        return _parse_response(await endpoint.post(f"/v3/{path}", data, seconds, token))
 
     async def _renew_token(self, endpoint: ConnectionPool, stale_token: str) -> str:
         """Logs in, unless another call has replaced ``stale_token`` already. Returns "" if there is no user.
@@ -205,7 +212,7 @@ class EtcdClient:
 
         Ends by raising ``EtcdCompacted``, ``EtcdRefused`` or ``EtcdUnavailable``.
         """
-        endpoint = self._endpoints[0]
+        endpoint, start_revision = self._endpoints[0], shift_revision(start_revision, -self.revision_offset)
         try:
             # etcd 3.4 reports a stale token of a watch as a missing permission, so each watch gets a new token.
             token = await self._renew_token(endpoint, self._token)
@@ -213,7 +220,7 @@ class EtcdClient:
                 if endpoint is self._endpoints[0]:
                     async with aclosing(open_watch(endpoint, start_revision, token)) as responses:
                         async for response in responses:
-                            yield response
+                            yield _check_watch_response(shift_watch_response(response, self.revision_offset))
         except (aiohttp.ClientError, OSError, RequestNotSent, EtcdOutcomeUnknown) as error:
             self._switch_endpoint(endpoint, error)
             raise EtcdUnavailable(f"watching {endpoint.url}: {error!r}") from error
@@ -229,7 +236,7 @@ class EtcdClient:
             return  # A proxy serves the gateway below this path, and may serve another etcd at its root.
         connection = await open_grpc_connection(endpoint.url, self._settings.build_tls_context)
         stream = connection.stream_responses(
-            messages.WATCH_METHOD, messages.encode_watch_request(start_revision), token
+            messages.WATCH_METHOD, messages.encode_watch_request(start_revision), token, self._count_watch_fragment
         )
         try:
             try:
@@ -245,7 +252,7 @@ class EtcdClient:
                 return
             self._end_watch, self._grpc = connection.drain, connection if connection.max_streams > 1 else None
             while True:
-                yield _check_watch_response(messages.decode_watch_responses(responses))
+                yield messages.decode_watch_responses(responses)
                 responses = await anext(stream)
         finally:
             connection.drain()
@@ -263,11 +270,18 @@ class EtcdClient:
             response = await self._session.post(url, data=body, headers=headers, ssl=tls, timeout=timeout)
         async with response:
             self._end_watch = response.close
-            rest = b""
+            rest = bytearray()
             async for chunk in response.content.iter_any():
-                *lines, rest = (rest + chunk).split(b"\n")
+                rest += chunk
+                if b"\n" not in chunk:
+                    self._count_watch_fragment()
+                    continue
+                *lines, rest = rest.split(b"\n")
                 for line in lines:
-                    yield _parse_watch_line(line)
+                    yield _parse_watch_line(bytes(line))
+
+    def _count_watch_fragment(self) -> None:
+        self.watch_fragments += 1
 
     @property
     def is_watching(self) -> bool:
@@ -305,7 +319,7 @@ def _parse_response(body: bytes) -> Json:
 
 
 def _parse_watch_line(line: bytes) -> WatchResponse:
-    return _check_watch_response(msgspec.convert(_parse_response(line)["result"], WatchResponse, strict=False))
+    return msgspec.convert(_parse_response(line)["result"], WatchResponse, strict=False)
 
 
 def _check_watch_response(response: WatchResponse) -> WatchResponse:

@@ -12,6 +12,7 @@ from orchestrator.store.protocol import Parts, Value
 FIRST_REVISION = 1
 """An empty etcd has revision 1, an empty store 0. So etcd's revisions are the store's plus this offset."""
 DEFAULT_PREFIX = "podium/"
+DELETE_COMMAND = f"etcdctl del --prefix {DEFAULT_PREFIX}"
 REQUESTS_PREFIX = "podium-requests/"
 """The prefix of stored replies to proposals that may be retried. Each expires with a lease of a minute."""
 

@@ -7,8 +7,15 @@ from dataclasses import dataclass
 
 import msgspec
 
-from orchestrator.store.etcd_backend.client import COMPACTED, FUTURE_REVISION, EtcdClient, EtcdCompacted, EtcdRefused
-from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end
+from orchestrator.store.etcd_backend.client import (
+    COMPACTED,
+    FUTURE_REVISION,
+    EtcdClient,
+    EtcdCompacted,
+    EtcdRefused,
+    Json,
+)
+from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end, to_store_revision
 from orchestrator.store.etcd_backend.messages import KeyValue
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
 
@@ -30,6 +37,18 @@ class RollbackRecord:
     """The revision at which etcd was read again. A client may know earlier revisions from the undone history."""
     needs_incarnation: bool = False
     """Whether etcd was read again, and the cluster has not begun a new incarnation yet."""
+    restored_before: int = 0
+    """The keys that were last written before this revision have come from a snapshot of etcd."""
+
+
+def find_restored_revision(status: Json) -> int:
+    """A revision that etcd had already when its Raft log began; 0 if ``status`` does not tell.
+
+    Each revision takes an entry of the log, and a restore begins a new log. This also finds a restore with
+    ``--bump-revision``, after which the revision has not gone back.
+    """
+    entries = int(status.get("raftIndex", 0))
+    return max(0, to_store_revision(status["header"]["revision"]) - entries) if entries else 0
 
 
 async def verify_history(client: EtcdClient, mirror: EtcdMirror, prefix: str) -> None:

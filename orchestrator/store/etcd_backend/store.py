@@ -9,7 +9,7 @@ put back to an earlier state, the actor ends its watches with ``Refusal.FUTURE``
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 from contextlib import aclosing
 from typing import Any, TypeVar, assert_never
 
@@ -24,25 +24,29 @@ from orchestrator.store.etcd_backend.client import (
     NO_LEASE,
     PERMISSION_DENIED,
     EtcdClient,
-    EtcdCompacted,
     EtcdOutcomeUnknown,
     EtcdRefused,
     EtcdUnavailable,
+    Json,
     sleep_with_backoff,
 )
 from orchestrator.store.etcd_backend.compaction import EtcdCompactor
 from orchestrator.store.etcd_backend.encoding import (
     DEFAULT_PREFIX,
     FIRST_REVISION,
-    encode_key,
-    prefix_range_end,
     to_store_revision,
-    to_store_value,
 )
 from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
+from orchestrator.store.etcd_backend.loading import MirrorLoader
 from orchestrator.store.etcd_backend.messages import WatchResponse
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
-from orchestrator.store.etcd_backend.rollback import EtcdRolledBack, RollbackRecord, verify_history
+from orchestrator.store.etcd_backend.moving import adopt_move
+from orchestrator.store.etcd_backend.rollback import (
+    EtcdRolledBack,
+    RollbackRecord,
+    find_restored_revision,
+    verify_history,
+)
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.transactions import EtcdTxnRunner
 from orchestrator.store.mvcc.causes import list_recent_values, trace_causes
@@ -89,7 +93,6 @@ from orchestrator.store.protocol import (
     StoreStatus,
     Txn,
     Unwatch,
-    Value,
     Watch,
     WatchCredit,
     WatchReply,
@@ -104,8 +107,6 @@ FIRST_LEASE_SECONDS = 2.0
 RETRY_SECONDS = 0.2
 MAX_STALLED_CHECKS = 3
 """After this many checks in a row at which the mirror has stayed behind etcd, the requests that wait for it fail."""
-PAGE_SIZE = 1_000
-"""The number of keys read from etcd at a time while the mirror is filled."""
 MAX_DEFERRED_EVENTS = 1_024
 """The most watch events that may be held back until the writes that caused them are answered."""
 
@@ -142,6 +143,7 @@ class EtcdStore(Actor):
     """The actor that serves the store's protocol from an etcd cluster.
 
     ``endpoints`` are ``host:port`` pairs or URLs of the gateways of one etcd cluster. ``rollback`` outlives the actor.
+    ``report_progress`` gets lines for the user while the actor starts.
     """
 
     def __init__(
@@ -151,7 +153,9 @@ class EtcdStore(Actor):
         retention: Retention = DEFAULT_RETENTION,
         settings: EtcdSettings | None = None,
         rollback: RollbackRecord | None = None,
+        report_progress: Callable[[str], None] = lambda text: None,
     ) -> None:
+        self._report_progress = report_progress
         self._settings = settings or EtcdSettings()
         self._client = EtcdClient(endpoints, self._settings)
         self._compactor = EtcdCompactor(self._client, is_enabled=self._settings.compact)
@@ -163,8 +167,6 @@ class EtcdStore(Actor):
         self._barriers: list[asyncio.Future[int]] = []
         self._waiting_gets: list[WaitingGet] = []
         self._barrier_due = asyncio.Event()
-        # Whether the mirror may have been read. From then on it must not skip a revision.
-        self._started = False
         self._rollback = rollback or RollbackRecord()
         self._writes_in_flight = 0
         self._deferred_records: list[ChangeRecord] = []
@@ -179,10 +181,10 @@ class EtcdStore(Actor):
         await leases.renew_request_lease(FIRST_LEASE_SECONDS)
         await self._compactor.check_permission()
         await self._await_read_barrier()
+        self._rollback.restored_before = find_restored_revision(await self._read_etcd_status())
         if self._rollback.is_pending:
             self._rollback.is_pending, self._rollback.first_revision = False, self._mirror.machine.revision
             self._rollback.needs_incarnation = True
-        self._started = True
         self.context.send_every(PROGRESS_SECONDS, _SendProgress())
         self.context.send_every(COMPACT_MAX_SECONDS, _CheckCompaction())
         self.context.send_every(REQUEST_LEASE_SECONDS / 2, _RenewLease())
@@ -261,14 +263,18 @@ class EtcdStore(Actor):
         """Begins to follow etcd. Raises ``EtcdUnavailable`` with the reason if etcd cannot be used."""
         try:
             async with asyncio.timeout(self._start_seconds):
-                # An etcd that nobody compacts may have far more history than the mirror keeps.
-                start = max(FIRST_REVISION, await self._await_first_response() - self._retention.records)
+                current = await self._await_first_response()
+            moved_at = await adopt_move(self._client, self._prefix)
+            current += self._client.revision_offset
+            loader = MirrorLoader(self._client, self._mirror, self._prefix, self.context.clock, self._report_progress)
+            # An etcd that nobody compacts may have far more history than the mirror keeps.
+            await loader.load_mirror(max(FIRST_REVISION, moved_at, current - self._retention.records - 1), current)
         except TimeoutError:
             reason = self._client.last_failure or "is it up?"
             raise EtcdUnavailable(f"no etcd answers at {self._client.endpoints}: {reason}") from None
         except EtcdRefused as error:
             raise EtcdUnavailable(f"the etcd at {self._client.endpoints} refuses Podium: {error}") from None
-        self.context.task(self._follow_etcd(start), "follow")
+        self.context.task(self._follow_etcd(), "follow")
         self.context.task(self._run_barrier_loop(), "barriers")
         self.context.task(self._restart_silent_watches(), "silent watches")
 
@@ -285,74 +291,41 @@ class EtcdStore(Actor):
         """Opens a new watch if the mirror stays behind etcd, as after a firewall has dropped the connection."""
         mirror, stalled_checks = self._mirror, 0
         while True:
-            revision, was_behind = mirror.machine.revision, mirror.is_behind
+            revision, was_behind, fragments = mirror.machine.revision, mirror.is_behind, self._client.watch_fragments
             await self.context.clock.sleep(CALL_SECONDS)
-            stalled_checks = stalled_checks + 1 if was_behind and mirror.machine.revision == revision else 0
+            is_silent = (mirror.machine.revision, self._client.watch_fragments) == (revision, fragments)
+            stalled_checks = stalled_checks + 1 if was_behind and is_silent else 0
             difference = f"etcd is at revision {mirror.etcd_revision}, and its watch at revision {revision}"
             if stalled_checks and self._client.is_watching:
                 report_missed_events("etcd", difference)
                 self._client.close_watch()
-            if stalled_checks >= MAX_STALLED_CHECKS and self._started:
+            if stalled_checks >= MAX_STALLED_CHECKS:
                 ETCD_WATCH.report_failure(difference)
                 mirror.fail_waiters(EtcdOutcomeUnknown(difference))
             self._barrier_due.set()  # This finds missed changes and a rollback even if nobody reads.
 
-    async def _follow_etcd(self, start: int) -> None:
+    async def _follow_etcd(self) -> None:
         """Watches etcd from the mirror's revision on. If that was compacted, the actor crashes and begins anew."""
         attempt = 0
         while True:
             try:
-                skips_revisions = start > self._mirror.machine.revision + FIRST_REVISION + 1
-                if skips_revisions and not await self._fill_mirror(start - 1):
-                    start = FIRST_REVISION  # The watch then fails, and reports the oldest revision of etcd.
+                start = self._mirror.machine.revision + FIRST_REVISION + 1
                 async with aclosing(self._client.watch(start)) as responses:
                     async for response in responses:
-                        if response.created and self._started:
+                        if response.created:
                             # etcd cannot be replaced without ending this watch, so one check holds for all its events.
                             await verify_history(self._client, self._mirror, self._prefix)
                         attempt = 0
                         ETCD_WATCH.report_success()
                         self._on_watch_response(response)
-                        start = self._mirror.machine.revision + FIRST_REVISION + 1
             except EtcdRolledBack:
                 self._rollback.is_pending = True
                 raise
-            except EtcdCompacted as compacted:
-                if self._started:
-                    raise
-                start = compacted.revision + 1
             except (EtcdUnavailable, EtcdRefused) as error:
                 self.context.log.warning("etcd is not there", error=str(error))
                 ETCD_WATCH.report_failure(error)
                 await sleep_with_backoff(attempt)
                 attempt += 1
-
-    async def _fill_mirror(self, revision: int) -> bool:
-        """Fills the mirror with etcd's state at ``revision``.
-
-        Returns False if etcd has compacted that revision.
-        """
-        values: list[Value] = []
-        key = self._prefix
-        while True:
-            body = {
-                "key": encode_key(key),
-                "range_end": encode_key(prefix_range_end(self._prefix)),
-                "revision": str(revision),
-                "limit": PAGE_SIZE,
-            }
-            try:
-                response = await self._client.call("kv/range", body, safe=True)
-            except EtcdRefused as error:
-                if error.message == COMPACTED:
-                    return False
-                raise
-            values += [to_store_value(kv, self._prefix) for kv in response.get("kvs", [])]
-            if not response.get("more"):
-                break
-            key = self._prefix + values[-1].key + "\x00"
-        self._mirror.reset(revision - FIRST_REVISION, values)
-        return True
 
     def _on_watch_response(self, response: WatchResponse) -> None:
         records = self._mirror.apply(response.events, self._now_milliseconds())
@@ -492,14 +465,17 @@ class EtcdStore(Actor):
         except OSError as error:
             raise Refused("snapshot", f"cannot write {path}: {error.strerror}") from error
 
-    async def _get_status(self) -> StatusReply:
-        await self._await_read_barrier()
+    async def _read_etcd_status(self) -> Json:
         try:
-            response = await self._client.call("maintenance/status", {}, safe=True)
+            return await self._client.call("maintenance/status", {}, safe=True)
         except EtcdRefused as error:
             if error.message != PERMISSION_DENIED:
                 raise
-            response = {"header": {}}  # etcd 3.6.0 to 3.6.11 report their status only to the role root.
+            return {"header": {}}  # etcd 3.6.0 to 3.6.11 report their status only to the role root.
+
+    async def _get_status(self) -> StatusReply:
+        await self._await_read_barrier()
+        response = await self._read_etcd_status()
         machine = self._mirror.machine
         return StatusReply(
             revision=machine.revision,

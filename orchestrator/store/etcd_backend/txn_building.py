@@ -82,7 +82,7 @@ def prepare_change(change: Change, current: Value | None, prefix: str) -> Prepar
     return PreparedChange(compares, {"request_put": put})
 
 
-def encode_expected_change(change: Change, current: Value | None, prefix: str) -> bytes | None:
+def encode_expected_change(change: Change, current: Value | None, prefix: str, revision_offset: int) -> bytes | None:
     """The gRPC request for a change that expects the value ``current``; None for any other change.
 
     The request reads nothing, because its success proves that ``current`` was the previous value.
@@ -90,7 +90,7 @@ def encode_expected_change(change: Change, current: Value | None, prefix: str) -
     if change.expect is None or explain_rejection(change, current) is not None:
         return None
     value = None if change.parts is None else _encode_merged_value(change, current)
-    etcd_revision = change.expect + FIRST_REVISION if change.expect else 0
+    etcd_revision = change.expect + FIRST_REVISION - revision_offset if change.expect else 0
     return encode_conditional_write((prefix + change.key).encode(), etcd_revision, value, change.lease)
 
 

@@ -1,0 +1,175 @@
+"""Copies the state of a built-in store into etcd. No store starts on that etcd until the move is complete.
+
+Every member of the built-in store contributes its log, because a member that has stopped early lacks the last writes.
+A log that ends later replaces the copy. Each write has the condition that nobody else has changed the move's record.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from base64 import b64encode
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple
+
+import msgspec
+from msgspec.structs import replace
+
+from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused, EtcdUnavailable, Json
+from orchestrator.store.etcd_backend.encoding import (
+    DEFAULT_PREFIX,
+    DELETE_COMMAND,
+    encode_key,
+    encode_value,
+    prefix_range_end,
+    read_kv_bytes,
+)
+from orchestrator.store.etcd_backend.loading import SINGLE_KEY_SECONDS
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.protocol import Value
+
+MOVE_KEY = "move"
+"""The key of the ``MoveRecord``, below the prefix."""
+GROUP_KEYS, GROUP_BYTES = 32, 512 << 10
+"""The limits of the values that are written concurrently."""
+
+
+class MoveRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """The first four fields describe the latest log so far. A server that is not a member has the number 0."""
+
+    cluster_id: str
+    log_end: tuple[int, int]
+    """The term and the index of the last entry."""
+    revision_offset: int
+    members: frozenset[int]
+    is_copied: bool = False
+    moved_members: frozenset[int] = frozenset()
+    is_undone: bool = False
+
+    @property
+    def is_complete(self) -> bool:
+        return self.is_copied and self.members <= self.moved_members
+
+    def describe_next_step(self) -> str:
+        numbers = ", ".join(str(member) for member in sorted(self.members - self.moved_members) if member)
+        return f"run `podium store move` at these members too: {numbers}" if numbers else "repeat `podium store move`"
+
+
+class StoredMove(NamedTuple):
+    record: MoveRecord
+    mod_revision: int
+
+
+async def read_move(client: EtcdClient, prefix: str = DEFAULT_PREFIX) -> StoredMove | None:
+    response = await client.call("kv/range", {"key": encode_key(prefix + MOVE_KEY)}, safe=True)
+    for kv in response.get("kvs", []):
+        try:
+            return StoredMove(msgspec.json.decode(read_kv_bytes(kv), type=MoveRecord), int(kv["mod_revision"]))
+        except msgspec.DecodeError as error:
+            raise EtcdUnavailable(f"the key {prefix}{MOVE_KEY} in etcd is damaged: {error}") from None
+    return None
+
+
+async def adopt_move(client: EtcdClient, prefix: str) -> int:
+    """Give ``client`` the revision offset of the move, and return the revision at which the move ended; 0 without one.
+
+    Raises ``EtcdUnavailable`` if no store may start on this etcd.
+    """
+    if (move := await read_move(client, prefix)) is None:
+        return 0
+    if move.record.is_undone:
+        remedy = f"run `podium store move --undo` at every member, and then empty etcd with `{DELETE_COMMAND}`"
+        raise EtcdUnavailable(f"the cluster has gone back from the etcd at {client.endpoints}; {remedy}")
+    if not move.record.is_complete:
+        remedy = move.record.describe_next_step()
+        raise EtcdUnavailable(f"the move to the etcd at {client.endpoints} is incomplete; {remedy}")
+    client.revision_offset = move.record.revision_offset
+    return move.mod_revision + client.revision_offset
+
+
+class EtcdMove:
+    """The steps of a move in etcd. Call ``read_record`` first. All methods raise the errors of ``EtcdClient.call``."""
+
+    def __init__(self, client: EtcdClient) -> None:
+        self._client = client
+        self._record_key = encode_key(DEFAULT_PREFIX + MOVE_KEY)
+        self._mod_revision = 0
+        self._record: MoveRecord | None = None
+
+    async def read_record(self) -> MoveRecord | None:
+        self._record, self._mod_revision = await read_move(self._client) or (None, 0)
+        return self._record
+
+    async def count_keys(self, prefix: str = "") -> int:
+        response = await self._client.call("kv/range", {**_build_range(prefix), "count_only": True}, safe=True)
+        return int(response.get("count", 0))
+
+    async def write_record(self, record: MoveRecord) -> None:
+        put = {"key": self._record_key, "value": b64encode(msgspec.json.encode(record)).decode()}
+        self._mod_revision, self._record = await self._write({"request_put": put}), record
+
+    async def contribute_log(
+        self, own: MoveRecord, machine: StateMachine, report_progress: Callable[[str], None]
+    ) -> MoveRecord:
+        """Copy ``machine`` unless etcd has that state or a later state, and enter ``own.moved_members``."""
+        record = self._record or replace(own, moved_members=frozenset())
+        if record.is_complete:
+            return record
+        if own.log_end > record.log_end or (own.log_end == record.log_end and not record.is_copied):
+            record = replace(own, moved_members=record.moved_members)
+            await self.write_record(record)
+            await self._replace_values(machine, report_progress)
+            record = replace(record, is_copied=True)
+        record = replace(record, moved_members=record.moved_members | own.moved_members)
+        await self.write_record(record)
+        return record
+
+    async def _replace_values(self, machine: StateMachine, report_progress: Callable[[str], None]) -> None:
+        for bound in ({"range_end": self._record_key}, {"key": encode_key(f"{DEFAULT_PREFIX}{MOVE_KEY}\0")}):
+            await self._write({"request_delete_range": _build_range("") | bound})
+        values = [value for value in machine.live.values() if value.key != MOVE_KEY]  # A backup of etcd has that key.
+        lifetimes = {lease.lease: math.ceil(lease.ttl_milliseconds / 1000) for lease in machine.leases.all()}
+        count = 0
+        for group in _split_into_groups(values):
+            await asyncio.gather(*(self._put_value(value, lifetimes.get(value.lease, 0)) for value in group))
+            count += len(group)
+            report_progress(f"copied {count:,} of {len(values):,} keys")
+
+    async def _put_value(self, value: Value, ttl_seconds: int) -> None:
+        """Each value is one transaction, because each object needs its own revision."""
+        content = b64encode(encode_value(value.parts, value.fields, b"")).decode()
+        put = {"key": encode_key(DEFAULT_PREFIX + value.key), "value": content}
+        try:
+            if ttl_seconds:
+                put["lease"] = (await self._client.call("lease/grant", {"TTL": str(ttl_seconds)}, safe=True))["ID"]
+            await self._write({"request_put": put}, safe=True)
+        except EtcdRefused as error:
+            raise EtcdRefused(f"cannot write {value.key!r}: {error}") from None
+
+    async def _write(self, operation: Json, *, safe: bool = False) -> int:
+        """Returns the revision of the write. Without a record, its condition is that etcd has no key of Podium."""
+        keys = {"key": self._record_key} if self._record else _build_range("")
+        compare = {**keys, "target": "MOD", "result": "EQUAL", "mod_revision": str(self._mod_revision)}
+        body = {"compare": [compare], "success": [operation]}
+        response = await self._client.call("kv/txn", body, safe=safe, seconds=SINGLE_KEY_SECONDS)
+        if not response.get("succeeded"):
+            raise EtcdRefused("another move or a daemon writes to this etcd")
+        return int(response["header"]["revision"])
+
+
+def _build_range(prefix: str) -> Json:
+    return {
+        "key": encode_key(DEFAULT_PREFIX + prefix),
+        "range_end": encode_key(prefix_range_end(DEFAULT_PREFIX + prefix)),
+    }
+
+
+def _split_into_groups(values: Iterable[Value]) -> Iterator[list[Value]]:
+    group, size = [], 0
+    for value in values:
+        group.append(value)
+        size += sum(map(len, value.parts))
+        if len(group) == GROUP_KEYS or size >= GROUP_BYTES:
+            yield group
+            group, size = [], 0
+    yield group

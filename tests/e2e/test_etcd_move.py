@@ -1,0 +1,143 @@
+"""``podium store move``, and the daemons that an etcd accepts."""
+
+import asyncio
+import json
+import shutil
+
+import pytest
+
+from orchestrator.cli.main import main
+from orchestrator.store.etcd_backend.encoding import encode_key
+from orchestrator.store.etcd_backend.moving import EtcdMove
+from tests.e2e.daemon import CommandFailed
+from tests.e2e.members import Members
+from tests.e2e.releases import extract_release, run_python
+from tests.store.etcd import run_etcd
+from tests.store.test_etcd_operation import call_etcd
+
+pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
+UP = ("up", "--detach", "--runtime", "simulated", "--listen", "127.0.0.1:0")
+DOWN = ("down", "--keep-containers")
+
+
+class Site(Members):
+    def __init__(self, folder, url):
+        super().__init__(folder)
+        self.url, self.store = url, ("--store", url.replace("http", "etcd"))
+        self.move = ("store", "move", *self.store)
+
+    def expect_refusal(self, reason, name, *arguments):
+        with pytest.raises(CommandFailed, match=reason):
+            self.manage(name, *arguments)
+
+    def list_uids(self, name):
+        items = json.loads(self.ask(name, "get", "configmaps,nodes,secrets", "-o", "json"))["items"]
+        return {item["metadata"]["name"]: item["metadata"]["uid"] for item in items}
+
+    def write(self, name, config_map):
+        """Returns the revision of the write."""
+        return int(self.ask(name, "create", "configmap", config_map, "-o", "jsonpath={.metadata.resourceVersion}"))
+
+    def watch_from(self, name, revision):
+        return self.ask(name, "get", "--raw", f"/api/v1/configmaps?watch=1&timeoutSeconds=2&resourceVersion={revision}")
+
+    def call_etcd(self, path, **fields):
+        asyncio.run(call_etcd(self.url, path, {name: encode_key(text) for name, text in fields.items()}))
+
+
+@pytest.fixture
+def site(tmp_path):
+    with run_etcd(tmp_path / "etcd") as url:
+        site = Site(tmp_path, url)
+        try:
+            yield site
+        finally:
+            for record in list(tmp_path.rglob("process.json")):
+                site.kill(record.parent)
+
+
+def test_a_killed_cluster_moves_and_goes_back_with_rising_revisions(site):
+    site.manage("first", *UP)
+    before, uids = site.write("first", "before"), site.list_uids("first")
+    site.expect_refusal("--keep-containers", "first", *site.move)
+    site.kill("first")
+    for _ in range(2):
+        assert "loses all later writes" in site.manage("first", *site.move)
+    site.expect_refusal("--undo", "first", *UP)
+    site.manage("first", "up", "--detach")
+    assert site.list_uids("first") == uids
+    assert '"code":410' in site.watch_from("first", before)
+    assert '"incarnation": 1' in site.manage("first", "status", "-o", "json")
+    after = site.write("first", "after")
+    site.manage("first", *DOWN)
+    site.expect_refusal("already", "first", *site.move)
+
+    site.manage("first", "store", "move", "--undo")
+    shutil.copytree(site.folder / "first/pki", site.folder / "second/pki")
+    site.expect_refusal("has gone back", "second", *UP, *site.store)
+    site.manage("first", "up", "--detach")
+    assert site.list_uids("first") == uids
+    assert before < after < site.write("first", "again")
+    assert '"code":410' in site.watch_from("first", after)
+    site.manage("first", *DOWN)
+    site.expect_refusal("holds a cluster already", "first", *site.move)
+
+
+def test_neither_copy_starts_after_an_interruption_until_the_move_is_repeated(site, monkeypatch):
+    site.manage("first", *UP)
+    site.write("first", "last")
+    uids, put_value = site.list_uids("first"), EtcdMove._put_value
+    site.manage("first", *DOWN)
+
+    async def fail_at_last_object(move, value, ttl_seconds):
+        if value.key.endswith("/last"):
+            raise OSError("interrupted")
+        await put_value(move, value, ttl_seconds)
+
+    monkeypatch.setattr(EtcdMove, "_put_value", fail_at_last_object)
+    assert main([*site.move, "--data-dir", str(site.folder / "first")]) == 1
+    site.expect_refusal("is incomplete", "first", "up", "--detach")
+    site.expect_refusal("set the log", "first", *UP)
+    site.manage("first", *site.move)
+    site.manage("first", "up", "--detach")
+    assert site.list_uids("first") == uids
+
+
+def test_an_encrypted_cluster_moves_only_with_consent(site):
+    config, other_config = site.folder / "config.yaml", site.folder / "other.yaml"
+    config.write_text("encryptionKeys: keys")
+    other_config.write_text(f"store: {site.store[1]}")
+    site.manage("first", *UP, "--config", str(config))
+    site.ask("first", "create", "secret", "generic", "password", "--from-literal", "a=b")
+    site.manage("first", *DOWN)
+    site.expect_refusal("lacks its settings encryptionKeys", "first", "store", "move", "--config", str(other_config))
+    for text in ("nodes: 1", "encryptionKeys: keys"):
+        config.write_text(text)
+        site.expect_refusal("does not cover etcd", "first", *site.move)
+    site.manage("first", *site.move, "--allow-unencrypted")
+    site.manage("first", "up", "--detach")
+    assert site.ask("first", "get", "secret", "password", "-o", "jsonpath={.data.a}").strip() == "Yg=="
+
+
+def test_an_etcd_of_the_last_release_accepts_only_its_own_cluster(site, tmp_path_factory):
+    release = extract_release("5d350f43", tmp_path_factory.mktemp("release"))
+    run_python(release, "-m", "orchestrator.cli.main", *UP, *site.store, "--data-dir", site.folder / "first")
+    site.write("first", "early")
+    uids = site.list_uids("first")
+    site.expect_refusal("token create --control-plane", "stranger", *UP, *site.store)
+    site.manage("first", *DOWN)
+    site.manage("first", "up", "--detach")
+    site.manage("first", *DOWN)
+    shutil.copytree(site.folder / "first/pki", site.folder / "second/pki")
+    assert "remain in etcd://" in site.manage("first", "reset", "--yes")
+    site.manage("second", *UP, *site.store)
+    assert site.list_uids("second") == uids
+    site.manage("second", *DOWN)
+
+    site.call_etcd("kv/put", key="podium/members/founder", value="none")
+    site.manage("stranger", *UP, *site.store)
+    assert site.list_uids("stranger") == uids
+    site.expect_refusal("holds another cluster", "first", *UP, *site.store)
+    site.manage("stranger", *DOWN)
+    site.call_etcd("kv/deleterange", key="podium/", range_end="podium0")
+    site.expect_refusal("does not hold the cluster", "stranger", "up", "--detach")
