@@ -117,6 +117,8 @@ class ServerConfig:
     """The cluster's current authorities; None if the cluster has none."""
     joins_updates: bool = True
     """Whether the store can commit several updates of one object together. An etcd cannot."""
+    on_etcd: bool = False
+    """Whether the store is an etcd, which others may read."""
     several: bool = False
     """Whether other API servers may serve the same store."""
     seats: int = 600

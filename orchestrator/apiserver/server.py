@@ -264,7 +264,7 @@ class ApiServer(Actor):
         assert outbound is not None
         readers: list[TokenReader] = [config.static_tokens] if config.static_tokens else []
         if config.bootstrap_tokens:
-            readers.append(BootstrapTokenReader(self._storage, clock))
+            readers.append(BootstrapTokenReader(self._storage, clock, on_etcd=config.on_etcd))
         if authentication is not None:
             from orchestrator.apiserver.authentication.issuer import JwtIssuer
 

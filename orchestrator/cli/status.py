@@ -16,7 +16,7 @@ from orchestrator.cli.hints import adapt_advice
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation, refuse_impersonation
 from orchestrator.cli.show.problems import PROBLEMS_PATH, summarize_problems
-from orchestrator.cli.status_view import DEGRADED, HEALTHY, Object, render_status
+from orchestrator.cli.status_view import DEGRADED, HEALTHY, Object, lacks_majority, render_status
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.daemon import datadir, named_clusters
 
@@ -82,7 +82,7 @@ def run(options: argparse.Namespace) -> int:
     else:
         width = shutil.get_terminal_size((120, 24)).columns
         print("\n".join([heading, *render_status(status, width, with_actors=options.actors, objects=objects)]))
-        if status.get("members") and not status["store"].get("leader") and not options.kubeconfig:
+        if lacks_majority(status) and not options.kubeconfig:
             from orchestrator.cli.stopped_status import format_recovery_hint
 
             print(f"\nno majority: {format_recovery_hint(daemon_dir)}")
@@ -91,7 +91,7 @@ def run(options: argparse.Namespace) -> int:
 
 def _summarize_objects(options: argparse.Namespace, connection: ApiConnection, status: Object) -> str:
     """The symbol and the text of the line about the list of ``podium why``; "" if the server has no such list."""
-    if status.get("members") and not status["store"].get("leader"):
+    if lacks_majority(status):
         return ""
     try:
         survey = connection.get(PROBLEMS_PATH)

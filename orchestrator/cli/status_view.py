@@ -39,6 +39,7 @@ def render_status(status: Object, width: int, *, with_actors: bool = False, obje
     lines = [
         format_summary(status),
         *format_components(status, is_complete=with_actors),
+        *format_member_urls(status),
         *format_backlogs(status["tree"]),
         *format_member_problems(status),
         *format_degradations(status, width),
@@ -62,10 +63,11 @@ def name_actors_for_people(tree: Object) -> Object:
 def format_summary(status: Object) -> str:
     store, nodes = status.get("store") or {}, status.get("nodes") or {}
     members = len(status.get("members") or ()) or store.get("members", 1)
+    detail = " on etcd" if status.get("onEtcd") else f", leader {store.get('leader') or 'none'}"
     parts = [
         f"podium {status['version']}",
         f"up {format_duration(status['uptimeSeconds'])}",
-        f"{members} members, leader {store.get('leader') or 'none'}" if members > 1 else "1 member",
+        f"{members} members{detail}" if members > 1 else "1 member",
         f"revision {format_thousands(status['revision'])}",
         format_count(nodes.get("total", 0), "node"),
         format_count(status.get("pods", 0), "pod"),
@@ -109,6 +111,16 @@ def format_seconds(seconds: float) -> str:
     return f"{seconds:.2f} s" if seconds < 60 else format_duration(seconds)
 
 
+def lacks_majority(status: Object) -> bool:
+    return bool(status.get("members")) and not status.get("onEtcd") and not status["store"].get("leader")
+
+
+def format_member_urls(status: Object) -> Iterator[str]:
+    for member in status.get("members") or ():
+        if url := member.get("url"):
+            yield f"member {member['member']}".ljust(NAME_WIDTH) + f"{HEALTHY if member['connected'] else DOWN} {url}"
+
+
 def format_member_problems(status: Object) -> Iterator[str]:
     """A line for each member that is unreachable or has no vote, and a line if there is no majority."""
     members = status.get("members") or ()
@@ -117,7 +129,7 @@ def format_member_problems(status: Object) -> Iterator[str]:
             yield f"{DOWN} member {member['member']} is not reachable"
         elif not member["voter"]:
             yield f"{DEGRADED} member {member['member']} is a learner and has no vote yet"
-    if members and not status["store"].get("leader"):
+    if lacks_majority(status):
         yield f"{DOWN} no majority: pods keep running, but objects cannot be read or changed"
 
 

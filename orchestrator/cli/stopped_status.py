@@ -13,13 +13,24 @@ from orchestrator.daemon.joining.errors import JoinError
 
 def explain_waiting_daemon(contents: DataDirContents) -> str:
     path = contents.path
-    if contents.kind not in (DataDirKind.MEMBER, DataDirKind.GROUP):
+    if contents.kind not in (DataDirKind.MEMBER, DataDirKind.GROUP) or _is_member_on_etcd(path):
         return f"Podium is starting in {path}"
     reason = "it waits for a majority of the members, or catches up with them"
     if is_rolled_back(path, read_incarnation_record(path)):
         reason = "its store is an older copy, so it waits for a majority of the members that were also rolled back"
     hint = f"; {format_recovery_hint(path)}" if contents.kind is DataDirKind.MEMBER else ""
     return f"Podium is starting in {path}: {reason}{hint}"
+
+
+def _is_member_on_etcd(data_dir: Path) -> bool:
+    from orchestrator.cluster.errors import StartError
+    from orchestrator.cluster.members.state_file import read_member_state
+
+    try:
+        state = read_member_state(data_dir)
+    except StartError:
+        return False
+    return state is not None and bool(state.store)
 
 
 def format_recovery_hint(data_dir: Path) -> str:

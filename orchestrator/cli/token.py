@@ -29,10 +29,12 @@ from orchestrator.client.nodes.joining import (
     CLUSTER_INFO_PATH,
     CONTROL_PLANE_GROUP,
     JOINING_GROUP,
+    TOKEN_HASH_FIELD,
     TOKEN_PATTERN,
     ClusterInfo,
     compute_ca_hash,
     decode_secret_data,
+    hash_secret,
 )
 from orchestrator.daemon.progress import format_duration
 from orchestrator.terminal.table import format_table
@@ -89,7 +91,8 @@ def create_token(api_session: CommandSession, options: argparse.Namespace) -> in
         create_if_absent(api_session, path, obj)
     default_ttl, group = (MEMBER_TOKEN_SECONDS, CONTROL_PLANE_GROUP) if options.control_plane else (DAY, JOINING_GROUP)
     ttl = default_ttl if options.ttl is None else options.ttl
-    secret = build_token_secret(new_token, api_session.now + ttl if ttl else None, options.description, group)
+    expires_at, is_hashed = api_session.now + ttl if ttl else None, options.control_plane and cluster.on_etcd
+    secret = build_token_secret(new_token, expires_at, options.description, group, is_hashed=is_hashed)
     try:
         api_session.connection.request("POST", SECRETS_PATH, None, secret)
     except ApiError as error:
@@ -146,13 +149,18 @@ def generate_random_string(length: int) -> str:
 
 
 def build_token_secret(
-    bootstrap_token: str, expires_at: float | None, description: str, group: str = JOINING_GROUP
+    bootstrap_token: str,
+    expires_at: float | None,
+    description: str,
+    group: str = JOINING_GROUP,
+    *,
+    is_hashed: bool = False,
 ) -> Object:
     """The Secret of a token."""
     name, _, token_secret = bootstrap_token.partition(".")
     fields = {
         "token-id": name,
-        "token-secret": token_secret,
+        **({TOKEN_HASH_FIELD: hash_secret(token_secret)} if is_hashed else {"token-secret": token_secret}),
         "usage-bootstrap-authentication": "true",
         "auth-extra-groups": group,
         "expiration": "" if expires_at is None else rfc3339(expires_at),

@@ -2,11 +2,16 @@
 
 The intervals are client-go's. A candidate measures on its own clock how long ago it saw the holder renew, and never
 compares timestamps of the Lease with its clock, so the candidates' clocks may differ.
+
+Two busy components should lead on different machines. If one candidate holds the Leases of both, another candidate
+annotates the second Lease. The holder then stops its child, releases the Lease, and lets the others go first.
 """
 
 from __future__ import annotations
 
 import asyncio
+import math
+from contextlib import suppress
 from typing import Any, Never, assert_never
 
 from actors import Actor, Ref, Tell
@@ -28,6 +33,11 @@ RETRY_SECONDS = 2.0
 """The interval between attempts to acquire or renew the lease."""
 RELEASE_SECONDS = 2.0
 """The timeout for releasing the lease on stop. A release saves the next leader from waiting for it to expire."""
+ABSTAIN_SECONDS = 3 * RETRY_SECONDS
+"""How long a holder that has handed the lease over leaves it to the other candidates."""
+HANDOVER_POLL_SECONDS = 0.25
+"""The interval between the attempts of a candidate that has just asked for the lease."""
+HANDOVER_ANNOTATION = "podium.dev/handover-requested-by"
 ELECTION = BackgroundWork(
     "leader-election",
     "the leader of a component cannot be elected",
@@ -53,9 +63,14 @@ class RenewDeadline(Tell, wire_name="orchestrator.client.election.Expire"):
 
 
 class LeaderElector(Actor):
-    """Runs the child actor ``spec`` only while ``identity`` holds the lease ``namespace/name``."""
+    """Runs the child actor ``spec`` only while ``identity`` holds the lease ``namespace/name``.
 
-    def __init__(self, client: Client, namespace: str, name: str, identity: str, spec: ChildSpec) -> None:
+    ``apart_from`` names a lease in the same namespace that should have another holder.
+    """
+
+    def __init__(
+        self, client: Client, namespace: str, name: str, identity: str, spec: ChildSpec, *, apart_from: str = ""
+    ) -> None:
         self._client = client
         self._namespace = namespace
         self._name = name
@@ -66,6 +81,8 @@ class LeaderElector(Actor):
         self._observed_record: tuple[str, str] = ("", "")
         """The holder and renewal time last read; ``_observed_at`` is when they first appeared, on our clock."""
         self._observed_at = 0.0
+        self._apart_from = apart_from
+        self._abstains_until = self._expects_handover_until = -math.inf
 
     async def start(self) -> None:
         self.context.ref.tell_nowait(TryAcquire())
@@ -113,6 +130,9 @@ class LeaderElector(Actor):
             await self._set_leading(True)
         elif acquired is False:
             await self._set_leading(False)
+        if not self.is_leader and self.context.clock.monotonic() < self._expects_handover_until:
+            self.context.send_after(HANDOVER_POLL_SECONDS, TryAcquire())
+            return
         jitter = self.context.random.random()
         self.context.send_after(RETRY_SECONDS * (1.0 if self.is_leader else 1.0 + 0.2 * jitter), TryAcquire())
 
@@ -122,8 +142,13 @@ class LeaderElector(Actor):
             log_occurrence("became the leader", is_change=True, lease=self._name, identity=self._identity)
         elif not is_leader and self._child is not None:
             child, self._child = self._child, None
-            log_occurrence("lost the leadership", warning=True, is_change=True, lease=self._name)
+            is_handover = self.context.clock.monotonic() < self._abstains_until
+            event = "handed the leadership over" if is_handover else "lost the leadership"
+            log_occurrence(event, warning=not is_handover, is_change=True, lease=self._name)
             await self.context.stop_child(child)
+            if is_handover:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(self._release_lease(), RELEASE_SECONDS)
 
     async def _acquire_or_renew(self, now: float) -> bool:
         try:
@@ -142,12 +167,28 @@ class LeaderElector(Actor):
         if holder not in ("", self._identity) and now - self._observed_at < spec.get(
             "leaseDurationSeconds", LEASE_SECONDS
         ):
+            await self._request_handover(lease, holder)
+            return False
+        if (lease["metadata"].get("annotations") or {}).pop(HANDOVER_ANNOTATION, "") and self.is_leader:
+            self._abstains_until = now + ABSTAIN_SECONDS
+        if now < self._abstains_until:
             return False
         transitions = spec.get("leaseTransitions", 0) + (holder != self._identity)
         await self._client.update(
             LEASES, {**self._build_lease(spec, transitions=transitions), "metadata": lease["metadata"]}
         )
         return True
+
+    async def _request_handover(self, lease: Object, holder: str) -> None:
+        """Ask for the lease if its holder also holds ``apart_from``."""
+        if not self._apart_from or HANDOVER_ANNOTATION in (lease["metadata"].get("annotations") or {}):
+            return
+        with suppress(StatusError, TransportError):  # The next attempt asks again.
+            other = await self._client.get(LEASES, self._apart_from, self._namespace)
+            if (other.get("spec") or {}).get("holderIdentity") == holder:
+                lease["metadata"].setdefault("annotations", {})[HANDOVER_ANNOTATION] = self._identity
+                await self._client.update(LEASES, lease)
+                self._expects_handover_until = self.context.clock.monotonic() + ABSTAIN_SECONDS
 
     async def _release_lease(self) -> None:
         """Give the lease up, so that another candidate can lead at once."""

@@ -129,6 +129,7 @@ class ComponentFactory:
             keys=pki,
             read_identity=partial(read_identity, config.data_dir),
             joins_updates=not config.etcd_endpoints,
+            on_etcd=bool(config.store),
             several=bool(config.member or config.etcd_endpoints),
             identity=ServerIdentity(socket.gethostname(), config.member) if config.listen else None,
             flags=config.apiserver,

@@ -181,8 +181,6 @@ class ClusterConfig:
             raise ConfigError("store", "expected no credentials in the URL; set etcd.user and etcd.passwordFile")
         if self.store and not self.etcd_endpoints:
             raise ConfigError("store", f"expected etcd://HOST:PORT[,HOST:PORT...], found {self.store!r}")
-        if self.store and self.member:
-            raise ConfigError("store", f"expected no members beside an etcd, found member {self.member}")
         if not 0 <= self.nodes <= MAX_NODES:
             raise ConfigError("nodes", f"expected 0 to {MAX_NODES}, found {self.nodes}")
         if bool(self.member) != bool(self.members) or (self.member and self.member not in self.members):

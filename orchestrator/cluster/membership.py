@@ -1,6 +1,7 @@
 """Joins several processes to one control plane: the members of the store's Raft group talk over the actors' remoting.
 
 Member N of the store is the actor node ``podium-N``. Every member runs an API server over its own replica of the store.
+Members on etcd are the same, except that they form no Raft group.
 The scheduler and the controllers run at one member at a time, elected by a Lease. The Kubernetes nodes of member N are
 named ``node-N-1``, ``node-N-2`` and so on: the name says which member runs the kubelet. ``members.node_proxies`` covers
 the nodes with other names, and those whose machine has joined again under a new number.
@@ -171,7 +172,8 @@ def load_member_security(
     if peering is not None:
         return peering.security
     assert config.data_dir is not None, "a member keeps its log on a disk"
-    return load_member_tls(config.data_dir / "pki", config.member, load_fence(config.data_dir, config.member), system)
+    fence = None if config.store else load_fence(config.data_dir, config.member)  # An etcd goes back for all members.
+    return load_member_tls(config.data_dir / "pki", config.member, fence, system)
 
 
 class MemberTls(Tls, frozen=True):

@@ -147,7 +147,9 @@ class ClusterRuntime:
         if self.config.member:
             security = membership.load_member_security(self.config, peering, self.system)
             self.peers = PeerSettings.from_config(self.config, security)
-        self.member_nodes = MemberNodeProxies(self.system, self.config)
+        self.member_nodes = MemberNodeProxies(
+            self.system, self.config, self._release_node if self.config.store else None
+        )
         self.node_overrides: dict[str, Any] = {}
         """Fields of ``NodeConfig`` for all nodes of this process. They may be set before the start."""
         self.guard_specs: list[ChildSpec] = []
@@ -204,7 +206,7 @@ class ClusterRuntime:
 
     async def _stop_components(self) -> None:
         await self.stop_pods()
-        if self.config.member:
+        if self.config.member and not self.config.store:
             # Members may have stopped already. Requests that need a majority would then wait until their timeout, so
             # stop the server first: they fail at once. The monitor would react by starting the dormant informers.
             await self.system.stop_actor(self.system.ref(KIND_MONITOR_PATH))
@@ -382,9 +384,9 @@ class ClusterRuntime:
 
     def _make_store(self) -> Actor:
         if self.config.etcd_endpoints:
-            from orchestrator.store.etcd_backend.store import EtcdStore
+            from orchestrator.cluster.members.etcd_group import EtcdGroupStore
 
-            return EtcdStore(
+            return EtcdGroupStore(
                 self.config.etcd_endpoints,
                 settings=self.config.etcd,
                 rollback=self._etcd_rollback,
@@ -424,9 +426,12 @@ class ClusterRuntime:
     def _wrap_in_leader_election(self, name: str, part: ChildSpec) -> ChildSpec:
         """A component that runs at one control plane at a time, elected by a Lease."""
         client, identity = self.client_for(ADMIN_IDENTITY), self.system.name
-        if self._may_share_etcd:  # After a restart, the daemon has the same identity and need not wait for its Lease.
+        if not self.config.member:  # After a restart, the daemon has the same identity and need not wait for its Lease.
             identity = f"{socket.gethostname()}:{self.config.data_dir and self.config.data_dir.resolve()}"
-        return child(lambda: LeaderElector(client, "kube-system", name, identity, part), name=part.name)
+        apart_from = "kube-controller-manager" if self.is_daemon and name == "kube-scheduler" else ""
+        return child(
+            lambda: LeaderElector(client, "kube-system", name, identity, part, apart_from=apart_from), name=part.name
+        )
 
     def _build_nodes_supervisor(self) -> Supervisor:
         self._kubelet_specs = [self._build_kubelet_spec(name) for name in self._local_nodes]
@@ -455,10 +460,10 @@ class ClusterRuntime:
 
     def _build_fleet_specs(self) -> list[ChildSpec]:
         """The spec of the actor that starts a kubelet for each Node object added to a simulated cluster."""
-        if self.node_factory.runtime != "simulated" or self.config.member:
+        if self.node_factory.runtime != "simulated" or (self.config.member and not self.config.store):
             return []
         spec = build_component_spec(
-            lambda: SimulatedNodeManager(self.informers, self._local_nodes, self.begin_node, self.end_node), "fleet"
+            lambda: SimulatedNodeManager(self.informers, self._local_nodes, self._adopt_node, self.end_node), "fleet"
         )
         return [self._wrap_in_leader_election("podium-simulated-nodes", spec) if self._may_share_etcd else spec]
 
@@ -517,9 +522,10 @@ class ClusterRuntime:
     def _build_addon_specs(self) -> list[ChildSpec]:
         """The actor that waits for CRDs: KWOK's Stage in a simulated cluster, those of Gateway API otherwise."""
         factory: AddonFactory = self.components.build_gateway_specs
-        if self.config.member:  # A Gateway has one address, so one member at a time serves all Gateways.
+        is_simulated = self.node_factory.runtime == "simulated"
+        if self.config.member and not (is_simulated and self.config.store):
+            # A Gateway has one address, so one member at a time serves all Gateways.
             spec = build_component_spec(lambda: AddonStarter(self.informers, None, [factory]), "addons")
-            is_simulated = self.node_factory.runtime == "simulated"
             return [] if is_simulated else [self._wrap_in_leader_election("podium-gateways", spec)]
         if self.node_factory.runtime == "simulated":
             client, recorder = self.client_for(ADMIN_IDENTITY), self.components.get_recorder("controllers")
@@ -552,6 +558,19 @@ class ClusterRuntime:
         await self.system.spawn(spec, parent=self.system.ref("nodes"))
         self._kubelet_specs.append(spec)
         self._local_nodes[name] = uid
+
+    async def _adopt_node(self, name: str, uid: str) -> None:
+        """Start a simulated node for a Node object, unless another member runs that node."""
+        if self.config.member:
+            from orchestrator.cluster.members.roster import read_roster
+
+            if any(name in record.node_names for record in (await read_roster(self.store)).values()):
+                return
+        await self.begin_node(name, uid)
+
+    async def _release_node(self, name: str) -> None:
+        if name in self._local_nodes and not self.node_factory.is_configured_node(name):
+            await self.end_node(name)
 
     async def end_node(self, name: str) -> None:
         """Stop a simulated node and forget it."""
@@ -665,6 +684,7 @@ class ClusterRuntime:
             self.components.group_degradations,
             self._list_worker_nodes(),
             self.config.data_dir,
+            on_etcd=bool(self.config.store),
         )
         return build_component_spec(lambda: StatusReporter(report), "report")
 

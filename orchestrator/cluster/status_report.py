@@ -109,7 +109,10 @@ class StatusReportBuilder:
         group_degradations: Callable[[], DegradationsByName] = dict,
         workers: Sequence[str] = (),
         data_dir: Path | None = None,
+        *,
+        on_etcd: bool = False,
     ) -> None:
+        self._on_etcd = on_etcd
         self._group_degradations = group_degradations
         self._data_dir = data_dir
         self._workers = workers
@@ -136,7 +139,7 @@ class StatusReportBuilder:
         except ActorError as error:
             raise Refused("unavailable", f"the store does not report its status: {error}") from error
         members = await self._describe_members()
-        has_majority = not members or bool(store.leader)  # Without a majority, objects cannot be read.
+        has_majority = not members or self._on_etcd or bool(store.leader)  # Otherwise objects cannot be read.
         nodes = (await self._client.list(NODES)).objects() if has_majority else []
         unready = find_unready_nodes(nodes)
         return {
@@ -150,6 +153,7 @@ class StatusReportBuilder:
             "degradations": [entry._asdict() for entry in flatten_degradations(degradations)],
             "pods": await self._count_pods() if has_majority else 0,
             "members": members,
+            "onEtcd": self._on_etcd,
             "store": msgspec.structs.asdict(store),
             "requestsPerSecond": round(requests, 1),
             "watches": store.watches,
@@ -185,8 +189,12 @@ class StatusReportBuilder:
         """The members of the control plane; empty for a cluster that is not a group."""
         if self._system.name == format_system_name(0):
             return []
+        from orchestrator.cluster.members.roster import read_roster
+
+        roster = await read_roster(self._store) if self._on_etcd else {}  # A Raft member may have no majority.
         return [
             {"member": entry.member, "voter": entry.voter, "connected": is_member_connected(self._system, entry.member)}
+            | ({"url": roster[entry.member].url} if entry.member in roster else {})
             for entry in await self._store.ask(MemberList())
         ]
 

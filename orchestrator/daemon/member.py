@@ -50,6 +50,8 @@ def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
     if state is None:
         return config
     check_may_start(config.data_dir)
+    if config.store and not state.store:
+        raise StartError(f"member {state.member} belongs to the built-in store, not to {config.store}; {REJOIN_HINT}")
     _check_fixed_settings(config, state)
     try:
         address = locate_member(state, config.listen[0]).machine_address
@@ -76,7 +78,9 @@ def _load_member_state(config: ClusterConfig, data_dir: Path) -> MemberState | N
         return state
     if state is not None and state.member != config.member:
         raise StartError(f"{data_dir} holds member {state.member}, but the settings name member {config.member}")
-    state = state or MemberState(member=config.member, members={}, joins=config.joins)
+    state = state or MemberState(
+        member=config.member, members={}, joins=config.joins, settings=select_settings(config, ("store",))
+    )
     state = msgspec.structs.replace(state, members=config.members, addresses={})
     write_member_state(data_dir, state)
     return state
@@ -85,7 +89,7 @@ def _load_member_state(config: ClusterConfig, data_dir: Path) -> MemberState | N
 def check_may_start(data_dir: Path) -> None:
     """Raise ``StartError`` if the data directory holds a member that was removed or has lost its log."""
     check_not_removed(data_dir)
-    if has_lost_log(data_dir) and (state := read_member_state(data_dir)):
+    if has_lost_log(data_dir) and (state := read_member_state(data_dir)) and not state.store:
         raise StartError(f"member {state.member} has lost its log, and with it its votes; {REJOIN_HINT}")
 
 
@@ -112,7 +116,7 @@ async def check_succession(config: ClusterConfig) -> SuccessionCheck:
 
 
 async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: SuccessionCheck) -> bool:
-    """Start the cluster. Returns False if the daemon was stopped while it waited for a majority of the members.
+    """Start the cluster. Returns False if the daemon must stop or restart before it has started.
 
     Raises ``StartError`` if the member learns that it was removed.
     """
@@ -121,31 +125,41 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: Suc
     from orchestrator.daemon.service_range_gate import ServiceRangeGate
 
     config, peers = cluster.config, cluster.peers
-    watcher = partial(_create_succession_watcher, cluster, check, control)
-    cluster.guard_specs = [build_component_spec(watcher, "succession")]
+    stop_daemon = partial(_stop_refused_daemon, check, control)
+    cluster.guard_specs = [
+        build_component_spec(lambda: SuccessionWatcher(check, cluster.store, stop_daemon), "succession")
+    ]
     pods = None if config.member else config.pod_ipv4  # A member's group replaces a range that is taken.
     may_move = uses_network_container(config)
     gate = build_component_spec(
         lambda: ServiceRangeGate(cluster.store, config.service_cidr, pods, may_leave_loopback=may_move), "range"
     )
     cluster.gate_specs = [gate]
-    if peers is None:
+    if config.store:
+        from orchestrator.daemon.joining.etcd_gate import EtcdGate
+
+        assert cluster.pki is not None
+        create_gate = partial(
+            EtcdGate, config=config, pki=cluster.pki, restart_daemon=control.request_restart, stop_daemon=stop_daemon
+        )
+        cluster.gate_specs.append(build_component_spec(lambda: create_gate(cluster.store), "registration"))
+    elif peers is None:
         await cluster.__aenter__()
         return True
     assert config.data_dir is not None
     assert config.listen is not None
-    state = read_member_state(config.data_dir)
-    assert state is not None
-    peers.listen_addresses = locate_member(state, config.listen[0]).listen_addresses
-    peers.addresses = select_dial_addresses(state)
-    peers.on_removed = partial(_leave_group, config.data_dir, control)
-    cluster.node_overrides = {"labels": state.labels, "taints": tuple(state.taints)} if state.node_name else {}
+    if peers is not None and (state := read_member_state(config.data_dir)):
+        peers.listen_addresses = locate_member(state, config.listen[0]).listen_addresses
+        peers.addresses = select_dial_addresses(state)
+        peers.on_removed = partial(_leave_group, config.data_dir, control)
+        cluster.node_overrides = {"labels": state.labels, "taints": tuple(state.taints)} if state.node_name else {}
     try:
         async with control.cancel_on_stop():
             await cluster.__aenter__()
     except TimeoutError:
-        if not control.stop_signal:
+        if not control.has_request:
             raise
+        await control.wait_for_request()
         if not control.keeps_pods:
             await remove_orphaned_pods(config.data_dir)
         if refusal := read_refusal(config.data_dir):
@@ -155,14 +169,10 @@ async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: Suc
     return True
 
 
-def _create_succession_watcher(
-    cluster: ClusterRuntime, check: SuccessionCheck, control: RunControl
-) -> SuccessionWatcher:
-    def stop_daemon(refusal: Refusal) -> None:
-        log.error("this daemon stops" + " with its pods" * refusal.is_final, reason=refusal.message)
-        control.request_stop(signal.SIGINT if refusal.is_final else signal.SIGTERM)
-
-    return SuccessionWatcher(check, cluster.store, stop_daemon)
+def _stop_refused_daemon(check: SuccessionCheck, control: RunControl, refusal: Refusal) -> None:
+    check.store_refusal(refusal)
+    log.error("this daemon stops" + " with its pods" * refusal.is_final, reason=refusal.message)
+    control.request_stop(signal.SIGINT if refusal.is_final else signal.SIGTERM)
 
 
 def _leave_group(data_dir: Path, control: RunControl) -> None:

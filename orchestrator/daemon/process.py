@@ -182,10 +182,11 @@ def _raise_file_limit() -> None:
 
 def _choose_cluster_class(config: ClusterConfig) -> type[ClusterRuntime]:
     """The cluster class, with or without fault injection. Raises StartError."""
-    supports_faults = not config.place.get("door") and not config.member
+    is_replica = bool(config.member) and not config.store
+    supports_faults = not config.place.get("door") and not is_replica
     if config.faults and not supports_faults:
         raise StartError("the setting faults cannot be combined with members, or with a placed http-server")
-    if config.delays and (config.faults is False or config.place or config.member):
+    if config.delays and (config.faults is False or config.place or is_replica):
         raise StartError("the setting delays cannot be combined with members, with place, or with faults: false")
     if config.faults or config.delays or (config.faults is None and supports_faults and config.runtime == "simulated"):
         from orchestrator.embedding.daemon import FaultyDaemon

@@ -29,6 +29,11 @@ class RunControl:
 
     def request_restart(self) -> None:
         self._requested.set()
+        self._on_stop()
+
+    @property
+    def has_request(self) -> bool:
+        return self._requested.is_set()
 
     @property
     def keeps_pods(self) -> bool:
@@ -43,7 +48,7 @@ class RunControl:
 
     @asynccontextmanager
     async def cancel_on_stop(self) -> AsyncIterator[None]:
-        """Cancel the block when the daemon is asked to stop, and raise ``TimeoutError`` then."""
+        """Cancel the block when the daemon is asked to stop or restart, and raise ``TimeoutError`` then."""
         async with asyncio.timeout(0 if self.stop_signal else None) as scope:
             self._on_stop = lambda: None if scope.expired() else scope.reschedule(0)
             try:

@@ -68,6 +68,7 @@ class ServerState:
     rolled_back_to: int | None = None
     """The revision of the store, if the store is an older copy."""
     has_majority: bool = False
+    on_etcd: bool = False
 
 
 def judge_report(own: ServerState, report: ServerReport) -> Refusal | None:
@@ -85,7 +86,7 @@ def judge_report(own: ServerState, report: ServerReport) -> Refusal | None:
         f"`podium token create --control-plane` at {report.url} prints the command that joins this machine again "
         "and keeps its volumes"
     )
-    if theirs.began > known.began:
+    if theirs.began > known.began and not (own.on_etcd and theirs.cause == ROLLBACK):  # All share the restored etcd.
         is_same_rollback = (theirs.cause, theirs.previous) == (ROLLBACK, known.began)
         if is_same_rollback and own.rolled_back_to is not None and own.rolled_back_to <= theirs.revision:
             return None
@@ -93,6 +94,8 @@ def judge_report(own: ServerState, report: ServerReport) -> Refusal | None:
         return Refusal(f"{subject} {reason}; {remedy}", is_final=report.is_verified)
     if theirs.began < known.began or own.has_majority or not own.member or own.record.is_pending:
         return None
+    if own.on_etcd:
+        return None  # ``EtcdGate`` checks the keys.
     if own.rolled_back_to is not None:
         return Refusal(f"the store of {subject} is an older copy, but other members were not rolled back; {remedy}")
     hashes = set(list_ca_hashes(cluster.authority))
@@ -143,7 +146,7 @@ class SuccessionCheck:
             reports = list(filter(None, pool.map(lambda url: probe_server(url, authorities, keyring.retired), urls)))
         record = read_incarnation_record(self._data_dir) or record  # A new incarnation may have begun meanwhile.
         rolled_back_to = self._committed_revision if is_rolled_back(self._data_dir, record) else None
-        own = ServerState(self._config.member, record, keyring, rolled_back_to, has_majority)
+        own = ServerState(self._config.member, record, keyring, rolled_back_to, has_majority, bool(self._config.store))
         refusals = filter(None, (judge_report(own, report) for report in reports))
         return max(refusals, key=lambda refusal: refusal.is_final, default=None)
 
@@ -228,5 +231,4 @@ class SuccessionWatcher(Actor):
         if refusal is None:
             self.context.send_after(CHECK_SECONDS, _CheckPeers())
         else:
-            self._check.store_refusal(refusal)
             self._stop_daemon(refusal)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+from itertools import groupby
 from typing import Any
 
 import pytest
@@ -9,7 +11,14 @@ import pytest
 from actors import Actor, System, child
 from orchestrator import Cluster
 from orchestrator.client.client import Client
-from orchestrator.client.election import LEASE_SECONDS, RENEW_SECONDS, RETRY_SECONDS, LeaderElector
+from orchestrator.client.election import (
+    ABSTAIN_SECONDS,
+    HANDOVER_ANNOTATION,
+    LEASE_SECONDS,
+    RENEW_SECONDS,
+    RETRY_SECONDS,
+    LeaderElector,
+)
 from orchestrator.client.kinds import LEASES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Request, Response
@@ -90,3 +99,34 @@ async def test_a_lease_expires_relative_to_the_reply_that_showed_its_renewal() -
         first.silent = True
         await cluster.advance(2 * RETRY_SECONDS)
         assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (True, False)
+
+
+@pytest.mark.medium
+async def test_two_components_move_apart_once_and_never_have_two_leaders() -> None:
+    async with Cluster(clock="virtual") as cluster:
+        system, names = cluster.system, ("one", "two", "three")
+        for name in names:
+            client = Client(await start_candidate(cluster, name))
+            elector = partial(LeaderElector, client, "default", "other", name, child(Worker), apart_from="part")
+            await system.spawn(elector, name=f"other-{name}")
+            await cluster.advance(0.1)
+        leaders = []
+        for _ in range(300):
+            leaders.append([name for name in names if is_leading(system, f"other-{name}")])
+            await cluster.advance(0.1)
+        assert is_leading(system, "one")
+        assert [leader for leader, _ in groupby(filter(None, leaders))] in ([["one"], ["two"]], [["one"], ["three"]])
+        assert leaders.count([]) <= 3
+
+
+async def test_a_holder_takes_its_lease_back_if_the_requester_has_died() -> None:
+    async with Cluster(clock="virtual") as cluster:
+        await start_candidate(cluster, "one")
+        await cluster.advance(1)
+        request = {"metadata": {"annotations": {HANDOVER_ANNOTATION: "gone"}}}
+        await cluster.client.patch(LEASES, "part", "default", document=request)
+        await cluster.advance(RETRY_SECONDS)
+        assert not is_leading(cluster.system, "one")
+        await cluster.advance(ABSTAIN_SECONDS + 2 * RETRY_SECONDS)
+        assert is_leading(cluster.system, "one")
+        assert not (await cluster.client.get(LEASES, "part", "default"))["metadata"].get("annotations")

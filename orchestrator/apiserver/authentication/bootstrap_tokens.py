@@ -13,6 +13,7 @@ from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.apiserver.authentication.authenticator import AUTHENTICATED, Unauthenticated
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.storage import StoreClient, to_encoded_object
+from orchestrator.client.nodes.joining import CONTROL_PLANE_GROUP, TOKEN_HASH_FIELD, hash_secret
 from orchestrator.client.protocol import Identity
 
 TYPE = "bootstrap.kubernetes.io/token"
@@ -22,7 +23,8 @@ _is_bootstrap_group = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9
 
 
 class BootstrapTokenReader:
-    def __init__(self, storage: StoreClient, clock: Clock) -> None:
+    def __init__(self, storage: StoreClient, clock: Clock, *, on_etcd: bool = False) -> None:
+        self._on_etcd = on_etcd
         self._storage = storage
         self._clock = clock
 
@@ -38,9 +40,11 @@ class BootstrapTokenReader:
         secret = to_encoded_object(value).decode_rest()
         if secret.get("type") != TYPE:
             raise _build_refusal(f"its Secret does not have the type {TYPE}")
-        return verify_bootstrap_token(
-            match[1], match[2], decode_secret_data(secret.get("data") or {}), self._clock.time()
-        )
+        data = decode_secret_data(secret.get("data") or {})
+        identity = verify_bootstrap_token(match[1], match[2], data, self._clock.time())
+        if self._on_etcd and CONTROL_PLANE_GROUP in identity.groups and "token-secret" in data:
+            raise _build_refusal("it would admit members, but can be read in etcd")
+        return identity
 
 
 def decode_secret_data(data: Mapping[str, str]) -> dict[str, str]:
@@ -53,7 +57,8 @@ def decode_secret_data(data: Mapping[str, str]) -> dict[str, str]:
 
 def verify_bootstrap_token(token_id: str, secret: str, data: Mapping[str, str], now: float) -> Identity:
     """Pure: the user of a token, from the text in its Secret. Raises ``Unauthenticated``."""
-    secret_matches = hmac.compare_digest(data.get("token-secret", "").encode(), secret.encode())
+    stored_hash = data.get(TOKEN_HASH_FIELD) or hash_secret(data.get("token-secret", ""))
+    secret_matches = hmac.compare_digest(stored_hash.encode(), hash_secret(secret).encode())
     if not secret_matches or data.get("token-id") != token_id:
         raise _build_refusal("it does not match its Secret")
     if data.get("usage-bootstrap-authentication") != "true":

@@ -63,7 +63,7 @@ class EndpointReconciler:
 
     async def _list_live_servers(self) -> list[ServerAddress]:
         leases = (await self._storage.range(MASTER_LEASES)).values
-        return [_parse_lease_key(value.key) for value in leases]
+        return [parse_lease_key(value.key) for value in leases]
 
     async def _write_endpoints(self, servers: Sequence[ServerAddress]) -> None:
         """Write the endpoints. A conflict means that another server wrote them too; the next reconcile checks again."""
@@ -117,6 +117,6 @@ def _build_lease_key(server: ServerAddress) -> str:
     return f"{MASTER_LEASES}{server.port}/{server.address}"
 
 
-def _parse_lease_key(key: str) -> ServerAddress:
+def parse_lease_key(key: str) -> ServerAddress:
     port, _, address = key.removeprefix(MASTER_LEASES).partition("/")
     return ServerAddress(int(port), address)

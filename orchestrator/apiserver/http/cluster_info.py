@@ -33,4 +33,5 @@ def build_cluster_info(config: ServerConfig) -> dict[str, object]:
         domain=config.cluster_domain,
         version=__version__,
         kubernetes_version=config.git_version,
+        on_etcd=config.on_etcd,
     ).to_document()

@@ -5,6 +5,7 @@ founding members for later starts. The directory of a member that was added can 
 
 ``admission`` asks a cluster to admit a member, ``join`` is ``podium join --control-plane``, ``rejoining`` has the
 steps for a machine that was in the cluster before, and ``repair`` brings back a control plane that has no majority.
+``etcd_access`` is the further step of a join on etcd.
 """
 
 from __future__ import annotations

@@ -26,6 +26,14 @@ POLL_SECONDS = 0.5
 REQUEST_SECONDS = 60.0
 
 
+class EtcdProofRequired(CommandError):
+    """The server admits a machine only after that machine has written to the etcd at ``store``."""
+
+    def __init__(self, message: str, store: str) -> None:
+        super().__init__(message)
+        self.store = store
+
+
 def request_admission(command: str, access: ClusterAccess, request: AdmissionRequest) -> Admission:
     """Have the cluster add a learner. Raises ``CommandError``, with the name of the ``command``."""
     deadline = time.monotonic() + RETRY_SECONDS
@@ -37,7 +45,10 @@ def request_admission(command: str, access: ClusterAccess, request: AdmissionReq
         except (ApiError, CommandError) as error:
             is_transient = not isinstance(error, ApiError) or error.code in (429, 503)
             if not is_transient or time.monotonic() > deadline:
-                raise CommandError(f"{command}: {_explain_failure(access.server, error)}") from error
+                message = f"{command}: {_explain_failure(access.server, error)}"
+                if isinstance(error, ApiError) and error.code == 428:
+                    raise EtcdProofRequired(message, error.status["details"]["name"]) from error
+                raise CommandError(message) from error
         finally:
             connection.close()
         access = access.rotate_servers()

@@ -63,7 +63,7 @@ def _start_member(options: argparse.Namespace, data_dir: Path) -> int:
     arguments.detach = options.detach
     code = up.run(arguments)
     state = read_member_state(data_dir)
-    if options.detach and state is not None and (state.node_name or state.promotes_itself):
+    if options.detach and state is not None and not state.store and (state.node_name or state.promotes_itself):
         _wait_for_vote(data_dir, state.member)
     return code
 
@@ -88,7 +88,7 @@ def _admit_if_needed(options: argparse.Namespace, contents: datadir.DataDirConte
         if kind is not DataDirKind.EMPTY:
             rejoining.check_same_cluster(contents, cluster)
         if kind in rejoining.SERVER_KINDS and not rejoining.has_left_control_plane(data_dir, url, cluster):
-            if kind is DataDirKind.SINGLE:
+            if kind is DataDirKind.SINGLE and not cluster.on_etcd:
                 raise JoinError(f"{data_dir} holds the only member of that cluster: run the command on another machine")
             if not rejoining.has_lost_votes_or_keys(data_dir, cluster):
                 return
@@ -117,6 +117,15 @@ def _admit_machine(
     others = tuple(other for other in options.server if other != url)
     access = ClusterAccess(url, authority=cluster.authority.encode(), token=options.token, others=others)
     last_options = last_start.load_start_options(data_dir) if contents.kind in rejoining.SERVER_KINDS else {}
+    start_options = last_start.extract_start_options(_select_start_options(options))
+    etcd_proof = ""
+    if cluster.on_etcd:
+        from orchestrator.cli.members.etcd_access import prove_etcd_access
+
+        arguments = rejoining.build_start_arguments(data_dir, last_options | start_options)
+        etcd_proof = prove_etcd_access(up.build_cluster_config(arguments), access, choose_peer_address(host))
+    elif config.store:
+        raise JoinError(f"{url} does not keep its state in {config.store}, or runs an earlier release")
     requested = parse_listen(options.listen) if options.listen else config.listen
     if contents.kind in rejoining.SERVER_KINDS:  # Its daemon may hold the port.
         rejoining.stop_former_daemon(data_dir, access, as_member=True, keep_pods=False)
@@ -124,12 +133,12 @@ def _admit_machine(
     if contents.kind is DataDirKind.NODE:
         rejoining.stop_former_daemon(data_dir, access, as_member=True, keep_pods=True)
     create_private_directory(data_dir)
-    start_options = last_start.extract_start_options(_select_start_options(options))
     if len(node_names) > 1:
         start_options["nodes"] = len(node_names)
     last_start.save_start_options(data_dir, last_options | start_options | {"listen": listen})
     rejoins = node_names[0] in former.names and contents.kind is not DataDirKind.EMPTY
-    request = AdmissionRequest(choose_peer_address(host), node_names[0], rejoins, knows_incarnations=True)
+    address = choose_peer_address(host, on_etcd=cluster.on_etcd)
+    request = AdmissionRequest(address, node_names[0], rejoins, knows_incarnations=True, etcd_proof=etcd_proof)
     admission = request_admission("podium join", access, request)
     state: MemberState = msgspec.structs.replace(
         build_member_state(admission),
@@ -163,7 +172,8 @@ def _choose_listen_address(requested: tuple[str, int] | None, machine_address: s
 
 def _print_admission(admission: Admission, data_dir: Path) -> None:
     replaced = "".join(f", in place of member {member}" for member in admission.replaced_members)
-    print(f"This machine is member {admission.member}{replaced} · it catches up before it votes", flush=True)
+    detail = "the state is in etcd" if "store" in admission.settings else "it catches up before it votes"
+    print(f"This machine is member {admission.member}{replaced} · {detail}", flush=True)
     for member in admission.lost_members:
         remove = format_podium_command(f"store member remove {member}", data_dir)
         print(f"note: member {member} is not reachable; if it is gone for good, run `{remove}`", flush=True)

@@ -23,6 +23,7 @@ from orchestrator.cluster.incarnation.record import (
     IncarnationRecord,
     is_rolled_back,
     read_incarnation_record,
+    read_refusal,
 )
 from orchestrator.cluster.members.state_file import SHARED_SETTINGS, apply_member_state, read_member_state
 from orchestrator.cluster.membership import NODE_NAMES_FILE, list_node_names
@@ -35,7 +36,7 @@ from orchestrator.pki.errors import PkiError
 from orchestrator.pki.key_directory import KeyDirectory
 from orchestrator.pki.keyring import Keyring
 
-SERVER_KINDS = (DataDirKind.MEMBER, DataDirKind.SINGLE)
+SERVER_KINDS = (DataDirKind.MEMBER, DataDirKind.SINGLE, DataDirKind.EXTERNAL)
 REVIEW_PATH = "/apis/authentication.k8s.io/v1/selfsubjectreviews"
 REQUEST_SECONDS = 15.0
 
@@ -126,7 +127,11 @@ def has_left_control_plane(data_dir: Path, url: str, cluster: ClusterInfo) -> bo
 
 def has_lost_votes_or_keys(data_dir: Path, cluster: ClusterInfo) -> bool:
     """Whether the member in ``data_dir`` is still in the control plane, but can no longer take part."""
-    if datadir.has_lost_log(data_dir) and datadir.read_process_id(data_dir) is None:
+    if cluster.on_etcd:
+        state = read_member_state(data_dir)
+        if read_refusal(data_dir) or (state is not None and not state.store) or (data_dir / datadir.LOG_FILE).exists():
+            return True
+    elif datadir.has_lost_log(data_dir) and datadir.read_process_id(data_dir) is None:
         return True
     keyring = _read_keys(data_dir)
     has_other_keys = keyring is not None and (

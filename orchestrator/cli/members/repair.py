@@ -38,6 +38,11 @@ def update_member_address(options: argparse.Namespace) -> None:
 def recover_member(options: argparse.Namespace) -> None:
     """Make this member the only member of its group."""
     state = _load_stopped_member(options)
+    if state.store:
+        raise CommandError(
+            "podium store member recover: members on etcd need no majority; "
+            "start this member, and remove the lost members with `podium store member remove`"
+        )
     if not options.yes:
         raise CommandError(
             "podium store member recover: this removes all other members for good, and loses the writes that only "

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import argparse
 from contextlib import suppress
-from pathlib import Path
 from shlex import quote
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
@@ -14,6 +13,9 @@ from orchestrator.cli.store import add_data_dir_argument, add_keys_argument, gat
 from orchestrator.cluster.errors import StartError
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import find_admin_kubeconfig
+
+if TYPE_CHECKING:
+    from orchestrator.cluster.members.state_file import MemberState
 
 MEMBER_ACTIONS = {
     "promote": ("cluster/member/promote", "ID", "turn a learner that has caught up into a voter"),
@@ -63,28 +65,40 @@ def run(options: argparse.Namespace) -> int:
         print_members(
             options, response if "members" in response else request_from_any_member(options, "cluster/member/list")
         )
+        if options.action == "remove" and is_on_etcd(options):
+            print(
+                f"next: revoke the etcd credentials of member {options.member}, which still give access to all objects"
+            )
     return 0
 
 
 def print_members(options: argparse.Namespace, response: dict[str, Any]) -> None:
-    latest_addresses = {} if options.endpoint else read_latest_addresses(options.data_dir)
+    state = read_running_member(options)
+    latest_addresses = state.addresses if state else {}
     for member in response["members"]:
         role = "leader" if member.get("leader") else "learner" if member.get("isLearner") else "voter"
+        role = "on-etcd" if state and state.store else role
         protocol = [f"protocol {member['protocol']}"] if "protocol" in member else []
         latest_address = latest_addresses.get(int(member["ID"]))
         addresses = [latest_address] if latest_address else member.get("peerURLs", [])
         print("  ".join([member["ID"], member["name"], role, *addresses, *protocol]))
 
 
-def read_latest_addresses(data_dir: Path) -> dict[int, str]:
-    """The addresses that a running member knows. The log has only the address with which a member was added."""
+def read_running_member(options: argparse.Namespace) -> MemberState | None:
+    """The state of a running member. It has the latest addresses, while the store has only the first addresses."""
     from orchestrator.cluster.members.state_file import read_member_state
 
-    daemon_dir = next(iter(datadir.inspect_data_dir(data_dir).find_running_daemons()), data_dir)
+    if options.endpoint:
+        return None
+    daemon_dir = next(iter(datadir.inspect_data_dir(options.data_dir).find_running_daemons()), options.data_dir)
     with suppress(StartError):
-        if state := read_member_state(daemon_dir):
-            return state.addresses
-    return {}
+        return read_member_state(daemon_dir)
+    return None
+
+
+def is_on_etcd(options: argparse.Namespace) -> bool:
+    state = read_running_member(options)
+    return state is not None and bool(state.store)
 
 
 def add_member(options: argparse.Namespace) -> None:
@@ -128,7 +142,8 @@ def request_from_any_member(
     for directory in filter(datadir.read_record, daemon_dirs):
         try:
             response = gateway.send_request(argparse.Namespace(endpoint=None, data_dir=directory), path, body)
-            if path.endswith("/list") and not any(member.get("leader") for member in response["members"]):
+            needs_leader = path.endswith("/list") and not is_on_etcd(options)
+            if needs_leader and not any(member.get("leader") for member in response["members"]):
                 last_error = CommandError(f"podium store: {directory} knows no leader")
                 continue  # This member is partitioned, or was removed from the group.
             return response

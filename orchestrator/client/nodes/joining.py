@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import hashlib
 import re
 from typing import Any
 
@@ -22,6 +23,8 @@ CONTROL_PLANE_GROUP = "system:bootstrappers:podium:control-plane"
 """The user group of callers that authenticate with a token of ``podium token create --control-plane``."""
 NODE_NAME_SYNTAX = re.compile(r"[a-z0-9]([-a-z0-9.]{0,251}[a-z0-9])?")
 TOKEN_PATTERN = re.compile(r"([a-z0-9]{6})\.([a-z0-9]{16})")
+TOKEN_HASH_FIELD = "token-secret-sha256"
+"""The entry of a token's Secret that replaces ``token-secret`` if the token admits members to a cluster on etcd."""
 CA_HASH_PATTERN = re.compile(r"sha256:[0-9a-f]{64}")
 
 JOINED_NODES_CONFIGMAP = "podium-joined-nodes"
@@ -65,6 +68,7 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     incarnation: Incarnation | None = None
     kubernetes_version: str = KUBERNETES_VERSION
     """The version that the cluster's nodes report. Earlier releases send none."""
+    on_etcd: bool = False
 
     def is_same_cluster(self, cluster_id: str, founding_authority: str) -> bool:
         """Whether this is the cluster with that ID. If an ID is unknown, the first authorities decide."""
@@ -103,6 +107,8 @@ class AdmissionRequest(msgspec.Struct, frozen=True, rename="camel"):
     """Whether the machine has run the node of that name in this cluster, and has its volumes."""
     knows_incarnations: bool = False
     """Whether the machine can read the log entry that begins an incarnation. Earlier releases cannot."""
+    etcd_proof: str = ""
+    """For a cluster on etcd, a secret whose ``format_applicant_key`` the machine has written to etcd."""
 
 
 class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -118,6 +124,14 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The members that the admitting member cannot reach."""
     cluster_id: str = ""
     incarnation: Incarnation | None = None
+
+
+def hash_secret(secret: str) -> str:
+    return hashlib.sha256(secret.encode()).hexdigest()
+
+
+def format_applicant_key(etcd_proof: str) -> str:
+    return f"members/applicants/{hash_secret(etcd_proof)}"
 
 
 def list_ca_hashes(authorities: str) -> list[str]:

@@ -16,23 +16,26 @@ from orchestrator.client.nodes.joining import (
     KUBELET_AUTHORITY_ANNOTATION,
     SIGNING_AUTHORITY_ANNOTATION,
     Admission,
+    format_applicant_key,
 )
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.keys import read_shared_files
-from orchestrator.cluster.members.admission_route import CONFLICT, AdmitMember
+from orchestrator.cluster.members.admission_route import CONFLICT, PROOF_REQUIRED, AdmitMember
+from orchestrator.cluster.members.documents import ASK_SECONDS
 from orchestrator.cluster.members.location import choose_peer_address, format_api_url
-from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, read_roster, replace_record_fields, update_roster
+from orchestrator.cluster.members.roster import Roster, read_roster, replace_record_fields, update_roster
 from orchestrator.cluster.members.state_file import (
-    FIXED_SETTINGS,
     SHARED_SETTINGS,
-    MemberState,
+    build_first_state,
+    read_member_state,
     select_settings,
     write_member_state,
 )
 from orchestrator.cluster.membership import MAX_MEMBERS, NODE_NAME_PATTERN, is_member_connected, list_node_names
 from orchestrator.kubelet.runtime import simulated_world
 from orchestrator.store.protocol import (
+    Get,
     MemberAdd,
     MemberList,
     MemberRemove,
@@ -65,11 +68,11 @@ class MemberAdmission(Actor):
         self._config = config
         self._data_dir = config.data_dir
         self._restart_daemon = restart_daemon
-        self._is_restarting = False
 
     async def receive(self, message: AdmitMember) -> Admission:
         try:
             self._check_release(message)
+            await self._check_etcd_proof(message)
             if self._config.member:
                 return await self._admit_member(message)
             await self._check_node_name(message, {})
@@ -85,20 +88,24 @@ class MemberAdmission(Actor):
             reason = f"this machine's release cannot read the cluster's log since {incarnation.format_origin()}"
             raise Refused(CONFLICT, f"{reason}: upgrade Podium here first")
 
+    async def _check_etcd_proof(self, request: AdmitMember) -> None:
+        """Raise ``Refused`` unless the machine has written to etcd. A reader may have found a token in a Secret."""
+        if not self._config.store:
+            return
+        if not request.etcd_proof:
+            raise Refused(PROOF_REQUIRED, self._config.store)
+        if (await self._store.ask(Get([format_applicant_key(request.etcd_proof)]), ASK_SECONDS)).values[0] is None:
+            reason = f"this machine has written to another etcd than the server's {self._config.store}"
+            raise Refused(CONFLICT, f"{reason}: set `store` in the file of --config")
+
     def _found_group(self, host: str) -> None:
         """Turn a cluster of one member into member 1 of a group. Its log and the names of its nodes stay."""
-        if self._config.store:
-            raise Refused(CONFLICT, f"a cluster whose state is in {self._config.store} has no members")
-        if self._config.faults or self._config.delays:
+        if (self._config.faults or self._config.delays) and not self._config.store:
             setting = "faults" if self._config.faults else "delays"
             raise Refused(CONFLICT, f"a cluster with the setting {setting} cannot have several members")
-        if not self._is_restarting:
-            settings = select_settings(self._config, FIXED_SETTINGS) | {
-                "nodePrefix": self._config.node_prefix or "node"
-            }
-            state = MemberState(member=1, members={1: choose_peer_address(host)}, settings=settings)
-            write_member_state(self._data_dir, state)
-            self._is_restarting = True
+        if read_member_state(self._data_dir) is None:
+            address = choose_peer_address(host, on_etcd=bool(self._config.store))
+            write_member_state(self._data_dir, build_first_state(self._config, 1, {1: address}))
             self._restart_daemon()
 
     async def _admit_member(self, request: AdmitMember) -> Admission:
@@ -205,4 +212,6 @@ def choose_member_number(members: Collection[int], former_members: Collection[in
     """A number that no member has ever had, and that selects a free share of the addresses of simulated pods."""
     shares = simulated_world.MAX_MEMBERS
     used_shares = {member % shares for member in members}
-    return next(number for number in count(max(*members, *former_members, 0) + 1) if number % shares not in used_shares)
+    return next(
+        number for number in count(max((*members, *former_members, 0)) + 1) if number % shares not in used_shares
+    )

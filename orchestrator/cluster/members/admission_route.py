@@ -18,6 +18,8 @@ ADMISSION_ACTOR = "admission"
 ADMISSION_SECONDS = 50.0
 CONFLICT = "conflict"
 """The code of a refusal that a repeated request would meet again."""
+PROOF_REQUIRED = "proof required"
+"""The code of a refusal whose message is the URL of the etcd to which the machine must write first."""
 
 
 class AdmitMember(Ask[Admission], wire_name="orchestrator.cluster.members.AdmitMember"):
@@ -28,6 +30,7 @@ class AdmitMember(Ask[Admission], wire_name="orchestrator.cluster.members.AdmitM
     server_host: str
     rejoins: bool = False
     knows_incarnations: bool = False
+    etcd_proof: str = ""
 
 
 def build_admission_route(admission: Ref[AdmitMember]) -> Route:
@@ -35,15 +38,23 @@ def build_admission_route(admission: Ref[AdmitMember]) -> Route:
 
 
 async def serve_admission(admission: Ref[AdmitMember], exchange: Exchange) -> web.Response:
-    """Responds with 409 if the request cannot be granted, and with 503 if it should be repeated."""
+    """Responds with 409 if the request is refused, 428 if it lacks a proof, and 503 if it should be repeated."""
     request = parse_admission_request(await read_body(exchange.request))
     server_host = exchange.request.get_extra_info("sockname", ("127.0.0.1",))[0]
     try:
         message = AdmitMember(
-            request.address, request.node_name, server_host, request.rejoins, request.knows_incarnations
+            request.address,
+            request.node_name,
+            server_host,
+            request.rejoins,
+            request.knows_incarnations,
+            request.etcd_proof,
         )
         reply = await admission.ask(message, ADMISSION_SECONDS)
     except Refused as refusal:
+        if refusal.code == PROOF_REQUIRED:
+            reason = "a cluster on etcd admits members only through `podium join --control-plane` of 0.5.0 or later"
+            raise errors.status(428, "PreconditionRequired", reason, {"name": refusal.message}) from refusal
         if refusal.code == CONFLICT:
             raise errors.status(409, "Conflict", refusal.message) from refusal
         raise errors.service_unavailable(refusal.message) from refusal

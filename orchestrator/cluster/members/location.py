@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
@@ -20,6 +20,8 @@ from orchestrator.cluster.members.state_file import MemberState
 
 PEER_PORT = 2380
 """The port between members, as with etcd. A member whose machine uses this port for something else takes another."""
+PEER_PORT_ON_ETCD = 2382
+"""etcd may run on the same machines, and needs its ports again after a restart."""
 
 
 class MemberLocation(NamedTuple):
@@ -42,10 +44,12 @@ def parse_peer_address(address: str) -> tuple[str, int]:
     return parts.hostname, parts.port
 
 
-def choose_peer_address(host: str) -> str:
+def choose_peer_address(host: str, *, on_etcd: bool = False, taken: Collection[str] = ()) -> str:
     """The address for a new member on this machine. Raises ``OSError`` if ``host`` is not of this machine."""
-    prefers_standard_port = not is_loopback_host(host) and is_port_free(host, PEER_PORT)
-    return format_peer_address(host, PEER_PORT if prefers_standard_port else find_free_port(host))
+    port = PEER_PORT_ON_ETCD if on_etcd else PEER_PORT
+    if is_loopback_host(host) or format_peer_address(host, port) in taken or not is_port_free(host, port):
+        port = find_free_port(host)
+    return format_peer_address(host, port)
 
 
 def locate_member(state: MemberState, api_host: str) -> MemberLocation:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from typing import Any
 
@@ -24,9 +24,15 @@ class KubeletProxy(Actor):
 
 
 class MemberNodeProxies:
-    """The nodes of the other members. ``members_by_node`` has the member that runs each node."""
+    """The nodes of the other members. ``members_by_node`` has the member that runs each node.
 
-    def __init__(self, system: System, config: ClusterConfig) -> None:
+    ``release_node`` stops the local kubelet of a simulated node that was adopted before its member was known.
+    """
+
+    def __init__(
+        self, system: System, config: ClusterConfig, release_node: Callable[[str], Awaitable[None]] | None = None
+    ) -> None:
+        self._release_node = release_node
         self._config = config
         self._system = system
         self.members_by_node: dict[str, int] = {}
@@ -39,6 +45,8 @@ class MemberNodeProxies:
             if name in self._proxies:
                 await self._system.stop_actor(self._proxies.pop(name))
         for name, member in members_by_node.items() - self.members_by_node.items():
+            if self._release_node is not None:
+                await self._release_node(name)
             if find_member_by_node_name(self._config, name) != member:
                 await self._start_proxy(name, member)
             self.members_by_node[name] = member

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from ipaddress import IPv4Network, IPv6Network, ip_network
 
 from actors import Ref
@@ -48,15 +48,18 @@ class RangePlanner:
             *self.joined_ranges,
             *(ip_network(text) for other in others for text in other.pod_ranges + other.node_ranges),
         ]
+        machine = self.machine
+        if config.store and not config.nodes:  # The same ranges may be in use at a daemon that is no member yet.
+            config, machine = replace(config, pod_cidr=""), machine if record.pod_ranges else MachineRanges()
         preferred_pods = [
             config.pod_ipv4,
             config.pod_ipv6,
             *self.own_ranges,
-            self.machine.pods,
+            machine.pods,
             *self._drop_conflicts(record.pod_ranges),
         ]
         pod_ranges = self._choose_ranges(preferred_pods, used, POD_POOLS, PODS_SUBNET)
-        preferred_nodes = [self.machine.nodes, *self._drop_conflicts(record.node_ranges)]
+        preferred_nodes = [machine.nodes, *self._drop_conflicts(record.node_ranges)]
         node_ranges = (
             () if config.node_address else self._choose_ranges(preferred_nodes, used, NODE_POOLS, NODES_SUBNET)
         )

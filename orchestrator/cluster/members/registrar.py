@@ -20,9 +20,10 @@ from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.incarnation.record import read_identity, read_incarnation_record, update_incarnation_record
 from orchestrator.cluster.members.connector import PeerSettings
+from orchestrator.cluster.members.documents import ASK_SECONDS
 from orchestrator.cluster.members.location import format_api_url, select_dial_addresses
 from orchestrator.cluster.members.node_proxies import MemberNodeProxies
-from orchestrator.cluster.members.roster import ASK_SECONDS, Roster, replace_record_fields, update_roster
+from orchestrator.cluster.members.roster import Roster, replace_record_fields, update_roster
 from orchestrator.cluster.members.state_file import read_member_state, update_member_state
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.health import BackgroundWork

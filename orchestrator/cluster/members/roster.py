@@ -1,8 +1,4 @@
-"""The roster: the address, the nodes and the address ranges of every member.
-
-The whole roster is one key of the store, so that a single compare-and-swap makes a change and excludes all concurrent
-changes. The key is not an API object, and no role gives access to it.
-"""
+"""The roster: the address, the nodes and the address ranges of every member."""
 
 from __future__ import annotations
 
@@ -11,12 +7,11 @@ from typing import Any
 
 import msgspec
 
-from actors import Ref, Refused
-from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Get, StoreRequest
+from actors import Ref
+from orchestrator.cluster.members.documents import SharedDocument
+from orchestrator.store.protocol import StoreRequest
 
 ROSTER_KEY = "members/roster"
-ASK_SECONDS = 20.0
-"""Longer than the store waits for a leader, so that the store's own explanation arrives."""
 
 
 class MemberRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -31,11 +26,12 @@ class MemberRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
 
 
 Roster = dict[int, MemberRecord]
+_ROSTER = SharedDocument(ROSTER_KEY, Roster)
 
 
 async def read_roster(store: Ref[StoreRequest]) -> Roster:
     """The current roster. Raises ``ActorError`` if the store has no majority."""
-    return (await _read_roster_and_revision(store))[0]
+    return await _ROSTER.read(store)
 
 
 async def update_roster(store: Ref[StoreRequest], change: Callable[[Roster], Roster]) -> Roster:
@@ -43,24 +39,9 @@ async def update_roster(store: Ref[StoreRequest], change: Callable[[Roster], Ros
 
     ``change`` is called again if another member has changed the roster meanwhile.
     """
-    while True:
-        roster, revision = await _read_roster_and_revision(store)
-        updated = change(roster)
-        if updated == roster:
-            return roster
-        write = Change(ROSTER_KEY, (msgspec.json.encode(updated),), expect=revision)
-        outcome = (await store.ask(Batch([write]), ASK_SECONDS)).results[0].outcome
-        if outcome is ChangeOutcome.DONE:
-            return updated
-        if outcome is ChangeOutcome.NO_SPACE:
-            raise Refused("full", "the quota of the store is used up")
+    return await _ROSTER.update(store, change)
 
 
 def replace_record_fields(roster: Roster, member: int, **fields: Any) -> Roster:
     """A copy of the roster in which the member's record has these fields."""
     return roster | {member: msgspec.structs.replace(roster.get(member, MemberRecord()), **fields)}
-
-
-async def _read_roster_and_revision(store: Ref[StoreRequest]) -> tuple[Roster, int]:
-    [value] = (await store.ask(Get([ROSTER_KEY]), ASK_SECONDS)).values
-    return ({}, 0) if value is None else (msgspec.json.decode(value.parts[0], type=Roster), value.mod_revision)

@@ -17,7 +17,15 @@ MEMBER_FILE = "member.json"
 """``daemon.datadir`` recognises the directory of a member by this file."""
 FIXED_SETTINGS = ("serviceCIDR", "clusterDomain")
 """The settings that must be equal on all members, and that never change."""
-SHARED_SETTINGS = (*FIXED_SETTINGS, "apiserver", "scheduler", "tlsSAN", "loadBalancerAddresses", "encryptionKeys")
+SHARED_SETTINGS = (
+    *FIXED_SETTINGS,
+    "apiserver",
+    "scheduler",
+    "tlsSAN",
+    "loadBalancerAddresses",
+    "encryptionKeys",
+    "store",
+)
 """The settings that a joining member takes from the member that admits it. All other settings concern one machine."""
 
 
@@ -39,6 +47,20 @@ class MemberState(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     taints: list[dict[str, str]] = []
     removed: bool = False
     """Whether the group has removed this member, which can then never start again."""
+
+    @property
+    def store(self) -> str:
+        """The URL of the group's etcd when this member entered the group; "" for a member of the built-in store."""
+        return str(self.settings.get("store", ""))
+
+
+def build_first_state(
+    config: ClusterConfig, member: int, members: dict[int, str], *, keeps_node_names: bool = True
+) -> MemberState:
+    """The state with which a daemon that has the cluster's keys becomes a member."""
+    prefix = {"nodePrefix": config.node_prefix or "node"} if keeps_node_names else {}
+    settings = select_settings(config, (*FIXED_SETTINGS, "store")) | prefix
+    return MemberState(member=member, members=members, settings=settings)
 
 
 def read_member_state(data_dir: Path) -> MemberState | None:

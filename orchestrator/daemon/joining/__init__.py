@@ -6,4 +6,6 @@ runs ``node``: the kubelet, the proxy and DNS, which ``orchestrator.cluster`` cr
 through ``relay``. ``renewal`` renews the certificate, ``servers`` follows the API servers, and ``removal_watcher``
 stops a node that was deleted. ``membership_check`` follows the incarnation, and says when the node must join again.
 ``errors`` has the errors of a join.
+
+``etcd_gate`` is for control planes: a daemon that shares its etcd with others joins them without a token.
 """

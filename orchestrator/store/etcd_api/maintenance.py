@@ -75,17 +75,17 @@ class MaintenanceHandlers:
     async def list_members(self) -> Json:
         status = await self._fetch_store_status()
         header = self._header.at_revision(status.revision)
-        if status.member == SINGLE_MEMBER_NAME:
+        listed = [] if status.member == SINGLE_MEMBER_NAME else await self._store.ask(MemberList(), ASK_SECONDS)
+        if not listed:
             member = {"ID": header["member_id"], "name": status.member, "peerURLs": [], "clientURLs": [self._url]}
             return {"header": header, "members": [member]}
-        listed = await self._store.ask(MemberList(), ASK_SECONDS)
         return {"header": header, "members": [_encode_member(member) for member in listed]}
 
     async def add_member(self, request: MemberAddRequest) -> Json:
         """Always adds a learner: a member without data must not count towards a majority."""
         listed = await self._store.ask(MemberList(), ASK_SECONDS)
         removed = await self._store.ask(RemovedMemberList(), ASK_SECONDS)
-        number = max([*removed, *(member.member for member in listed)]) + 1
+        number = max([0, *removed, *(member.member for member in listed)]) + 1
         await self._store.ask(MemberAdd(number, " ".join(request.peer_urls)), CHANGE_SECONDS)
         return {
             "member": {"ID": str(number), "peerURLs": request.peer_urls, "isLearner": True},
