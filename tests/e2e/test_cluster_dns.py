@@ -6,11 +6,11 @@ import shutil
 import threading
 
 import pytest
-from dnslib import DNSRecord
 
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import Daemon
 from tests.e2e.test_log_collectors import build_pod
+from tests.network.dns.wire import query_server
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
@@ -77,10 +77,10 @@ def test_coredns_answers_while_it_runs_behind_the_service(daemon, client):
     pod["metadata"] |= {"namespace": "kube-system", "labels": {"k8s-app": "kube-dns"}}
 
     def is_resolved_to(expected):
-        reply = DNSRecord.parse(DNSRecord.question("db.example.test").send(address, timeout=2))
-        if not reply.rr:  # The pod is ready before CoreDNS listens.
+        answers = query_server(address, "db.example.test")
+        if not answers:  # The pod is ready before CoreDNS listens.
             return False
-        return str(reply.a.rdata) == client("getent ahostsv4 db.example.test.").split()[0] == expected
+        return answers[0] == client("getent ahostsv4 db.example.test.").split()[0] == expected
 
     daemon.apply(f"{SERVICE % address}---\n{json.dumps(pod)}")
     daemon.wait("CoreDNS", lambda: is_resolved_to("192.0.2.53"))

@@ -11,11 +11,11 @@ import ssl
 import urllib.request
 from typing import Any
 
-import dnslib
 import pytest
 
 from tests.e2e import workloads
 from tests.e2e.space import NamespaceClient, fetch
+from tests.network.dns.wire import query_server
 
 pytestmark = [
     pytest.mark.e2e,
@@ -33,8 +33,7 @@ def get_api_address(space: NamespaceClient) -> str:
 def resolve(space: NamespaceClient, name: str) -> set[str]:
     """The addresses that the cluster's DNS, the tenth address of the range, gives for a name."""
     server = str(ipaddress.ip_address(get_api_address(space)) + 9)
-    response = dnslib.DNSRecord.parse(dnslib.DNSRecord.question(name).send(server, 53, timeout=2))
-    return {str(record.rdata) for record in response.rr if record.rtype == dnslib.QTYPE.A}
+    return set(query_server(server, name))
 
 
 @pytest.fixture

@@ -14,7 +14,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from dnslib import DNSRecord
 
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from tests.e2e import pod_fields
@@ -23,6 +22,7 @@ from tests.e2e.images import require_docker
 from tests.e2e.ordinary import UID, OrdinaryDaemon, OrdinaryUser, ordinary_user
 from tests.e2e.space import NamespaceClient, fetch
 from tests.e2e.workloads import pod, service, shell, web
+from tests.network.dns.wire import query_server
 
 pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")]
 
@@ -145,8 +145,8 @@ def test_the_machine_reaches_names_load_balancers_node_ports_and_ingresses(shop:
         shop.daemon, shop.exec("client", "cat /etc/resolv.conf").split("nameserver")[1].split()[0]
     )
     for tcp in (False, True):
-        response = DNSRecord.question("web.shop.svc.cluster.local").send(server, tcp=tcp, timeout=10)
-        assert str(DNSRecord.parse(response).a.rdata) == address
+        response = query_server(server, "web.shop.svc.cluster.local", tcp=tcp, timeout=10)
+        assert response == [address]
     assert shop.json("get", "service", "web")["status"]["loadBalancer"]["ingress"][0]["ip"] == address
     shop("create", "ingress", "web", "--default-backend=web:80")
     [ingress] = shop.wait(

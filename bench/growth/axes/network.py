@@ -6,7 +6,8 @@ import asyncio
 from contextlib import closing
 from functools import partial
 
-from dnslib import DNSRecord
+import dns.query
+from dns.message import make_query
 
 from bench.growth.axis import Measured, register_axis
 from bench.growth.network_daemon import NetworkDaemon, poll, start_network_daemon, wait_for_element
@@ -159,9 +160,9 @@ async def resolve_names(size: int, measured: Measured) -> None:
         await wait_until_idle(daemon.pid)
         with measured(units=REQUESTS, pid=daemon.pid):
             for number in range(REQUESTS):
-                query = DNSRecord.question(f"pod-{number % size}.app-0.{NAMESPACE}.svc.cluster.local", "A")
-                response = DNSRecord.parse(await asyncio.to_thread(query.send, server, timeout=30))
-                assert str(response.a.rdata) == get_address(number % size)
+                query = make_query(f"pod-{number % size}.app-0.{NAMESPACE}.svc.cluster.local", "A")
+                response = await asyncio.to_thread(dns.query.udp, query, server, timeout=30)
+                assert str(response.answer[0][0]) == get_address(number % size)
 
 
 async def _serve_services(daemon: NetworkDaemon, numbers: range) -> None:

@@ -3,7 +3,8 @@
 Containers ask it on port 53 of the cluster's DNS address. It reads Services, EndpointSlices and Namespaces through
 informers. May import ``actors``, ``apimachinery``, ``api`` and ``client``.
 
-In reading order: ``zone`` (the Services and endpoints), ``names`` (pure: what a name leads to), ``resolver`` (pure:
-from query to reply), ``zone_feed`` (keeps the zone up to date), ``upstream`` (forwards queries), ``aliases`` (follows
-CNAMEs), ``server`` (the actor), ``resolv`` (``resolv.conf`` files).
+In reading order: ``zone`` (the Services and endpoints), ``names`` (pure: what a name leads to), ``messages`` (pure:
+parses and encodes), ``resolver`` (pure: from question to reply), ``zone_feed`` (keeps the zone up to date),
+``upstream`` (forwards queries), ``aliases`` (follows CNAMEs), ``server`` (the actor),
+``resolv`` (``resolv.conf`` files).
 """

@@ -9,12 +9,11 @@ from __future__ import annotations
 import asyncio
 import random
 import socket
-import struct
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, assert_never, cast
 
 import msgspec
-from dnslib import QTYPE, RCODE, DNSError, DNSRecord
+from dns.rcode import Rcode
 
 from actors import Actor, Ask, Exit, Tell
 from orchestrator.client.informers import Informers
@@ -23,8 +22,20 @@ from orchestrator.client.recorder import EventRecorder
 from orchestrator.health import BackgroundWork
 from orchestrator.http.limits.connections import ConnectionTable
 from orchestrator.http.limits.listener import Listener, bind_sockets, make_stream_factory
-from orchestrator.network.dns.aliases import follow_cnames, unresolved_cname
-from orchestrator.network.dns.resolver import MAX_TCP_BYTES, max_udp_reply_size, pack_reply, resolve_query
+from orchestrator.network.dns.aliases import find_unresolved_cname, follow_cnames
+from orchestrator.network.dns.messages import (
+    ADDRESS_TYPES,
+    MAX_TCP_BYTES,
+    Query,
+    Question,
+    Record,
+    Reply,
+    encode_question,
+    encode_reply,
+    parse_answers,
+    parse_query,
+)
+from orchestrator.network.dns.resolver import resolve_question
 from orchestrator.network.dns.upstream import UpstreamResolver
 from orchestrator.network.dns.zone import Zone
 from orchestrator.network.dns.zone_feed import ZoneFeed
@@ -36,9 +47,6 @@ MAX_TCP_CONNECTIONS = 1_024
 MAX_ADDRESS_TCP_CONNECTIONS = 128
 TCP_IDLE_SECONDS = 10.0
 """How long a client may take to send a query or to receive a reply."""
-MAX_QUERY_BYTES = 4_096
-MAX_QUERY_RECORDS = 8
-"""The most questions and records in a query. Parsing each of them can follow hundreds of compression pointers."""
 RETRY_SECONDS = 5.0
 """Delay between attempts to listen on an address that is in use."""
 EPHEMERAL_PORT_ATTEMPTS = 20
@@ -189,86 +197,79 @@ class DnsServer(Actor):
 
     # Queries
 
-    def resolve_locally(self, data: bytes) -> tuple[DNSRecord, DNSRecord | None] | None:
+    def resolve_locally(self, data: bytes) -> tuple[Query, Reply | None] | None:
         """The parsed query with its reply, which is None if it must be forwarded; None if the data is not a query."""
         self._questions += 1
-        try:
-            if len(data) > MAX_QUERY_BYTES or sum(struct.unpack_from(">4H", data, 4)) > MAX_QUERY_RECORDS:
-                raise DNSError("the query is too large")
-            query = DNSRecord.parse(data)
-            if query.header.qr or not query.questions:
-                raise DNSError("not a question")
-        except (DNSError, ValueError, IndexError, RecursionError, struct.error):
+        query = parse_query(data)
+        if query is None:
             self._failed += 1
             return None
         try:
-            reply = None if self._replacement_servers else resolve_query(query, self._zone, self._domain)
+            reply = None if self._replacement_servers else resolve_question(query.question, self._zone, self._domain)
         except Exception as error:
-            return query, self._report_exception(query, error)
-        if reply is not None and reply.header.rcode == RCODE.NXDOMAIN and self._feed and not self._feed.is_complete:
-            return query, _build_failure(query)
+            return query, self._report_exception(query.question, error)
+        if reply is not None and reply.code == Rcode.NXDOMAIN and self._feed and not self._feed.is_complete:
+            return query, Reply(query.question, Rcode.SERVFAIL)
         return query, reply
 
-    def _report_exception(self, query: DNSRecord, error: Exception) -> DNSRecord:
+    def _report_exception(self, question: Question, error: Exception) -> Reply:
         """Contain an exception within its query. Returns the reply."""
         self._failed += 1
-        name = str(query.q.qname).lower().removesuffix(f".{self._domain}.")
+        name = question.name.lower().removesuffix(f".{self._domain}")
         if self._feed is None or not self._feed.report_query_exception(name, error):
             self.context.log.debug("a DNS query has failed", name=name, exc_info=error)
-        return _build_failure(query)
+        return Reply(question, Rcode.SERVFAIL)
 
-    def _pack_reply(self, query: DNSRecord, reply: DNSRecord, max_bytes: int) -> bytes:
+    def _encode_reply(self, query: Query, reply: Reply, max_bytes: int) -> bytes:
         """Encode a reply. As in CoreDNS, its addresses are shuffled, because most clients use the first address."""
-        addresses = [record for record in reply.rr if record.rtype in (QTYPE.A, QTYPE.AAAA)]
+        addresses = [record for record in reply.answers if record.type in ADDRESS_TYPES]
         random.shuffle(addresses)
-        reply.rr = [record for record in reply.rr if record.rtype not in (QTYPE.A, QTYPE.AAAA)] + addresses
+        reply.answers = [record for record in reply.answers if record.type not in ADDRESS_TYPES] + addresses
         try:
-            return pack_reply(reply, max_bytes)
+            return encode_reply(query, reply, max_bytes)
         except Exception as error:
-            return pack_reply(self._report_exception(query, error), max_bytes)
+            return encode_reply(query, self._report_exception(query.question, error), max_bytes)
 
-    async def add_cname_addresses(self, reply: DNSRecord) -> DNSRecord:
+    async def add_cname_addresses(self, reply: Reply) -> Reply:
         """Adds to ``reply`` the addresses of its final CNAME's target, as for an ExternalName Service."""
         try:
             await follow_cnames(reply, self._zone, self._domain, self._query_cname_target)
         except Exception as error:
-            return self._report_exception(reply, error)
+            return self._report_exception(reply.question, error)
         return reply
 
-    async def _query_cname_target(self, data: bytes) -> bytes | None:
-        return await self._choose_upstream(DNSRecord.parse(data)).forward_query(data, any_size=True)
+    async def _query_cname_target(self, question: Question) -> list[Record]:
+        data = await self._choose_upstream(question).forward_query(encode_question(question), any_size=True)
+        return [] if data is None else parse_answers(data)
 
-    def _choose_upstream(self, query: DNSRecord) -> UpstreamResolver:
+    def _choose_upstream(self, question: Question) -> UpstreamResolver:
         """The name servers for a query. Of several forwarded zones that have the name, the longest applies."""
         if self._replacement_servers:
             return self._replacement
-        name = f".{query.q.qname}".lower()
-        zones = [zone for zone in self._upstreams_by_zone if name.endswith(f".{zone}.")]
+        name = f".{question.name}".lower()
+        zones = [zone for zone in self._upstreams_by_zone if name.endswith(f".{zone}")]
         return self._upstreams_by_zone[max(zones, key=len)] if zones else self._upstream
 
-    async def forward_query(self, query: DNSRecord, data: bytes, *, any_size: bool) -> bytes:
+    async def forward_query(self, query: Query, data: bytes, *, any_size: bool) -> bytes:
         """Forward a query and return the upstream reply, or SERVFAIL.
 
         ``any_size``: the client accepts a reply of any size.
         """
         self._forwarded += 1
-        reply = await self._choose_upstream(query).forward_query(data, any_size=any_size)
-        if reply is not None:
-            return reply
-        packed: bytes = _build_failure(query).pack()
-        return packed
+        reply = await self._choose_upstream(query.question).forward_query(data, any_size=any_size)
+        return reply or encode_reply(query, Reply(query.question, Rcode.SERVFAIL), query.max_udp_reply_bytes)
 
-    def answer_datagram(self, query: DNSRecord, reply: DNSRecord | None, data: bytes, send: Any) -> None:
+    def answer_datagram(self, query: Query, reply: Reply | None, data: bytes, send: Any) -> None:
         """Send the reply, in a task of its own if another name server has to be asked."""
 
         async def resolve_and_send() -> None:
             if reply is None:
                 send(await self.forward_query(query, data, any_size=False))
             else:
-                send(self._pack_reply(query, await self.add_cname_addresses(reply), max_udp_reply_size(query)))
+                send(self._encode_reply(query, await self.add_cname_addresses(reply), query.max_udp_reply_bytes))
 
-        if reply is not None and not unresolved_cname(reply):
-            send(self._pack_reply(query, reply, max_udp_reply_size(query)))
+        if reply is not None and not find_unresolved_cname(reply):
+            send(self._encode_reply(query, reply, query.max_udp_reply_bytes))
         else:
             self.context.task(resolve_and_send(), "upstream")
 
@@ -297,7 +298,7 @@ class DnsServer(Actor):
             if reply is None:
                 packed = await self.forward_query(query, data, any_size=True)
             else:
-                packed = self._pack_reply(query, await self.add_cname_addresses(reply), MAX_TCP_BYTES)
+                packed = self._encode_reply(query, await self.add_cname_addresses(reply), MAX_TCP_BYTES)
             writer.write(len(packed).to_bytes(2, "big") + packed)
             async with asyncio.timeout(TCP_IDLE_SECONDS):
                 await writer.drain()
@@ -316,9 +317,3 @@ class _UdpServerProtocol(asyncio.DatagramProtocol):
         if resolved is None:
             return
         self._server.answer_datagram(*resolved, data, lambda packed: self._transport.sendto(packed, addr))
-
-
-def _build_failure(query: DNSRecord) -> DNSRecord:
-    failure = query.reply(ra=1, aa=0)
-    failure.header.rcode = RCODE.SERVFAIL
-    return failure

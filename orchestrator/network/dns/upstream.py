@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import cast
 
-from dnslib import RCODE
+from dns.rcode import Rcode
 
 TIMEOUT_SECONDS = 2.0
 """Timeout for each name server; then the next one is asked."""
@@ -14,7 +14,7 @@ MAX_IN_FLIGHT = 256
 """The maximum number of queries that are forwarded at once. Further queries fail immediately."""
 TRUNCATED_FLAG = 0x02
 """The flag in the third byte of a reply that did not fit into a datagram (RFC 1035, section 4.1.1)."""
-RETRIED_CODES = (RCODE.SERVFAIL, RCODE.NOTIMP, RCODE.REFUSED)
+RETRIED_CODES = (Rcode.SERVFAIL, Rcode.NOTIMP, Rcode.REFUSED)
 """The response codes after which the next name server is asked, as the resolver of glibc does."""
 HEADER_BYTES = 12
 RCODE_MASK = 0x0F

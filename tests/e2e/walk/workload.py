@@ -8,7 +8,8 @@ import sys
 from contextlib import suppress
 from http.client import HTTPException
 
-from dnslib import DNSError, DNSRecord
+from dns.exception import DNSException
+from dns.message import make_query
 
 from tests.e2e.test_gateway import GROUP, KINDS, definition
 from tests.e2e.test_ingress import http_get
@@ -102,9 +103,9 @@ class Workload:
     def _query_names(self, name):
         address = self.writer.require("GET", "/api/v1/namespaces/kube-system/services/kube-dns")["spec"]["clusterIP"]
         questions = [(name, "A"), (name, "AAAA"), (f"_a._tcp.{name}", "SRV"), ("1.2.0.192.in-addr.arpa", "PTR")]
-        with socket.socket(type=socket.SOCK_DGRAM) as client, suppress(DNSError, UnicodeError):
+        with socket.socket(type=socket.SOCK_DGRAM) as client, suppress(DNSException, UnicodeError):
             for question in questions:
-                client.sendto(DNSRecord.question(*question).pack(), (address, 53))
+                client.sendto(make_query(*question).to_wire(), (address, 53))
 
     def _request_host(self, host):
         address, plain_port, tls_port = self.router

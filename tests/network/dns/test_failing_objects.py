@@ -3,12 +3,12 @@
 from contextlib import asynccontextmanager
 
 import pytest
-from dnslib import RCODE, DNSRecord
 
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.network.dns import names, zone_feed
 from orchestrator.network.dns.server import DnsServer
 from tests.harness import InformerHarness
+from tests.network.dns.wire import ask_server, list_answers
 from tests.network.suspensions import describe_failures, list_warned_objects, plant_exception
 
 
@@ -21,10 +21,8 @@ class DnsHarness(InformerHarness):
         await self.settle()
 
     def look_up(self, name):
-        data, sent = DNSRecord.question(f"{name}.default.svc.cluster.local").pack(), []
-        self.server.answer_datagram(*self.server.resolve_locally(data), data, sent.append)
-        reply = DNSRecord.parse(sent[0])
-        return [str(record.rdata) for record in reply.rr] or RCODE[reply.header.rcode]
+        reply = ask_server(self.server, f"{name}.default.svc.cluster.local")
+        return list_answers(reply) or reply.rcode().name
 
 
 @pytest.fixture(autouse=True)

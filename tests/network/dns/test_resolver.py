@@ -1,10 +1,18 @@
 from __future__ import annotations
 
 import pytest
-from dnslib import QTYPE, RCODE, DNSRecord
+from dns.flags import Flag
+from dns.message import from_wire, make_query
 
-from orchestrator.network.dns.resolver import MAX_UDP_BYTES, pack_reply, resolve_query
+from orchestrator.network.dns.messages import (
+    MAX_TCP_BYTES,
+    MAX_UDP_BYTES,
+    encode_reply,
+    parse_query,
+)
+from orchestrator.network.dns.resolver import resolve_question
 from orchestrator.network.dns.zone import Zone, ZoneEndpoint, ZonePort, parse_endpoints, parse_service
+from tests.network.dns.wire import list_answers
 
 DOMAIN = "cluster.local"
 
@@ -32,9 +40,15 @@ def zone() -> Zone:
     return zone
 
 
+def ask(zone, name, kind="A", max_bytes=MAX_TCP_BYTES):
+    query = parse_query(make_query(name, kind).to_wire())
+    reply = resolve_question(query.question, zone, DOMAIN)
+    return None if reply is None else from_wire(encode_reply(query, reply, max_bytes))
+
+
 def look_up(zone: Zone, name: str, kind: str = "A") -> tuple[str, list[str]] | None:
-    reply = resolve_query(DNSRecord.question(name, kind), zone, DOMAIN)
-    return None if reply is None else (RCODE[reply.header.rcode], [str(record.rdata) for record in reply.rr])
+    reply = ask(zone, name, kind)
+    return None if reply is None else (reply.rcode().name, list_answers(reply))
 
 
 @pytest.mark.parametrize(
@@ -86,9 +100,9 @@ def test_an_unknown_name_in_the_cluster_is_nxdomain(zone: Zone, name: str) -> No
 
 
 def test_an_empty_reply_has_the_soa_record(zone: Zone) -> None:
-    reply = resolve_query(DNSRecord.question("none.default.svc.cluster.local"), zone, DOMAIN)
+    reply = ask(zone, "none.default.svc.cluster.local")
     assert reply is not None
-    assert [record.rtype for record in reply.auth] == [QTYPE.SOA]
+    assert [(str(rrset.name), rrset.rdtype.name) for rrset in reply.authority] == [("cluster.local.", "SOA")]
 
 
 @pytest.mark.parametrize("name", ["example.com", "notcluster.local", "1.0.168.192.in-addr.arpa"])
@@ -111,20 +125,17 @@ def test_endpoints_without_conditions_are_ready() -> None:
 def test_a_reply_too_large_for_udp_is_truncated(zone: Zone) -> None:
     endpoints = tuple(ZoneEndpoint(f"10.2.{number // 250}.{number % 250 + 1}", "", ()) for number in range(60))
     zone.put_slice("default/many", ("default", "db"), endpoints)
-    query = DNSRecord.question("db.default.svc.cluster.local")
-    reply = resolve_query(query, zone, DOMAIN)
-    assert reply is not None
-    assert len(reply.rr) > 60
-    packed = pack_reply(reply, MAX_UDP_BYTES)
-    short = DNSRecord.parse(packed)
-    assert (short.header.tc, len(packed) <= MAX_UDP_BYTES, len(short.rr) > 20) == (1, True, True)
+    assert len(list_answers(ask(zone, "db.default.svc.cluster.local"))) == 62
+    short = ask(zone, "db.default.svc.cluster.local", max_bytes=MAX_UDP_BYTES)
+    assert (Flag.TC in short.flags, len(short.wire), len(list_answers(short))) == (True, 510, 29)
 
 
 def test_additional_records_are_omitted_before_a_reply_counts_as_truncated(zone: Zone) -> None:
-    reply = resolve_query(DNSRecord.question("db.default.svc.cluster.local", "SRV"), zone, DOMAIN)
-    assert len(reply.ar) == 2
-    short = DNSRecord.parse(pack_reply(reply, len(reply.pack()) - 1))
-    assert (short.header.tc, len(short.rr), short.ar) == (0, 2, [])
+    name = "db.default.svc.cluster.local"
+    reply = ask(zone, name, "SRV")
+    assert [str(rrset.name) for rrset in reply.additional] == [f"db-0.{name}.", f"10-1-0-3.{name}."]
+    short = ask(zone, name, "SRV", max_bytes=len(reply.wire) - 1)
+    assert (Flag.TC in short.flags, len(list_answers(short)), short.additional) == (False, 2, [])
 
 
 def test_the_reverse_name_of_an_endpoint_ends_with_its_slice(zone: Zone) -> None:

@@ -1,17 +1,24 @@
 """The limits of the DNS server."""
 
+import random
 import socket
 from contextlib import asynccontextmanager
 from functools import partial
 
 import pytest
-from dnslib import DNSQuestion, DNSRecord
+from dns.message import from_wire, make_query
 
 from orchestrator.http.limits.listener import bind_sockets
-from orchestrator.network.dns.server import (
-    MAX_ADDRESS_TCP_CONNECTIONS,
+from orchestrator.network.dns.messages import (
     MAX_QUERY_BYTES,
     MAX_QUERY_RECORDS,
+    MAX_UDP_BYTES,
+    Reply,
+    encode_reply,
+    parse_query,
+)
+from orchestrator.network.dns.server import (
+    MAX_ADDRESS_TCP_CONNECTIONS,
     MAX_TCP_CONNECTIONS,
     TCP_IDLE_SECONDS,
     DnsServer,
@@ -19,9 +26,10 @@ from orchestrator.network.dns.server import (
 )
 from tests.harness import InformerHarness
 from tests.http.limits.clients import ManualTime, RawClients, require_descriptors, run_until, settle
+from tests.network.dns.wire import ask_server, list_answers
 
 pytestmark = pytest.mark.real_loop
-QUESTION = bytes(DNSRecord.question("absent.default.svc.cluster.local").pack())
+QUESTION = make_query("absent.default.svc.cluster.local", "A").to_wire()
 QUERY = len(QUESTION).to_bytes(2, "big") + QUESTION
 
 
@@ -81,9 +89,31 @@ async def test_one_address_cannot_take_all_connections():
 
 def test_a_large_query_is_dropped_before_it_is_parsed():
     server = DnsServer(None, domain="cluster.local", host="127.0.0.1")
-    questions = [DNSQuestion("a.cluster.local")] * MAX_QUERY_RECORDS
+    query = from_wire(QUESTION)
+    query.question *= MAX_QUERY_RECORDS
     assert server.resolve_locally(QUESTION.ljust(MAX_QUERY_BYTES, b"\0")) is not None
     assert server.resolve_locally(QUESTION.ljust(MAX_QUERY_BYTES + 1, b"\0")) is None
-    assert server.resolve_locally(DNSRecord(questions=questions).pack()) is not None
-    assert server.resolve_locally(DNSRecord(questions=[*questions, questions[0]]).pack()) is None
+    assert server.resolve_locally(query.to_wire()) is not None
+    query.question.append(query.question[0])
+    assert server.resolve_locally(query.to_wire()) is None
     assert server.resolve_locally(b"short") is None
+
+
+@pytest.mark.parametrize(("payload", "answers"), [(None, 30), (100, 30), (800, 48), (4096, 75)])
+def test_a_datagram_has_as_many_answers_as_the_client_accepts(payload, answers):
+    hosts = {"many.test": [f"192.0.2.{number}" for number in range(100)]}
+    server = DnsServer(None, domain="cluster.local", host="127.0.0.1", hosts=hosts)
+    assert len(list_answers(ask_server(server, "many.test", payload=payload))) == answers
+
+
+def test_a_damaged_query_is_dropped_or_gets_a_reply_to_its_question():
+    generator, outcomes = random.Random(1), set()
+    for _ in range(500):
+        data = bytearray(make_query("a.b.svc.cluster.local", "A", payload=1232, id=7).to_wire())
+        data[generator.randrange(3, len(data))] = generator.randrange(256)
+        query = parse_query(bytes(data))
+        outcomes.add(query is None)
+        if query is not None:
+            reply = from_wire(encode_reply(query, Reply(query.question), MAX_UDP_BYTES))
+            assert (reply.id, reply.question) == (7, from_wire(bytes(data), question_only=True).question[:1])
+    assert outcomes == {True, False}

@@ -1,10 +1,14 @@
 """Custom names and forwarded zones."""
 
 import pytest
-from dnslib import RCODE, DNSRecord
+from dns.message import from_wire, make_query
+from dns.rcode import Rcode
 
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.network.dns.messages import (
+    parse_query,
+)
 from orchestrator.network.dns.server import DnsServer
 from tests.network.dns.test_upstream import serve_response_code
 
@@ -22,14 +26,14 @@ def load_dns(section):
         ("db.EXAMPLE.test", "A", ["192.0.2.7"]),
         ("db.example.test", "AAAA", ["2001:db8::7"]),
         ("v4.test", "AAAA", []),
-        ("alias.test", "A", ["db.example.test.", "192.0.2.7"]),
+        ("alias.test", "A", ["db.example.test", "192.0.2.7"]),
     ],
 )
 async def test_custom_names_are_answered(name, kind, expected):
     server = DnsServer(None, domain="cluster.local", host="127.0.0.1", hosts=load_dns({"hosts": HOSTS}).dns["hosts"])
-    _, reply = server.resolve_locally(DNSRecord.question(name, kind).pack())
+    _, reply = server.resolve_locally(make_query(name, kind).to_wire())
     await server.add_cname_addresses(reply)
-    assert (reply.header.rcode, [str(record.rdata) for record in reply.rr]) == (RCODE.NOERROR, expected)
+    assert (reply.code, [record.data for record in reply.answers]) == (Rcode.NOERROR, expected)
 
 
 @pytest.mark.parametrize(
@@ -43,9 +47,9 @@ async def test_a_query_goes_to_the_servers_of_the_longest_zone(name, code):
     ):
         zones = load_dns({"forward": {"corp.test": corp, "lab.corp.test": [lab]}}).dns["forward"]
         server = DnsServer(None, domain="cluster.local", host="127.0.0.1", upstream=[machine], servers_by_zone=zones)
-        query = DNSRecord.question(name)
-        reply = await server.forward_query(query, query.pack(), any_size=False)
-    assert RCODE[DNSRecord.parse(reply).header.rcode] == code
+        data = make_query(name, "A").to_wire()
+        reply = await server.forward_query(parse_query(data), data, any_size=False)
+    assert from_wire(reply).rcode().name == code
 
 
 def test_the_setting_reaches_other_processes():
@@ -92,14 +96,14 @@ def test_the_most_specific_name_wildcard_or_zone_answers(name, expected):
     dns = load_dns({"hosts": {"*.local": "192.0.2.1", "*.apps.local": "192.0.2.2", "db.apps.local": "192.0.2.3"}}).dns
     zones = {"corp.local": []}
     server = DnsServer(None, domain="cluster.local", host="127.0.0.1", hosts=dns["hosts"], servers_by_zone=zones)
-    _, reply = server.resolve_locally(DNSRecord.question(name).pack())
-    assert (reply and [str(record.rdata) for record in reply.rr]) == expected
+    _, reply = server.resolve_locally(make_query(name, "A").to_wire())
+    assert (reply and [record.data for record in reply.answers]) == expected
 
 
 async def test_the_upstream_server_replaces_those_of_the_machine():
     async with serve_response_code("NOERROR") as upstream, serve_response_code("NXDOMAIN") as machine:
         zones = load_dns({"upstream": upstream, "forward": {"corp.test": machine}}).dns["forward"]
         server = DnsServer(None, domain="cluster.local", host="127.0.0.1", upstream=[machine], servers_by_zone=zones)
-        for name, code in (("a.test", RCODE.NOERROR), ("a.corp.test", RCODE.NXDOMAIN)):
-            query = DNSRecord.question(name)
-            assert DNSRecord.parse(await server.forward_query(query, query.pack(), any_size=False)).header.rcode == code
+        for name, code in (("a.test", Rcode.NOERROR), ("a.corp.test", Rcode.NXDOMAIN)):
+            data = make_query(name, "A").to_wire()
+            assert from_wire(await server.forward_query(parse_query(data), data, any_size=False)).rcode() == code

@@ -7,7 +7,8 @@ import contextlib
 from types import SimpleNamespace
 
 import pytest
-from dnslib import RCODE, DNSRecord
+from dns.message import from_wire, make_query, make_response
+from dns.rcode import Rcode
 
 from orchestrator.network.dns.resolv import RELOAD_SECONDS, MachineNameservers
 from orchestrator.network.dns.upstream import UpstreamResolver
@@ -19,9 +20,9 @@ pytestmark = pytest.mark.real_loop
 async def serve_response_code(code):
     class Server(asyncio.DatagramProtocol):
         def datagram_received(self, data, address):
-            reply = DNSRecord.parse(data).reply()
-            reply.header.rcode = getattr(RCODE, code)
-            transport.sendto(reply.pack(), address)
+            reply = make_response(from_wire(data))
+            reply.set_rcode(Rcode[code])
+            transport.sendto(reply.to_wire(), address)
 
     transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", 0))
     with contextlib.closing(transport):
@@ -29,7 +30,7 @@ async def serve_response_code(code):
 
 
 async def query_response_code(resolver):
-    return RCODE[DNSRecord.parse(await resolver.forward_query(DNSRecord.question("example.test").pack())).header.rcode]
+    return from_wire(await resolver.forward_query(make_query("example.test", "A").to_wire())).rcode().name
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,9 @@ from contextlib import asynccontextmanager, closing, suppress
 from functools import partial
 from pathlib import Path
 
-from dnslib import QTYPE, RCODE, RR, DNSRecord
+import dns.rrset
+from dns.message import from_wire, make_query, make_response
+from dns.rcode import Rcode
 
 from orchestrator.client.kinds import ENDPOINTSLICES, NAMESPACES, SERVICES
 from orchestrator.network.dns.server import DnsServer, DnsStatus
@@ -17,7 +19,10 @@ from tests.polling import wait_until
 
 RECORDING = Path(__file__).with_name("answers.json.xz")
 KINDS = {kind.kind: kind for kind in (NAMESPACES, SERVICES, ENDPOINTSLICES)}
-UPSTREAM_RECORDS = RR.fromZone("db.example.test. 30 A 192.0.2.7\ndb.example.test. 30 AAAA 2001:db8::7")
+UPSTREAM_RECORDS = [
+    dns.rrset.from_text("db.example.test.", 30, "IN", *record)
+    for record in (("A", "192.0.2.7"), ("AAAA", "2001:db8::7"))
+]
 
 
 def read_recording():
@@ -33,11 +38,11 @@ async def create_objects(client):
 async def serve_upstream():
     class Server(asyncio.DatagramProtocol):
         def datagram_received(self, data, address):
-            reply = DNSRecord.parse(data).reply(aa=0)
-            records = [record for record in UPSTREAM_RECORDS if record.rname == reply.q.qname]
-            reply.add_answer(*(record for record in records if record.rtype == reply.q.qtype))
-            reply.header.rcode = RCODE.NOERROR if records else RCODE.NXDOMAIN
-            transport.sendto(reply.pack(), address)
+            reply = make_response(from_wire(data), recursion_available=True)
+            records = [record for record in UPSTREAM_RECORDS if record.name == reply.question[0].name]
+            reply.answer = [record for record in records if record.rdtype == reply.question[0].rdtype]
+            reply.set_rcode(Rcode.NOERROR if records else Rcode.NXDOMAIN)
+            transport.sendto(reply.to_wire(), address)
 
     transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", 0))
     with closing(transport):
@@ -47,13 +52,11 @@ async def serve_upstream():
 def describe_reply(reply):
     """The code, the sorted answers and additional records, and the types in the authority section. No TTL."""
     answers, additional = (
-        sorted(
-            f"{record.rname} {QTYPE[record.rtype]} {record.rdata}" for record in section if record.rtype != QTYPE.OPT
-        )
-        for section in (reply.rr, reply.ar)
+        sorted(f"{record.name} {record.rdtype.name} {record[0]}" for record in section)
+        for section in (reply.answer, reply.additional)
     )
     answers = [text.partition(" SOA ")[0] + " SOA" if " SOA " in text else text for text in answers]
-    return [RCODE[reply.header.rcode], answers, additional, [QTYPE[record.rtype] for record in reply.auth]]
+    return [reply.rcode().name, answers, additional, [record.rdtype.name for record in reply.authority]]
 
 
 async def ask_questions(port, names):
@@ -63,14 +66,14 @@ async def ask_questions(port, names):
         reader, writer = await asyncio.open_connection("127.0.0.1", port)
         with closing(writer):
             for record_type in RECORD_TYPES:
-                query = DNSRecord.question(name, record_type).pack()
+                query = make_query(name, record_type).to_wire()
                 writer.write(len(query).to_bytes(2, "big") + query)
                 try:
                     data = await reader.readexactly(int.from_bytes(await reader.readexactly(2), "big"))
                 except (asyncio.IncompleteReadError, ConnectionError):
                     replies[f"{name} {record_type}"] = ["no reply", [], [], []]
                 else:
-                    replies[f"{name} {record_type}"] = describe_reply(DNSRecord.parse(data))
+                    replies[f"{name} {record_type}"] = describe_reply(from_wire(data, one_rr_per_rrset=True))
     return replies
 
 
