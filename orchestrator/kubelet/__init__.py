@@ -6,7 +6,8 @@ component.
 
 In reading order:
 
-- ``kubelet`` (the actor), ``messages``, ``settings``, ``kwok_kubelet`` (leaves pods to Stages of KWOK)
+- ``kubelet`` (the actor), ``dispatcher`` (inline work or tasks), ``messages``, ``settings``,
+  ``kwok_kubelet`` (leaves pods to Stages of KWOK)
 - ``admission``, ``node_fit``, ``support`` (whether the node can run a pod), ``refusals/``, ``behaviour_checks``
 - ``pods/`` (observe, plan, execute), ``status/`` (the status of pods), ``probes/``, ``static/`` (pods from files)
 - ``runtime/`` (runs the containers), ``container_config/``, ``images/``, ``volumes/``, ``csi/``, ``devices/``,

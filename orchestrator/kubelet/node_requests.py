@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Coroutine, Mapping
 from typing import TYPE_CHECKING, Any, NamedTuple, assert_never
 
 import msgspec
 
-from actors import Context
 from orchestrator.client.nodes.configuration import ReadConfiguration
 from orchestrator.client.nodes.images import ListImages, LoadImages, RemoveImage
 from orchestrator.client.nodes.requests import NodeRequest
@@ -15,19 +13,13 @@ from orchestrator.client.nodes.sessions import OpenAttach, OpenExec, OpenLog, Op
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage, PodStats, PodUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
-from orchestrator.kubelet.metrics.terminations import TerminationCounter
 from orchestrator.kubelet.node.configuration import build_kubelet_configuration
-from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
-from orchestrator.kubelet.pods.archive import ContainerArchive
-from orchestrator.kubelet.pods.boundary import PodBoundary
-from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.streaming.session_opener import open_session
-from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
+from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager
 
 if TYPE_CHECKING:
-    from orchestrator.kubelet.garbage.collector import ImageCollector
+    from orchestrator.kubelet.pods.manager import NodeParts, PodManager
     from orchestrator.kubelet.static.mirrors import MirrorPodManager
 
 replace = msgspec.structs.replace
@@ -36,72 +28,67 @@ replace = msgspec.structs.replace
 class NodeRequestHandler(NamedTuple):
     """Handles requests with the parts of a kubelet. Requests and replies name a static pod by its mirror's uid."""
 
-    context: Context
-    config: NodeConfig
-    runtime: Runtime
-    volume_manager: VolumeManager
-    pod_states: Mapping[str, PodState]
-    terminations: TerminationCounter | None
-    mirrors: MirrorPodManager | None
-    images: ImageCollector | None
-    archive: ContainerArchive | None = None
-    boundary: PodBoundary | None = None
+    parts: NodeParts
+    pods: PodManager | None
     """None until the node has pods."""
 
     async def handle_request(self, request: NodeRequest, now: float) -> Any:
         """Compute the reply to ``request``, which the kubelet's message handler returns."""
-        context, runtime = self.context, self.runtime
+        context, runtime = self.parts.context, self.parts.runtime
         match request:
             case PodStats(uid=uid):
-                return await self._await_or_defer(self._pod_usages(uid))
+                return await self.parts.dispatcher.reply_with(self._pod_usages(uid), "usage")
             case NodeStats():
-                return await self._await_or_defer(self._node_usage(request, now))
+                return await self.parts.dispatcher.reply_with(self._node_usage(request, now), "usage")
             case OpenLog() | OpenExec() | OpenAttach() | OpenPort():
                 own_request = replace(request, pod_uid=self._resolve_mirror_uid(request.pod_uid))
                 opening = open_session(
-                    own_request, self.pod_states, runtime, context, self.config.address, self.archive
+                    own_request, self.parts.pod_states, runtime, context, self.parts.config.address, self.parts.archive
                 )
                 return context.later(opening, "open session")
             case OpenSystemLog():
                 from orchestrator.kubelet.streaming.system_logs import open_system_log
 
-                return context.later(open_system_log(request, self.config.settings, context), "open system log")
+                return context.later(open_system_log(request, self.parts.config.settings, context), "open system log")
             case ListImages():
                 return context.later(list_images(runtime), "list images")
             case LoadImages():
-                on_loaded = None if self.images is None else self.images.pulled.disown
+                on_loaded = None if self.parts.images is None else self.parts.images.pulled.disown
                 return context.later(load_images(request, runtime, context, on_loaded), "load images")
             case RemoveImage(name=name):
                 return context.later(remove_image(name, runtime), "remove image")
             case ManageVolumeDirectory():
-                if not isinstance(self.volume_manager, LocalVolumeManager):
+                if not isinstance(self.parts.volume_manager, LocalVolumeManager):
                     return VolumeDirectory()
-                return context.later(self.volume_manager.manage_volume_directory(request), "volume directory")
+                return context.later(self.parts.volume_manager.manage_volume_directory(request), "volume directory")
             case ReadConfiguration():
-                return build_kubelet_configuration(self.config)
+                return build_kubelet_configuration(self.parts.config)
             case _:
                 assert_never(request)
 
-    async def _await_or_defer(self, usage: Coroutine[Any, Any, Any]) -> Any:
-        """Await ``usage``, in a background task if runtime calls take time, so that heartbeats are not delayed."""
-        return self.context.later(usage, "usage") if self.runtime.does_io else await usage
+    @property
+    def mirrors(self) -> MirrorPodManager | None:
+        return None if self.pods is None else self.pods.mirrors
 
     def _resolve_mirror_uid(self, uid: str) -> str:
         return uid if self.mirrors is None else self.mirrors.static_uid_for(uid)
 
     async def _pod_usages(self, uid: str) -> list[PodUsage]:
-        usages = await collect_pod_usages(self.runtime, self._resolve_mirror_uid(uid))
+        usages = await collect_pod_usages(self.parts.runtime, self._resolve_mirror_uid(uid))
         return usages if self.mirrors is None else self.mirrors.with_mirror_uids(usages)
 
     async def _node_usage(self, request: NodeStats, now: float) -> NodeUsage:
-        usage = await collect_node_usage(self.runtime, self.config.name, now, request)
+        usage = await collect_node_usage(self.parts.runtime, self.parts.config.name, now, request)
         if self.mirrors is not None:
             usage = replace(usage, pods=self.mirrors.with_mirror_uids(usage.pods))
-        if request.volumes and self.boundary is not None and isinstance(self.volume_manager, LocalVolumeManager):
+        if request.volumes and self.pods is not None and isinstance(self.parts.volume_manager, LocalVolumeManager):
             volumes = [
                 volume
-                for pod_state in list(self.pod_states.values())
-                for volume in await self.boundary.attempt(pod_state, "usage", self.volume_manager.claim_usages) or ()
+                for pod_state in list(self.parts.pod_states.values())
+                for volume in await self.pods.boundary.attempt(
+                    pod_state, "usage", self.parts.volume_manager.claim_usages
+                )
+                or ()
             ]
             usage = replace(usage, volumes=tuple(volumes))
-        return usage if self.terminations is None else replace(usage, terminations=self.terminations.counts())
+        return usage if self.pods is None else replace(usage, terminations=self.pods.worker.terminations.counts())

@@ -169,12 +169,11 @@ class ActionExecutor:
     async def execute_actions(self, pod_state: PodState, actions: tuple[Action, ...]) -> None:
         """Execute the actions in order. The first failure is recorded and ends the run, as does a deletion of the pod
         before its start."""
-        does_io = self._runtime.does_io
         try:
             for count, action in enumerate(actions, 1):
                 if count % ACTIONS_PER_TURN == 0:
                     await asyncio.sleep(0)
-                if does_io and type(action) in START_ACTIONS and self._is_pod_ending(pod_state):
+                if pod_state.syncing and type(action) in START_ACTIONS and self._is_pod_ending(pod_state):
                     return
                 await ACTION_HANDLERS[type(action)](self, pod_state, action)
         except RuntimeFailure as failure:
@@ -280,7 +279,7 @@ class ActionExecutor:
             pod_size = resize.allocated.get(POD_LEVEL)
         config = await self._volume_manager.build_sandbox_config(pod, obj, attempt=action.attempt)
         async with self._sandboxes, self._runtime.starts or UNBOUNDED:
-            if self._runtime.does_io and self._is_pod_ending(pod_state):
+            if pod_state.syncing and self._is_pod_ending(pod_state):
                 return
             sandbox = await self._runtime.create_sandbox(config)
         pod_state.observed.sandbox = sandbox
@@ -342,7 +341,7 @@ class ActionExecutor:
         is_checked = not has_container_run(pod, observed, action.name)
         if is_checked:
             validate_image_name(container.image)
-        provide_image = self._provide_image_while_needed if self._runtime.does_io else self._provide_image
+        provide_image = self._provide_image_while_needed if pod_state.syncing else self._provide_image
         image_id = await provide_image(pod_state, container)
         if image_id is None:
             return
@@ -355,7 +354,7 @@ class ActionExecutor:
                 self._record_refused_attempt(pod_state, container, config, error)
                 return
         async with self._runtime.starts or UNBOUNDED:
-            if self._runtime.does_io and self._is_pod_ending(pod_state):
+            if pod_state.syncing and self._is_pod_ending(pod_state):
                 return
             container_id = await self._runtime.create_container(pod_state.uid, config)
             self._reporter.normal(pod_state, "Created", "Container created", action.name)

@@ -68,7 +68,7 @@ class PodState:
         changed.
         """
         self.syncing = False
-        """Whether a task is currently driving the pod."""
+        """Whether a task is currently driving the pod. Only then can the pod change in the middle of a sync."""
         self.needs_resync = False
         """Whether something changed while the pod was being driven."""
         self.conflicted = False

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping
 from typing import Any
 
 from msgspec.structs import replace
@@ -12,17 +12,16 @@ from actors import Clock
 from actors.log import Log
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.garbage.old_containers import OldContainerRemover
-from orchestrator.kubelet.metrics.definitions import POD_START_DURATION, POD_WORKER_DURATION
 from orchestrator.kubelet.metrics.terminations import TerminationCounter
-from orchestrator.kubelet.node.shutdown import find_stop_verdict
+from orchestrator.kubelet.pods.action import Action
 from orchestrator.kubelet.pods.archive import ContainerArchive, select_latest_attempts
 from orchestrator.kubelet.pods.boundary import SYNC, PodBoundary
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.plan import plan_pod
-from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.kubelet.pods.pruned import restore_lost_containers, restore_pruned_containers
+from orchestrator.kubelet.pods.pruned import restore_lost_containers
 from orchestrator.kubelet.pods.restart import has_final_exits
 from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.pods.wake_queue import WakeQueue
 from orchestrator.kubelet.probes.manager import ProbeManager
 from orchestrator.kubelet.probes.restoring import restore_probe_results
 from orchestrator.kubelet.probes.schedule import has_probes
@@ -41,8 +40,6 @@ The pod then waits ``PAUSE_SECONDS``, so that a pod that never settles cannot bl
 PAUSE_SECONDS = 1.0
 RETRY_SECONDS = 5.0
 """The delay before a pod is observed again after the runtime failed to report its state."""
-SLOW_SYNC_SECONDS = 1.0
-"""While a sync waits, as for a pull, the pod's due probes run and its status is published at this interval."""
 MAX_OOM_KILLS = 1024
 """The most injected kills that a node remembers, which is more than its containers."""
 
@@ -57,8 +54,10 @@ log = Log(name="orchestrator.kubelet")
 
 
 class PodWorker:
-    """Brings pods to their specified state. There is one per kubelet, which never syncs a pod twice at the same
-    time."""
+    """Brings pods to their specified state, one after another in the kubelet's handler.
+
+    Each kubelet has one worker, which never syncs a pod twice at the same time.
+    """
 
     __slots__ = (
         "_archive",
@@ -67,9 +66,11 @@ class PodWorker:
         "_executor",
         "_old_containers",
         "_oom_kills",
+        "_pods_in_removal",
         "_probes",
         "_runtime",
         "_spawn",
+        "_wakes",
         "_writer",
         "terminations",
     )
@@ -83,9 +84,14 @@ class PodWorker:
         clock: Clock,
         archive: ContainerArchive | None = None,
         *,
+        wakes: WakeQueue,
+        pods_in_removal: Container[str],
         boundary: PodBoundary,
         spawn: Callable[[Coroutine[Any, Any, None], str], asyncio.Task[Any]],
     ) -> None:
+        self._wakes = wakes
+        self._pods_in_removal = pods_in_removal
+        """The pods that another task is removing, and that must not be synced meanwhile."""
         self._boundary = boundary
         self._spawn = spawn
         self._archive = archive
@@ -121,31 +127,12 @@ class PodWorker:
         )
         return replace(pod, containers=tuple(containers))
 
-    async def sync_pod(self, pod_state: PodState) -> None:
-        """Do all that can be done for the pod now, set ``record.wake_at`` and mark the status for writing."""
-        if not self._runtime.does_io:
+    async def sync_pods(self, pod_states: list[PodState]) -> None:
+        """Do all that can be done for the pods now, schedule their next syncs and write their statuses."""
+        for pod_state in pod_states:
             await self._run_plans(pod_state)
-            return
-        reporting = self._spawn(self._report_during_sync(pod_state), f"slow sync {pod_state.title}")
-        try:
-            with POD_WORKER_DURATION.measure(_classify_sync(pod_state)):
-                await self._run_plans(pod_state)
-        finally:
-            reporting.cancel()
-
-    async def _report_during_sync(self, pod_state: PodState) -> None:
-        while True:
-            await self._clock.sleep(SLOW_SYNC_SECONDS)
-            if pod_state.observed.lost_containers is not None and pod_state.final_status is None:
-                await self._boundary.attempt(pod_state, "probes during a sync", self._run_probes)
-                self._publish_status(pod_state)
-
-    async def _run_probes(self, pod_state: PodState) -> None:
-        await self._probes.run(pod_state, self._clock.time())
-
-    def cancel_needless_pull(self, pod_state: PodState) -> None:
-        """Give up the pod's current pull if the pod ends or no longer names that image."""
-        self._executor.cancel_needless_pull(pod_state)
+            self._wakes.schedule(pod_state)
+        self._writer.flush_soon()
 
     async def _run_plans(self, pod_state: PodState) -> None:
         pod_state.plan_at, pod_state.probed = None, ()
@@ -189,7 +176,18 @@ class PodWorker:
             boundary.report_success(pod_state, SYNC)
         return must_continue
 
-    async def run_due_probes(self, pod_state: PodState) -> bool:
+    async def wake_pods(self, due: list[PodState]) -> None:
+        """Run the due probes. Only pods that are not healthy and stable need a new plan."""
+        to_sync = []
+        for pod_state in due:
+            if await self._run_due_probes(pod_state):
+                self._wakes.schedule(pod_state)
+            else:
+                to_sync.append(pod_state)
+        if to_sync:
+            await self.sync_pods(to_sync)
+
+    async def _run_due_probes(self, pod_state: PodState) -> bool:
         """Run only the due probes of a stable pod. False if the pod must be driven instead."""
         now = self._clock.time()
         if not pod_state.probed or pod_state.syncing or pod_state.needs_resync or pod_state.finished:
@@ -197,12 +195,7 @@ class PodWorker:
         if pod_state.plan_at is not None and pod_state.plan_at <= now:
             return False
         try:
-            if not self._runtime.does_io:
-                wake_at = await self._probes.recheck_healthy_pod(pod_state, now)
-            elif self._probes.does_io:
-                _, wake_at = await self._probes.run(pod_state, now)
-            else:
-                return False
+            wake_at = await self._probe_stable_pod(pod_state, now)
         except Exception as error:
             self._boundary.report_exception(pod_state, SYNC, error)
             return False
@@ -211,16 +204,26 @@ class PodWorker:
         pod_state.wake_at = wake_at if pod_state.plan_at is None else min(wake_at, pod_state.plan_at)
         return True
 
+    def _probe_stable_pod(self, pod_state: PodState, now: float) -> Awaitable[float | None]:
+        """Return the time of the next probe, or None if the pod needs a plan."""
+        return self._probes.recheck_healthy_pod(pod_state, now)
+
+    def _handle_observation(
+        self, pod_state: PodState, before: Mapping[str, RuntimeContainer], *, is_first: bool
+    ) -> None:
+        """React to the runtime's answer before the pod is planned. ``before`` holds the previous containers."""
+
+    def _execute_actions(self, pod_state: PodState, actions: tuple[Action, ...]) -> Awaitable[None]:
+        return self._executor.execute_actions(pod_state, actions)
+
     async def _plan_and_execute(self, pod_state: PodState, *, acts: bool = True) -> bool:
         """Make one plan, and execute it if ``acts``. True if another one must follow at once."""
-        pod, observed, now = pod_state.pod(), pod_state.observed, self._clock.time()
+        pod, observed = pod_state.pod(), pod_state.observed
         before = observed.containers
         runtime_pod = await self._runtime.observe(pod_state.uid)
         if self._oom_kills and runtime_pod is not None:
             runtime_pod = self._mark_oom_kills(runtime_pod)
-        if self._runtime.does_io:
-            now = self._clock.time()  # A slow answer must not use up a grace period that begins with this plan.
-            POD_SYNC.report_success(subject=pod_state.title)
+        now = self._clock.time()  # A slow answer must not use up a grace period that begins with this plan.
         is_first = observed.lost_containers is None
         if is_first:
             if self._archive is not None:
@@ -230,15 +233,7 @@ class PodWorker:
         observed.update_from_runtime(runtime_pod)
         if is_first and observed.containers:
             restore_probe_results(pod, observed, now)
-        if self._runtime.does_io:
-            if not is_first and _has_just_started(pod, before, observed.containers):
-                POD_START_DURATION.observe(max(self._clock.time() - observed.start_time, 0.0))
-            restore_pruned_containers(pod_state.pod(), observed, before, self._clock.time())
-            if observed.stop_by is not None and observed.verdict is None:
-                observed.verdict = find_stop_verdict(pod, observed)
-            has_sandbox = observed.sandbox is not None and observed.sandbox.ready
-            if observed.containers and (observed.stop_by is not None or (is_first and not has_sandbox)):
-                self._publish_status(pod_state)  # The stored status may still say that the pod runs.
+        self._handle_observation(pod_state, before, is_first=is_first)
         if self._archive is not None and (observed.archived_containers or has_final_exits(pod)):
             await self._archive_containers(self._archive, pod_state)
         self.terminations.count_exits(pod, before, observed)
@@ -253,11 +248,7 @@ class PodWorker:
             self._executor.report_verdict(pod_state, plan.verdict)
             return True
         if plan.actions and acts:
-            if self._runtime.does_io and not ending and "containerStatuses" not in pod.status:
-                self._publish_status(pod_state)  # The pod shows ContainerCreating while its images are pulled.
-            await self._executor.execute_actions(pod_state, plan.actions)
-            if self._runtime.does_io:
-                self._publish_status(pod_state)
+            await self._execute_actions(pod_state, plan.actions)
             return True
         pod_state.wake_at = plan.wake_at
         if is_terminal(pod):
@@ -289,10 +280,6 @@ class PodWorker:
         else:
             STATE_WRITING.report_success(subject=pod_state.title)
 
-    def _publish_status(self, pod_state: PodState) -> None:
-        self._writer.mark_dirty(pod_state)
-        self._writer.flush_soon()
-
     def _schedule_backoff_wakeup(self, pod_state: PodState, now: float) -> None:
         """Wake up when a failed pull changes its reason from ErrImagePull to ImagePullBackOff."""
         for local_state in pod_state.observed.container_states.values():
@@ -301,27 +288,6 @@ class PodWorker:
                 switch_at = failure.at + PULL_ERROR_SECONDS
                 if now < switch_at and (pod_state.wake_at is None or switch_at < pod_state.wake_at):
                     pod_state.wake_at = switch_at
-
-
-def _classify_sync(pod_state: PodState) -> str:
-    """The label ``operation_type`` of the sync that begins now."""
-    if pod_state.observed.lost_containers is None:
-        return "create"
-    return "kill" if pod_state.observed.is_ending(pod_state.pod()) else "sync"
-
-
-def _has_just_started(
-    pod: Pod, before: Mapping[str, RuntimeContainer], current: Mapping[str, RuntimeContainer]
-) -> bool:
-    """Whether the last of the pod's main containers has started for the first time between two observations."""
-
-    def has_started(container: RuntimeContainer | None) -> bool:
-        return container is not None and container.state is not RunState.CREATED
-
-    started = [current.get(spec.name) for spec in pod.spec.containers if not has_started(before.get(spec.name))]
-    return bool(started) and all(
-        container is not None and has_started(container) and not container.attempt for container in started
-    )
 
 
 def _needs_plan(pod_state: PodState, wake_at: float | None, now: float) -> bool:

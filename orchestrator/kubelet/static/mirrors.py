@@ -5,7 +5,6 @@ A mirror pod is never run, and nothing that happens to it reaches its static pod
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 
 import msgspec
@@ -57,9 +56,9 @@ class MirrorPodManager:
         host: HostInfo,
         clock: Clock,
         recorder: EventRecorder,
-        get_boundary: Callable[[], PodBoundary],
+        boundary: PodBoundary,
     ) -> None:
-        self._get_boundary = get_boundary
+        self._boundary = boundary
         self._recorder = recorder
         self._context = context
         self._client = client
@@ -166,10 +165,10 @@ class MirrorPodManager:
         except Exception as error:
             if pod_state is None:
                 raise
-            self._get_boundary().report_exception(pod_state, "mirror", error, partial(self._mark_dirty, title))
+            self._boundary.report_exception(pod_state, "mirror", error, partial(self._mark_dirty, title))
             return True
         if pod_state is not None:
-            self._get_boundary().report_success(pod_state, "mirror")
+            self._boundary.report_success(pod_state, "mirror")
         MIRROR_WRITING.report_success(subject=title)
         self._last_errors.pop(title, None)
         return True

@@ -6,7 +6,6 @@ before it has ended, and a restarted kubelet finds the containers of an unchange
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 
 from actors import Clock, Context
@@ -15,10 +14,10 @@ from orchestrator.apimachinery.encoded import Object, decode_part, encode, encod
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.admission import host_ports
+from orchestrator.kubelet.dispatcher import Dispatcher
 from orchestrator.kubelet.messages import ManifestsChanged
 from orchestrator.kubelet.pods.pod import CONFIG_SEEN
 from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.static.manifests import ManifestReader, is_static_uid
 from orchestrator.kubelet.static.mirrors import MirrorPodManager
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
@@ -63,27 +62,24 @@ class StaticPodManager:
         """The records of the static pods, by namespace and name."""
         self.mirrors = mirrors
 
-    async def start(self, manifests: ManifestReader, runtime: Runtime) -> None:
+    async def start(self, manifests: ManifestReader, dispatcher: Dispatcher) -> None:
         """Read the manifests now, and then every ``SCAN_SECONDS``."""
-        await self._scan_manifests(manifests, runtime)
-        self._context.task(self._scan_periodically(manifests, runtime), "static pods")
+        await self._scan_manifests(manifests, dispatcher)
+        self._context.task(self._scan_periodically(manifests, dispatcher), "static pods")
 
     def is_outdated(self, uid: str) -> bool:
         """Whether this pod of the runtime is a static one that no manifest has."""
         return is_static_uid(uid) and uid not in self._wanted
 
-    async def _scan_periodically(self, manifests: ManifestReader, runtime: Runtime) -> None:
+    async def _scan_periodically(self, manifests: ManifestReader, dispatcher: Dispatcher) -> None:
         while True:
             await self._clock.sleep(SCAN_SECONDS)
-            if await self._scan_manifests(manifests, runtime):
+            if await self._scan_manifests(manifests, dispatcher):
                 self._context.ref.tell_nowait(ManifestsChanged())
 
-    async def _scan_manifests(self, manifests: ManifestReader, runtime: Runtime) -> bool:
-        """Read the manifests and return whether the set of pods changed.
-
-        Simulated nodes read without a thread, so that virtual time works.
-        """
-        scan = await asyncio.to_thread(manifests.read) if runtime.does_io else manifests.read()
+    async def _scan_manifests(self, manifests: ManifestReader, dispatcher: Dispatcher) -> bool:
+        """Read the manifests and return whether the set of pods changed."""
+        scan = await dispatcher.read_files(manifests.read)
         for error in sorted(scan.errors - self._errors):
             log.warning("a manifest of a static pod is ignored", reason=error)
             self._warn("InvalidStaticPod", error)
