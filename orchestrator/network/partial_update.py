@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from itertools import groupby
-from typing import Generic, NamedTuple, TypeVar
+from typing import Concatenate, Generic, NamedTuple, TypeVar
 
 from orchestrator.client.boundary import ObjectBoundary
 from orchestrator.client.recorder import InvolvedObject
@@ -23,7 +23,7 @@ Part = TypeVar("Part")
 
 
 class UpdateTarget(NamedTuple, Generic[Part]):
-    apply: Callable[[Mapping[str, Part], Collection[str] | None], Awaitable[object]]
+    apply: Callable[Concatenate[Mapping[str, Part], Collection[str] | None, ...], Awaitable[object]]
     """Replaces the parts with the given keys, and removes those that the mapping lacks.
 
     If the keys are None, the mapping is the whole content of the target. That is so in the first call and after a call
@@ -61,31 +61,35 @@ class PartialUpdater(Generic[Part]):
         if self._failed.pop(key, None) is not None:
             self._retried.append(key)
 
-    async def update(self, wanted: Mapping[str, Part], changed: Collection[str] | None = None) -> None:
+    async def update(
+        self, wanted: Mapping[str, Part], changed: Collection[str] | None = None, *arguments: object
+    ) -> None:
         """Apply ``wanted``. Raises the exception of a failure that belongs to no object.
 
         ``changed`` has all keys whose parts may differ from the last update; None stands for all keys. If two parts
-        fail only together, the later part is at fault.
+        fail only together, the later part is at fault. ``arguments`` are passed on to the target's ``apply``.
         """
         self._failed = {key: entry for key, entry in self._failed.items() if wanted.get(key) == entry[0]}
         keys = dict.fromkeys([*changed, *self._retried]) if changed is not None and self._is_intact else None
         self._retried = []
         try:
-            await self._apply(wanted, keys)
+            await self._apply(wanted, keys, arguments)
         except Exception:
             if not await self._replace_failing_parts(wanted):
                 raise
-            await self._apply(wanted, None)
+            await self._apply(wanted, None, arguments)
         for key in self._boundary.suspended.keys() - {*self._failed, *self._retried}:
             self._boundary.report_success(key, STEP)
 
     def _select_parts(self, wanted: Mapping[str, Part], keys: Collection[str]) -> dict[str, Part | None]:
         return {key: self._failed[key][1] if key in self._failed else wanted.get(key) for key in keys}
 
-    async def _apply(self, wanted: Mapping[str, Part], keys: Collection[str] | None) -> None:
+    async def _apply(
+        self, wanted: Mapping[str, Part], keys: Collection[str] | None, arguments: Sequence[object]
+    ) -> None:
         parts = _omit_missing(self._select_parts(wanted, wanted if keys is None else keys))
         self._is_intact = False
-        await self._target.apply(parts, keys)
+        await self._target.apply(parts, keys, *arguments)
         self._is_intact = True
         replace_entries(self.applied, parts, keys)
 

@@ -10,6 +10,7 @@ kernel forwards the traffic, and otherwise the listeners do. ``orchestrator/clus
 | ``topology`` | pure: which of them serve the clients of which node |
 | ``source_ranges`` | pure: which clients a load balancer's addresses are open to |
 | ``service_ports`` | pure: the service ports of a Service: addresses and ports to connect to, each with its endpoints |
+| ``service_table`` | pure: the service ports, addresses and health checks of all Services |
 | ``precedence`` | pure: which Service gets an address and port that several Services name |
 | ``balancer_addresses`` | pure: which machines answer for the address of a load balancer |
 | ``plan`` | pure: which service ports to open, close and update |
@@ -22,6 +23,7 @@ kernel forwards the traffic, and otherwise the listeners do. ``orchestrator/clus
 | ``dnat_installer`` | loads these rules |
 | ``forwarding``, ``node_ports`` | divides the service ports between the kernel and listeners; reserves NodePorts |
 | ``addresses``, ``announcer`` | makes ClusterIPs reachable on this machine; tells the neighbours of a new address |
+| ``local_addresses`` | chooses the addresses at which this machine answers |
 | ``health`` | serves the health checks of load balancers |
 | ``status`` | serves the health and the mode of the proxy itself |
 | ``actor`` | watches Services and EndpointSlices, plans, executes |

@@ -7,12 +7,11 @@ addresses that a change affects. The first sync and the retries have no scope, a
 
 from __future__ import annotations
 
-import errno
 import random
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
-from functools import cache
-from ipaddress import IPv4Address, IPv4Network
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, replace
+from ipaddress import IPv4Network
 from itertools import chain
 from typing import TYPE_CHECKING, Any, assert_never
 
@@ -24,46 +23,37 @@ from orchestrator.client.cache import Cache
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, NETWORKPOLICIES, NODES, PODS, SERVICES
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject, build_involved_object
+from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject, build_involved_object
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
-from orchestrator.network.changes import Relation, select_entries
+from orchestrator.network.changes import select_entries
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 from orchestrator.network.proxy.addresses import (
     LoopbackAddresses,
     ServiceAddresses,
-    is_outside_range,
-    list_fixed_addresses,
 )
-from orchestrator.network.proxy.balancer_addresses import BalancerRole, choose_balancer_role
 from orchestrator.network.proxy.candidates import describe_invalid_ports
-from orchestrator.network.proxy.dataplane import Dataplane, DataplaneStatistics, ListenFailure
+from orchestrator.network.proxy.dataplane import Dataplane, DataplaneStatistics
 from orchestrator.network.proxy.entry_rules import PlanScope
 from orchestrator.network.proxy.errors import RulesError
-from orchestrator.network.proxy.health import HealthCheck, HealthCheckServer, ListenAddress, build_health_checks
+from orchestrator.network.proxy.health import HealthCheckServer
 from orchestrator.network.proxy.listen_failures import (
-    choose_remedy,
-    describe_failure,
-    describe_frontend,
+    ListenFailureRecorder,
     report_blocked_ports,
 )
-from orchestrator.network.proxy.nftables.bridges import find_interface, read_routes
+from orchestrator.network.proxy.local_addresses import LocalAddresses
 from orchestrator.network.proxy.plan import DataplanePlan, plan_dataplane
 from orchestrator.network.proxy.policy.pod import TERMINAL_PHASES
 from orchestrator.network.proxy.precedence import PortIndex, merge_service_ports
 from orchestrator.network.proxy.service_ports import (
     FORWARDED_PROTOCOLS,
-    HEADLESS,
     SERVICE_LABEL,
     Frontend,
     ProxyLocation,
     ServicePort,
     build_dns_ports,
-    build_service_ports,
-    list_own_balancer_addresses,
-    supports_dnat,
 )
-from orchestrator.network.proxy.source_ranges import load_balancer_addresses
+from orchestrator.network.proxy.service_table import ServiceTable
 from orchestrator.network.proxy.status import ProxyStatusServer, StatusPorts
 
 if TYPE_CHECKING:
@@ -72,19 +62,10 @@ if TYPE_CHECKING:
 
 RETRY_SECONDS = 5.0
 """Delay before service ports that could not be opened, because the port is in use, are tried again."""
-REPEAT_EVENT_SECONDS = 300.0
-"""How often the Event about a closed port is repeated. It would expire otherwise, and ``podium why`` relies on it."""
-ROUTE_WAIT_SECONDS = 15.0
-"""How long a missing route to a pod may take to appear, after a start or after another program has removed it."""
 SERVICE_RULES = BackgroundWork(
     "service-rules",
     "the kernel does not forward new Services, and while a NetworkPolicy exists only this machine reaches them",
     "check that `nft list ruleset` works, and that the kernel has the modules of nftables and br_netfilter",
-)
-SERVICE_ROUTES = BackgroundWork(
-    "service-routes",
-    "this machine does not answer at the addresses of some Services",
-    "give the daemon the capability CAP_NET_ADMIN",
 )
 HEALTH_CHECKS = BackgroundWork(
     "service-health-checks",
@@ -110,6 +91,15 @@ class ReopenListeners(Tell, wire_name="orchestrator.proxy.actor.Reopen"):
 
 class GetProxyStatistics(Ask[DataplaneStatistics], wire_name="orchestrator.proxy.actor.ProxyStatus"):
     """Ask for the statistics of the dataplane."""
+
+
+@dataclass(slots=True)
+class SyncScope:
+    """What one sync visits. Its steps widen the scope as they find what the change affects."""
+
+    addresses: set[str]
+    frontends: Collection[Frontend] | None = None
+    """None stands for all frontends."""
 
 
 class ServiceProxy(Actor):
@@ -146,43 +136,21 @@ class ServiceProxy(Actor):
         self._forwarding = forwarding
         self._dns_ports = build_dns_ports(location)
         self._addresses = addresses or LoopbackAddresses()
-        self._dual_stack = "," in self._addresses.cidr
+        self._table = ServiceTable(location, self._addresses.cidr, has_dnat=forwarding is not None)
         self._pool = pool
-        self._cluster_ips = Relation[str, str]()
-        """The ClusterIPs of each Service that this machine makes local."""
-        self._balancer_ports: dict[str, dict[str, list[ServicePort]]] = {}
-        """For each Service, the service ports at each address that Podium's load balancer has given to it."""
         self._reported_hiding: set[str] = set()
         """The Services that have got an Event because their load balancer hides the addresses of clients."""
-        self._hiding: set[str] = set()
         self._reported_refusals: set[tuple[str, str]] = set()
         """Each Service and external address for which an Event has said that the address belongs to another Service."""
-        self._route_deadlines: dict[str, float] = {}
-        """When this machine stops waiting for routes and takes the address, by address of a load balancer."""
-        self._fixed_addresses = list_fixed_addresses(self._addresses.cidr)
-        self._balancer_addresses: set[str] = set()
-        self._local_addresses = set(self._fixed_addresses)
-        """The ClusterIPs, the chosen addresses of load balancers, and the fixed addresses."""
-        self._changed_addresses: set[str] = set()
-        self._routed_addresses: set[str] = set()
-        self._has_outdated_routes = False
         self._port_index = PortIndex()
-        self._scope: Collection[Frontend] | None = None
-        """The frontends of the current sync."""
         self._refused_frontends: list[Frontend] = []
         self._failed_frontends: list[Frontend] = []
         self._guards_policies = False
         self._last_rules_error = ""
         """The last error from installing the DNAT rules, kept so that it is logged only once."""
-        self._desired_ports: dict[str, dict[Frontend, ServicePort]] = {}
-        """The service ports that each Service needs, by ``namespace/name``."""
-        self._health_checks: dict[str, dict[ListenAddress, HealthCheck]] = {}
-        """The ``healthCheckNodePort`` checks that each Service needs, by ``namespace/name``."""
         self._health_server: HealthCheckServer | None = None
         self._has_synced = False
         self._retrying = False
-        self._reported_failures: dict[Frontend, tuple[ListenFailure, float]] = {}
-        """The failures for which an Event was recorded, and when, so that not every retry records it again."""
         self._pods: Cache | None = None
         """The pod cache. Pods are watched only once a Service's endpoints depend on the client's node."""
         self._policies: Cache | None = None
@@ -193,6 +161,7 @@ class ServiceProxy(Actor):
 
     async def start(self) -> None:
         self._dataplane = self._make_dataplane(self.context.random, self.context.clock)
+        self._local = LocalAddresses(self._table, self._addresses, self._pool, self.context.clock, self._schedule_retry)
         self._boundary = ObjectBoundary(self.context, self._recorder, "the proxy", self._retry_service)
         self._rules = PartialUpdater[Mapping[Frontend, ServicePort]](
             UpdateTarget(self._install_rules, self._check_rules, self._describe_service), self._boundary
@@ -203,6 +172,7 @@ class ServiceProxy(Actor):
         self._slices = await self._informers.cache(ENDPOINTSLICES, {BY_SERVICE: _owning_service_key})
         ref = self.context.ref
         self._services = await self._informers.subscribe(SERVICES, ref, _service_keys)
+        self._failure_recorder = ListenFailureRecorder(self._services, self._recorder, self.context.clock)
         await self._informers.subscribe(ENDPOINTSLICES, ref, _slice_keys)
         if self._forwarding is not None:
             self._policies = await self._informers.subscribe(NETWORKPOLICIES, ref, _policy_keys, "policies")
@@ -219,9 +189,8 @@ class ServiceProxy(Actor):
                 # The first rules replace those of the previous daemon, so they must cover all Services.
                 keys = message.keys if self._has_synced else [view.key for view in self._services.list()]
                 changed, self._has_synced = keys if self._has_synced else None, True
-                for key in keys:
-                    await self._update_service_ports(key)
-                await self._sync_dataplane(changed)
+                cluster_ips = [address for key in keys for address in await self._read_service(key)]
+                await self._sync_dataplane(changed, cluster_ips)
             case RetryListeners():
                 self._retrying = False
                 await self._sync_dataplane()
@@ -242,13 +211,12 @@ class ServiceProxy(Actor):
         return None
 
     async def stop(self, exit: Exit) -> None:
-        if self._forwarding is not None:
-            self._forwarding.close()
-        await self._dataplane.close()
-        if self._health_server is not None:
-            await self._health_server.close()
-        if self._status is not None:
-            await self._status.close()
+        async with AsyncExitStack() as cleanup:
+            for server in (self._status, self._health_server, self._dataplane):
+                if server is not None:
+                    cleanup.push_async_callback(server.close)
+            if self._forwarding is not None:
+                self._forwarding.close()
 
     def _retry_service(self, key: str) -> None:
         self._rules.allow_retry(key)
@@ -258,69 +226,19 @@ class ServiceProxy(Actor):
         view = self._services.get_key(key)
         return None if view is None else build_involved_object(SERVICES, view)
 
-    async def _update_service_ports(self, key: str) -> None:
+    async def _read_service(self, key: str) -> set[str]:
+        """Update the Service in the table. Returns the ClusterIPs that the change may affect."""
         service = self._services.get_key(key)
         if service is None:
-            self._forget_service(key)
             self._boundary.forget(key)
-            return
+            return self._table.forget_service(key)
         about = build_involved_object(SERVICES, service)
         with self._boundary.guard(key, about):
-            await self._read_service(key, service.object, about)
-
-    def _forget_service(self, key: str) -> None:
-        for state in (self._health_checks, self._balancer_ports, self._desired_ports):
-            state.pop(key, None)
-        self._changed_addresses.update(self._cluster_ips.set_values(key, ()))
-
-    async def _read_service(self, key: str, service: Object, about: InvolvedObject) -> None:
-        """Compute what a Service needs. After an exception, the Service keeps what it had."""
-        slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
-        for text in describe_invalid_ports(slices):
-            self._recorder.event(about, WARNING, "InvalidEndpointPort", text, action="Forwarding")
-        health_checks = build_health_checks(service, slices, self._location)
-        all_ports = build_service_ports(service, slices, self._location, await self._read_node_zones(slices))
-        # A service port without endpoints gets neither a rule nor a listener, so the kernel refuses connections.
-        served_ports = {
-            frontend: self._mark_for_dnat(service_port)
-            for frontend, service_port in all_ports.items()
-            if self._is_served(service_port)
-        }
-        cluster_ips = self._list_local_cluster_ips(service, is_served=bool(served_ports))
-        # Without endpoints, a load balancer keeps its address to refuse clients, unless the address follows the pods.
-        answered_ports = served_ports if service["spec"].get("externalTrafficPolicy") == "Local" else all_ports
-        balancer_ports = {
-            address: ports
-            for address in (list_own_balancer_addresses(service) if answered_ports else ())
-            if (ports := [port for frontend, port in answered_ports.items() if frontend.address == address])
-        }
-        self._forget_service(key)
-        self._changed_addresses.update(self._cluster_ips.set_values(key, cluster_ips))
-        if health_checks:
-            self._health_checks[key] = health_checks
-        if served_ports:
-            self._desired_ports[key] = served_ports
-        if balancer_ports:
-            self._balancer_ports[key] = balancer_ports
-
-    def _list_local_cluster_ips(self, service: Object, *, is_served: bool) -> list[str]:
-        """The ClusterIPs to make local. Unserved ones in the cluster's range count too, to refuse clients."""
-        return [
-            address
-            for address in service["spec"].get("clusterIPs") or ()
-            if address != HEADLESS
-            and (self._dual_stack or ":" not in address)
-            and (is_served or not is_outside_range(address, self._addresses.cidr))
-        ]
-
-    def _is_served(self, service_port: ServicePort) -> bool:
-        """Whether to serve a service port: it needs endpoints, and an IPv6 address also needs a dual-stack machine."""
-        has_endpoints = service_port.endpoints or (service_port.external and service_port.external.inside_endpoints)
-        return bool(has_endpoints) and (self._dual_stack or ":" not in service_port.frontend.address)
-
-    def _mark_for_dnat(self, service_port: ServicePort) -> ServicePort:
-        use_dnat = self._forwarding is not None and supports_dnat(service_port)
-        return replace(service_port, uses_dnat=True) if use_dnat else service_port
+            slices = [view.object for view in self._slices.by_index(BY_SERVICE, key)]
+            for text in describe_invalid_ports(slices):
+                self._recorder.event(about, WARNING, "InvalidEndpointPort", text, action="Forwarding")
+            return self._table.put_service(key, service.object, slices, await self._read_node_zones(slices))
+        return set()  # The boundary has contained an exception.
 
     async def _read_node_zones(self, slices: Iterable[Object]) -> dict[str, str]:
         """The zone of each node of this machine; empty unless some endpoint has ``forZones`` hints."""
@@ -339,25 +257,26 @@ class ServiceProxy(Actor):
             return ()
         return self._services.keys() if node.name in (self._location.node, *dict(self._location.nodes)) else ()
 
-    async def _sync_dataplane(self, keys: Collection[str] | None = None) -> None:
+    async def _sync_dataplane(
+        self, keys: Collection[str] | None = None, changed_cluster_ips: Iterable[str] = ()
+    ) -> None:
         """``keys`` are the Services that have changed; None stands for all Services."""
         if self._status is not None:
             self._status.begin_sync()
-        self._update_local_addresses()
+        scope = SyncScope(self._local.update_addresses(set(changed_cluster_ips)))
         if self._forwarding is None:
-            desired = self._merge_changed_ports(select_entries(self._desired_ports, keys), keys)
+            desired = self._merge_changed_ports(select_entries(self._table.desired_ports, keys), keys, scope)
         else:
-            desired = await self._sync_dnat_rules(self._forwarding, keys)
-        self._changed_addresses = set()
+            desired = await self._sync_dnat_rules(self._forwarding, keys, scope)
         await self._sync_health_checks()
-        await self._route_addresses()
+        await self._local.route_addresses()
         forwarded = {
             frontend: service_port
             for frontend, service_port in desired.items()
             if frontend.protocol in FORWARDED_PROTOCOLS
             and (frontend.address, frontend.port) != self._location.dns_listener
         }
-        open_ports = select_entries(self._dataplane.list_open_ports(), self._scope)
+        open_ports = select_entries(self._dataplane.list_open_ports(), scope.frontends)
         await self._apply_plan(plan_dataplane(forwarded, open_ports))
         if self._status is not None:
             self._status.finish_sync(uses_nftables=self._forwarding is not None and not self._last_rules_error)
@@ -366,79 +285,28 @@ class ServiceProxy(Actor):
         failures = await self._dataplane.apply(change) if change else []
         self._failed_frontends = [failure.service_port.frontend for failure in failures]
         failures += self._forwarding.list_failures() if self._forwarding else ()
-        for failure in failures:
-            self._record_failure(failure)
-        for frontend in self._reported_failures.keys() - {failure.service_port.frontend for failure in failures}:
-            self._record_end_of_failure(self._reported_failures.pop(frontend)[0])
+        self._failure_recorder.record_failures(failures)
         if failures:
             self._schedule_retry()
         report_blocked_ports(failures)
 
-    def _update_local_addresses(self) -> None:
-        previous, self._balancer_addresses = self._balancer_addresses, self._choose_balancer_addresses()
-        self._changed_addresses |= previous ^ self._balancer_addresses
-        for address in self._changed_addresses:
-            is_used = address in self._cluster_ips.values or address in self._balancer_addresses
-            self._has_outdated_routes |= is_used != (address in self._routed_addresses)
-            if is_used:
-                self._local_addresses.add(address)
-            elif address not in self._fixed_addresses:
-                self._local_addresses.discard(address)
-
-    async def _route_addresses(self) -> None:
-        if not self._has_outdated_routes:
-            SERVICE_ROUTES.report_success()
-            return
-        desired = self._balancer_addresses.union(self._cluster_ips.values)
-        try:
-            await self._addresses.set_addresses(desired)
-        except OSError as error:
-            SERVICE_ROUTES.report_failure(error)
-            self._schedule_retry()
-        else:
-            self._routed_addresses, self._has_outdated_routes = desired, False
-            SERVICE_ROUTES.report_success()
-
-    def _choose_balancer_addresses(self) -> set[str]:
-        """The addresses of load balancers for which this machine answers. Updates ``_hiding``.
-
-        The machine does not take an address from a neighbour just because a route is missing for a moment. Clients
-        would stay with this machine after it has given the address back, for as long as it forwards their traffic.
-        """
-        get_routes, chosen, self._hiding = cache(read_routes), set(), set()
-        now, deadlines, self._route_deadlines = self.context.clock.monotonic(), self._route_deadlines, {}
-        for key, ports_by_address in self._balancer_ports.items():
-            for address, ports in ports_by_address.items():
-                is_in_pool = any(_is_in_network(address, network) for network in self._pool)
-                role = choose_balancer_role(ports, lambda ip: find_interface(ip, get_routes()), is_in_pool=is_in_pool)
-                if role is BalancerRole.AWAITS_ROUTES:
-                    deadline = self._route_deadlines[address] = deadlines.get(address, now + ROUTE_WAIT_SECONDS)
-                    if now < deadline and address not in self._routed_addresses:
-                        self._schedule_retry()
-                        continue
-                    role = BalancerRole.HIDES_CLIENTS
-                if role is not BalancerRole.SILENT:
-                    chosen.add(address)
-                if role is BalancerRole.HIDES_CLIENTS:
-                    self._hiding.add(key)
-                    self._schedule_retry()
-        return chosen
-
     def _record_hidden_clients(self) -> None:
         text = "pods do not see the addresses of clients, because none runs in the network of the load balancer"
-        for key in self._hiding - self._reported_hiding:
+        for key in self._local.hiding_services - self._reported_hiding:
             if (view := self._services.get_key(key)) is not None:
                 involved = build_involved_object(SERVICES, view)
                 self._recorder.event(involved, WARNING, "ClientAddressHidden", text, action="Forwarding")
-        self._reported_hiding = self._hiding
+        self._reported_hiding = self._local.hiding_services
 
     async def _sync_health_checks(self) -> None:
         if self._health_server is None:
-            if not self._health_checks:
+            if not self._table.health_checks:
                 return
             self._health_server = HealthCheckServer()
         desired = {
-            site: check for service_checks in self._health_checks.values() for site, check in service_checks.items()
+            site: check
+            for service_checks in self._table.health_checks.values()
+            for site, check in service_checks.items()
         }
         if failures := await self._health_server.set_checks(desired):
             (address, port), reason = min(failures.items())
@@ -447,14 +315,16 @@ class ServiceProxy(Actor):
         else:
             HEALTH_CHECKS.report_success()
 
-    def _merge_changed_ports(self, ports: PortsByService, keys: Collection[str] | None) -> dict[Frontend, ServicePort]:
+    def _merge_changed_ports(
+        self, ports: PortsByService, keys: Collection[str] | None, scope: SyncScope
+    ) -> dict[Frontend, ServicePort]:
         """Set the scope for a change of the Services with ``keys``. Returns the service ports in the scope."""
         frontends = self._port_index.replace_ports(ports, keys)
-        frontends += self._port_index.list_frontends(self._changed_addresses)
+        frontends += self._port_index.list_frontends(scope.addresses)
         frontends += (*self._dns_ports, *self._refused_frontends, *self._failed_frontends)
         frontends += self._forwarding.list_recurring_frontends() if self._forwarding else ()
-        self._scope = None if keys is None else dict.fromkeys(frontends)
-        return self._merge_ports(self._port_index.list_ports(self._scope))
+        scope.frontends = None if keys is None else dict.fromkeys(frontends)
+        return self._merge_ports(self._port_index.list_ports(scope.frontends))
 
     def _merge_ports(self, ports: Iterable[ServicePort]) -> dict[Frontend, ServicePort]:
         """Choose one port for each frontend. The outdated ports of a suspended Service yield to those of others.
@@ -463,7 +333,7 @@ class ServiceProxy(Actor):
         """
         ordered = sorted(ports, key=lambda port: (port.service not in self._boundary.suspended, port.service))
         merged = merge_service_ports(
-            chain(self._dns_ports.values(), ordered), self._cluster_ips.values, self._balancer_ports
+            chain(self._dns_ports.values(), ordered), self._table.cluster_ips.values, self._table.balancer_ports
         )
         self._refused_frontends = [port.frontend for port in merged.refused]
         refusals = {(port.service, port.frontend.address) for port in merged.refused}
@@ -475,24 +345,24 @@ class ServiceProxy(Actor):
         return merged.served
 
     async def _sync_dnat_rules(
-        self, forwarding: KernelForwarding, keys: Collection[str] | None
+        self, forwarding: KernelForwarding, keys: Collection[str] | None, scope: SyncScope
     ) -> dict[Frontend, ServicePort]:
         """Have the kernel forward the traffic where it can. Returns the service ports for the listeners."""
-        self._changed_addresses |= forwarding.begin_sync(self._local_addresses, self._dataplane.list_open_ports())
+        scope.addresses |= forwarding.begin_sync(self._local.addresses, self._dataplane.list_open_ports())
         try:
-            await self._rules.update(self._desired_ports, keys)
+            await self._rules.update(self._table.desired_ports, keys, scope)
         except RulesError as error:
             if self._last_rules_error != str(error):
                 self._last_rules_error = str(error)
                 log.error("the kernel refuses the rules of Services", reason=self._last_rules_error)
             SERVICE_RULES.report_failure(error)
-            desired = await forwarding.fall_back(self._merge_changed_ports(self._desired_ports, None))
+            desired = await forwarding.fall_back(self._merge_changed_ports(self._table.desired_ports, None, scope))
         else:
             self._last_rules_error = ""
             SERVICE_RULES.report_success()
             if self._guards_policies != self._may_have_policies():
-                self._scope = None
-            desired = forwarding.list_sockets(self._scope)
+                scope.frontends = None
+            desired = forwarding.list_sockets(scope.frontends)
         if self._last_rules_error or forwarding.awaits_addresses:
             self._schedule_retry()
         self._guards_policies = self._may_have_policies()
@@ -507,11 +377,11 @@ class ServiceProxy(Actor):
     def _may_have_policies(self) -> bool:
         return self._policies is not None and (not self._policies.synced or len(self._policies) > 0)
 
-    async def _install_rules(self, ports: PortsByService, keys: Collection[str] | None) -> None:
+    async def _install_rules(self, ports: PortsByService, keys: Collection[str] | None, scope: SyncScope) -> None:
         assert self._forwarding is not None
-        merged = self._merge_changed_ports(ports, keys)
-        scope = None if self._scope is None else PlanScope(self._scope, self._changed_addresses)
-        await self._forwarding.install_rules(merged, await self._list_pod_ips_by_node(merged.values()), scope)
+        merged = self._merge_changed_ports(ports, keys, scope)
+        plan_scope = None if scope.frontends is None else PlanScope(scope.frontends, scope.addresses)
+        await self._forwarding.install_rules(merged, await self._list_pod_ips_by_node(merged.values()), plan_scope)
 
     async def _check_rules(self, ports: PortsByService) -> None:
         assert self._forwarding is not None
@@ -534,32 +404,6 @@ class ServiceProxy(Actor):
         if not self._retrying:
             self._retrying = True
             self.context.send_after(RETRY_SECONDS, RetryListeners())
-
-    def _record_failure(self, failure: ListenFailure) -> None:
-        frontend = failure.service_port.frontend
-        view = self._services.get_key(failure.service_port.service)
-        if view is None or (
-            failure.errno == errno.EADDRNOTAVAIL and frontend.address in load_balancer_addresses(view.object)
-        ):
-            return  # This machine need not have the load balancer's address: kernel rules forward the traffic for it.
-        if failure.errno == errno.ENOTCONN:
-            return  # The network container is starting. If that fails, the log says why.
-        reported, reported_at = self._reported_failures.get(frontend, (None, 0.0))
-        now = self.context.clock.monotonic()
-        if reported is None or reported.reason != failure.reason or now - reported_at >= REPEAT_EVENT_SECONDS:
-            self._reported_failures[frontend] = failure, now
-            involved = build_involved_object(SERVICES, view)
-            text = "; ".join(filter(None, (describe_failure(failure), choose_remedy(failure))))
-            self._recorder.event(involved, WARNING, "ListenFailed", text, action="Listening")
-
-    def _record_end_of_failure(self, failure: ListenFailure) -> None:
-        if (about := self._describe_service(failure.service_port.service)) is not None:
-            text = f"no longer fails to listen on {describe_frontend(failure.service_port.frontend)}"
-            self._recorder.event(about, NORMAL, "ListenFailureEnded", text, action="Listening")
-
-
-def _is_in_network(address: str, network: IPv4Network) -> bool:
-    return ":" not in address and IPv4Address(address) in network
 
 
 def _owning_service_key(view: View) -> Iterable[str]:

@@ -6,11 +6,18 @@ import errno
 import os
 from collections.abc import Sequence
 
+from actors import Clock
 from orchestrator.apimachinery.addresses import format_url_host
+from orchestrator.client.cache import Cache
+from orchestrator.client.kinds import SERVICES
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, build_involved_object
 from orchestrator.health import BackgroundWork
 from orchestrator.network.proxy.dataplane import ListenFailure
 from orchestrator.network.proxy.service_ports import DNS_SERVICE, Frontend, is_routable
+from orchestrator.network.proxy.source_ranges import load_balancer_addresses
 
+REPEAT_EVENT_SECONDS = 300.0
+"""How often the Event about a closed port is repeated. It would expire otherwise, and ``podium why`` relies on it."""
 API_SERVICE = "default/kubernetes"
 FREE_THE_PORT = "stop the program that uses the port, or make it listen only at its own addresses"
 LISTENERS = BackgroundWork("service-listeners", "some ports of Services are not served on this machine", FREE_THE_PORT)
@@ -27,6 +34,48 @@ ESSENTIAL_LISTENERS = {
     ),
 }
 """These failures are shown at once, so that ``podium up`` names them."""
+
+
+class ListenFailureRecorder:
+    """Records an Event when a port of a Service cannot be opened, and another when the failure has ended."""
+
+    def __init__(self, services: Cache, recorder: EventRecorder, clock: Clock) -> None:
+        self._services = services
+        self._recorder = recorder
+        self._clock = clock
+        self._reported_failures: dict[Frontend, tuple[ListenFailure, float]] = {}
+        """The failures for which an Event was recorded, and when, so that not every retry records it again."""
+
+    def record_failures(self, failures: Sequence[ListenFailure]) -> None:
+        """``failures`` are all current failures."""
+        for failure in failures:
+            self._record_failure(failure)
+        for frontend in self._reported_failures.keys() - {failure.service_port.frontend for failure in failures}:
+            self._record_end_of_failure(self._reported_failures.pop(frontend)[0])
+
+    def _record_failure(self, failure: ListenFailure) -> None:
+        frontend = failure.service_port.frontend
+        view = self._services.get_key(failure.service_port.service)
+        if view is None or (
+            failure.errno == errno.EADDRNOTAVAIL and frontend.address in load_balancer_addresses(view.object)
+        ):
+            return  # This machine need not have the load balancer's address: kernel rules forward the traffic for it.
+        if failure.errno == errno.ENOTCONN:
+            return  # The network container is starting. If that fails, the log says why.
+        reported, reported_at = self._reported_failures.get(frontend, (None, 0.0))
+        now = self._clock.monotonic()
+        if reported is None or reported.reason != failure.reason or now - reported_at >= REPEAT_EVENT_SECONDS:
+            self._reported_failures[frontend] = failure, now
+            involved = build_involved_object(SERVICES, view)
+            text = "; ".join(filter(None, (describe_failure(failure), choose_remedy(failure))))
+            self._recorder.event(involved, WARNING, "ListenFailed", text, action="Listening")
+
+    def _record_end_of_failure(self, failure: ListenFailure) -> None:
+        if (view := self._services.get_key(failure.service_port.service)) is not None:
+            text = f"no longer fails to listen on {describe_frontend(failure.service_port.frontend)}"
+            self._recorder.event(
+                build_involved_object(SERVICES, view), NORMAL, "ListenFailureEnded", text, action="Listening"
+            )
 
 
 def report_blocked_ports(failures: Sequence[ListenFailure]) -> None:

@@ -15,7 +15,7 @@ from actors import child
 from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, PODS, SERVICES
 from orchestrator.health import list_lasting_failures
-from orchestrator.network.proxy import actor
+from orchestrator.network.proxy import local_addresses
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.addresses import LoopbackAddresses, ServiceAddresses
 from orchestrator.network.proxy.entry_rules import DnatPlan
@@ -316,7 +316,9 @@ async def test_the_address_of_a_local_load_balancer_is_not_taken_while_a_route_i
 ):
     interfaces = {"203.0.113.0/24": "eth0", "10.0.0.0/24": pod_interface}
     monkeypatch.setattr(
-        actor, "read_routes", lambda: [(IPv4Network(network), name) for network, name in interfaces.items() if name]
+        local_addresses,
+        "read_routes",
+        lambda: [(IPv4Network(network), name) for network, name in interfaces.items() if name],
     )
     addresses, pool = RecordingAddresses(), parse_address_pool("203.0.113.7")
     async with start_proxy(SimulatedDataplane(), addresses=addresses, pool=pool, nodes=(("a", ""),)) as harness:

@@ -3,7 +3,7 @@
 import pytest
 
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, NETWORKPOLICIES, SERVICES
-from orchestrator.network.proxy import actor
+from orchestrator.network.proxy import service_table
 from orchestrator.network.proxy.service_ports import ProxyLocation, build_service_ports
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.network.proxy.test_actor import FakeDnatInstaller, start_proxy
@@ -67,7 +67,9 @@ async def test_after_an_exception_a_service_keeps_its_endpoints_until_a_retry_su
     installer = FakeDnatInstaller()
     async with start_proxy(SimulatedDataplane(), installer) as harness:
         await create_service(harness, "bad", 1)
-        plant_exception(monkeypatch, actor, "build_service_ports", lambda svc, *_: svc["metadata"]["name"] == "bad")
+        plant_exception(
+            monkeypatch, service_table, "build_service_ports", lambda svc, *_: svc["metadata"]["name"] == "bad"
+        )
         await move_endpoint(harness, "bad", "10.0.0.9")
         await create_service(harness, "web", 2)
         assert list_targets(harness, installer) == {"bad": "10.0.0.1", "web": "10.0.0.2"}
