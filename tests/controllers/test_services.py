@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import random
+
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, EVENTS, NODES, PODS, SERVICES
-from orchestrator.controllers.services.endpoints import EndpointsController, plan_endpoints
+from orchestrator.controllers.services.endpoints import EndpointsController, build_entries, plan_endpoints
 from orchestrator.controllers.services.endpointslice import EndpointSliceController
 from orchestrator.controllers.services.zone_hints import allocate_zones
 from tests.controllers.harness import ControllerHarness, bare_pod, ready_status, service
@@ -192,13 +194,13 @@ async def test_endpoints_are_deleted_with_their_service() -> None:
 def test_publishing_unready_addresses_includes_terminating_pods(publish: bool, subsets: int) -> None:
     pod = bare_pod("web-0", {"app": "web"}) | {"status": ready_status(0.0)}
     pod["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z"
-    endpoints = plan_endpoints(view(service(publishNotReadyAddresses=publish)), [view(pod)], None)
-    assert len(endpoints.get("subsets", ())) == subsets
+    endpoints = build_entries(view(service(publishNotReadyAddresses=publish)), [view(pod)])
+    assert len(list(endpoints)) == subsets
 
 
 def test_endpoints_leave_out_a_pod_that_has_none_of_the_named_ports() -> None:
     pod = bare_pod("web-0", {"app": "web"}) | {"status": ready_status(0.0)}
-    assert "subsets" not in plan_endpoints(view(service(ports=[{"port": 80, "targetPort": "http"}])), [view(pod)], None)
+    assert not list(build_entries(view(service(ports=[{"port": 80, "targetPort": "http"}])), [view(pod)]))
 
 
 async def test_the_endpoints_of_a_user_wait_for_their_service_and_are_deleted_with_it() -> None:
@@ -264,3 +266,61 @@ def test_endpoints_that_cannot_be_divided_fairly_get_no_hints(home_zones: str, p
     allocation = allocate_zones({str(number): zone for number, zone in enumerate(home_zones)}, {"a": 0.5, "b": 0.5})
     assert not allocation.zones
     assert allocation.problem.startswith(problem)
+
+
+def test_truncated_endpoints_keep_the_ready_addresses_first(monkeypatch) -> None:
+    monkeypatch.setattr("orchestrator.controllers.services.endpoints.MAX_ADDRESSES", 2)
+    groups = {((), "notReadyAddresses"): {"2": {"ip": "2"}, "1": {"ip": "1"}}, ((), "addresses"): {"3": {"ip": "3"}}}
+    endpoints = plan_endpoints(view(service()), groups, None, [])
+    assert endpoints["subsets"] == [{"addresses": [{"ip": "3"}], "notReadyAddresses": [{"ip": "1"}]}]
+    assert endpoints["metadata"]["annotations"] == {"endpoints.kubernetes.io/over-capacity": "truncated"}
+
+
+@pytest.mark.medium
+@pytest.mark.parametrize("seed", range(3))
+async def test_endpoints_follow_any_sequence_of_changes(seed) -> None:
+    generator, pods, selected = random.Random(seed), {}, "web"
+    async with ControllerHarness.start() as harness:
+        client = harness.client
+        await harness.start_controller(EndpointSliceController)
+        await harness.start_controller(EndpointsController)
+        await client.create(SERVICES, service())
+        await harness.settle(2.0)
+        for step in range(80):
+            name, app, choice = f"pod-{generator.randrange(5)}", generator.choice(("web", "db")), generator.randrange(6)
+            if name not in pods:
+                pod = await client.create(PODS, bare_pod(name, {"app": app}, nodeName="node-1"))
+                pods[name] = await client.update_status(PODS, {**pod, "status": ready_status(0.0, step)})
+            elif choice == 0:
+                await client.delete(PODS, pods.pop(name)["metadata"]["name"], "default")
+            elif choice == 1:
+                await client.patch(SERVICES, "web", "default", {"spec": {"selector": {"app": (selected := app)}}})
+            elif choice == 2:
+                await client.patch(ENDPOINTS, "web", "default", {"subsets": None})
+            elif choice == 3:
+                pods[name] = await client.update_status(PODS, {**pods[name], "status": ready_status(0.0, step)})
+            else:
+                pods[name] = await client.patch(PODS, name, "default", {"metadata": {"labels": {"app": app}}})
+            if generator.random() < 0.5:
+                await harness.settle(2.0)
+                expected = {
+                    pod["status"]["podIP"] for pod in pods.values() if pod["metadata"]["labels"]["app"] == selected
+                }
+                subsets = (await client.get(ENDPOINTS, "web", "default")).get("subsets", ())
+                assert {address["ip"] for subset in subsets for address in subset["addresses"]} == expected
+                assert collect_addresses(await harness.objects(ENDPOINTSLICES)) == expected
+
+
+async def test_the_next_sync_gives_unchanged_pods_the_new_zone_of_their_node() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(EndpointSliceController)
+        await harness.client.create(SERVICES, service())
+        await create_ready_pods(harness, 2)
+        await harness.settle(2.0)
+        await harness.client.create(
+            NODES, {"metadata": {"name": "node-1", "labels": {"topology.kubernetes.io/zone": "a"}}}
+        )
+        await harness.client.delete(PODS, "web-1", "default")
+        await harness.settle(2.0)
+        (endpoint_slice,) = await harness.objects(ENDPOINTSLICES)
+        assert [endpoint["zone"] for endpoint in endpoint_slice["endpoints"]] == ["a"]

@@ -59,17 +59,14 @@ async def assign_addresses(size: int, measured: Measured) -> None:
 
 
 REPLACED_PODS = 4
-WHOLE_SERVICE = "a sync reads all pods of the Service, and writes one Endpoints object with up to 1,000 addresses"
-SERVICE_SYNC = (
-    *("Cache.select", "Cache._get_views", "select_service_pods", "list_service_members", "get_pod_info"),
-    *("EndpointSliceController.reconcile", "plan_slices", "_retain_desired_endpoints", "build_endpoint"),
-    *("EndpointsController.reconcile", "plan_endpoints", "_is_listed", "_build_subsets", "_build_address"),
-    "find_node_zones",
-)
+WHOLE_SERVICE = "a sync writes one Endpoints object with up to 1,000 addresses"
 
 
 @register_axis(
-    "large-service", 100, nonlinear_reason=WHOLE_SERVICE, known_scans=dict.fromkeys(SERVICE_SYNC, WHOLE_SERVICE)
+    "large-service",
+    100,
+    nonlinear_reason=WHOLE_SERVICE,
+    known_scans={"_list_pod_uids": "a changed slice has up to 100 endpoints"},
 )
 async def change_large_service(size: int, measured: Measured) -> None:
     """The pods of one Service are replaced one by one, too slowly to share a sync."""

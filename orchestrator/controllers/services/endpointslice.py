@@ -7,6 +7,7 @@ slices that change anyway.
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import repeat
 from typing import Any, ClassVar
 
 import msgspec
@@ -27,14 +28,14 @@ from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.services.membership import (
     HEADLESS_LABEL,
     WITH_SELECTOR,
+    Entry,
+    EntryTracker,
     ServiceMember,
-    find_affected_services,
     get_ip_families,
     has_selector,
     index_services_with_selector,
     is_headless,
     list_service_members,
-    select_service_pods,
 )
 from orchestrator.controllers.services.zone_hints import (
     ZONE_LABEL,
@@ -55,6 +56,10 @@ NO_ZONES: Mapping[str, float] = {}
 _RESERVED_LABELS = (SERVICE_LABEL, MANAGED_BY_LABEL, HEADLESS_LABEL)
 
 Ports = tuple[tuple[str, int, str, str], ...]
+EndpointGroup = tuple[str, Ports]
+"""The address family and the ports, which all endpoints of a slice share."""
+EndpointsByPorts = dict[Ports, dict[str, Object]]
+"""The endpoints of one address family, by their ports and their pods' UIDs."""
 
 
 class EndpointSlicePlan(msgspec.Struct, frozen=True):
@@ -79,15 +84,27 @@ def index_by_automatic_hints(service: View) -> Iterable[str]:
     return (AUTOMATIC_HINTS,) if has_automatic_hints(service) else ()
 
 
+def build_entries(
+    service: View, pods: Sequence[View], zones: Mapping[str, str | None]
+) -> Iterable[Entry[EndpointGroup]]:
+    """Build the endpoints of the pods. ``zones`` has the zone of each node."""
+    distribution = None if has_automatic_hints(service) else service.spec.get("trafficDistribution")
+    for family in get_ip_families(service):
+        for member in list_service_members(service, pods, family):
+            endpoint = build_endpoint(member, zones)
+            if distribution and member.ready:
+                endpoint.update(_build_hints(endpoint, distribution))
+            yield Entry(member.view.key, (family, member.ports), member.view.uid, endpoint)
+
+
 def plan_slices(
     service: View,
-    pods: Sequence[View],
+    endpoints: Mapping[EndpointGroup, dict[str, Object]],
     slices: Sequence[View],
-    zones: Mapping[str, str],
     shares: Mapping[str, float] = NO_ZONES,
 ) -> EndpointSlicePlan:
-    """Plan the changes to the slices of a Service. Pure. ``slices`` are the managed slices with the Service's name,
-    ``zones`` has the zone of each node, and ``shares`` has each zone's fraction of the CPU."""
+    """Plan the changes to the slices of a Service. ``slices`` are the managed slices with the Service's name,
+    and ``shares`` has each zone's fraction of the CPU."""
     result = EndpointSlicePlan([], [], [])
     by_family: dict[str, list[View]] = {family: [] for family in get_ip_families(service)}
     for view in slices:
@@ -95,32 +112,27 @@ def plan_slices(
         family = view.rest.get("addressType", "")
         (by_family[family] if is_owned and family in by_family else result.delete).append(view)
     for family, family_slices in by_family.items():
-        groups: dict[Ports, dict[str, Object]] = {}
-        ready: dict[str, Object] = {}
-        for member in list_service_members(service, pods, family):
-            entry = groups.setdefault(member.ports, {})[member.view.uid] = build_endpoint(member, zones)
-            if member.ready:
-                ready[member.view.uid] = entry
+        groups = {ports: group for (group_family, ports), group in endpoints.items() if group_family == family}
         if has_automatic_hints(service):
-            result.hint_problems[family] = _add_zone_hints(ready, shares)
-        elif distribution := service.spec.get("trafficDistribution"):
-            for entry in ready.values():
-                entry.update(_build_hints(entry, distribution))
+            result.hint_problems[family] = _add_zone_hints(groups, shares)
         _plan_family(service, groups, family_slices, family, result)
     return result
 
 
-def _add_zone_hints(ready: Mapping[str, Object], shares: Mapping[str, float]) -> str:
+def _add_zone_hints(groups: EndpointsByPorts, shares: Mapping[str, float]) -> str:
     """Add the hints of topology aware routing to the ready endpoints. Returns why that is not possible, or ""."""
-    allocation = allocate_zones({uid: entry.get("zone", "") for uid, entry in ready.items()}, shares)
-    for uid, zone in allocation.zones.items():
-        ready[uid]["hints"] = {"forZones": [{"name": zone}]}
+    entries = (item for group in groups.values() for item in group.items())
+    home_zones = {uid: entry.get("zone", "") for uid, entry in entries if entry["conditions"]["ready"]}
+    allocation = allocate_zones(home_zones, shares)
+    hints = {uid: {"hints": {"forZones": [{"name": zone}]}} for uid, zone in allocation.zones.items()}
+    for ports, group in groups.items():
+        groups[ports] = {uid: entry | hints.get(uid, {}) for uid, entry in group.items()}
     return allocation.problem
 
 
 def _plan_family(
     service: View,
-    groups: Mapping[Ports, dict[str, Object]],
+    groups: EndpointsByPorts,
     slices: Sequence[View],
     family: str,
     result: EndpointSlicePlan,
@@ -169,6 +181,8 @@ def _plan_port_group(
     labels = _build_slice_labels(service)
     for view in slices:
         retained, changed = _retain_desired_endpoints(view, unplaced)
+        if not changed:  # Identical objects take less memory than equal objects, and are compared faster.
+            endpoints.update(zip(view.memoize(_list_pod_uids), view.rest.get("endpoints") or (), strict=True))
         existing.append((view, retained, changed or labels != view.labels))
     new_endpoints = list(unplaced.values())
     for position, (view, retained, changed) in enumerate(existing):
@@ -190,16 +204,12 @@ def _plan_port_group(
 
 def _retain_desired_endpoints(view: View, unplaced: dict[str, Object]) -> tuple[list[Object], bool]:
     """The wanted endpoints of a slice in their new form, and whether any changed. Removes them from ``unplaced``."""
-    retained: list[Object] = []
-    changed = False
-    for current in view.rest.get("endpoints") or ():
-        desired = unplaced.pop((current.get("targetRef") or {}).get("uid", ""), None)
-        if desired is None:
-            changed = True
-            continue
-        retained.append(desired)
-        changed = changed or desired != current
-    return retained, changed
+    retained = list(filter(None, map(unplaced.pop, view.memoize(_list_pod_uids), repeat(None))))
+    return retained, retained != (view.rest.get("endpoints") or [])
+
+
+def _list_pod_uids(view: View) -> list[str]:
+    return [(endpoint.get("targetRef") or {}).get("uid", "") for endpoint in view.rest.get("endpoints") or ()]
 
 
 def _fill_fullest_slice(existing: list[tuple[View, list[Object], bool]], new_endpoints: list[Object]) -> None:
@@ -223,7 +233,7 @@ def _pop_endpoints(new_endpoints: list[Object], count: int) -> list[Object]:
     return taken
 
 
-def build_endpoint(member: ServiceMember, zones: Mapping[str, str]) -> Object:
+def build_endpoint(member: ServiceMember, zones: Mapping[str, str | None]) -> Object:
     view = member.view
     entry: Object = {
         "addresses": [member.address],
@@ -233,7 +243,7 @@ def build_endpoint(member: ServiceMember, zones: Mapping[str, str]) -> Object:
         entry["hostname"] = member.hostname
     if member.node:
         entry["nodeName"] = member.node
-        if member.node in zones:
+        if zones.get(member.node):
             entry["zone"] = zones[member.node]
     entry["targetRef"] = {"kind": "Pod", "namespace": view.namespace, "name": view.name, "uid": view.uid}
     return entry
@@ -301,6 +311,9 @@ class EndpointSliceController(Controller, kind=SERVICES):
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        self._entries = EntryTracker(self._build_entries)
+        self._used_zones: dict[str, dict[str, str | None]] = {}
+        """By key of a Service, the zone that each node had when the Service's entries were built."""
         self._hint_problems: dict[str, dict[str, str]] = {}
         """By key of a Service, the ``hint_problems`` that its last Events reported."""
         self._zone_shares = NO_ZONES
@@ -330,22 +343,22 @@ class EndpointSliceController(Controller, kind=SERVICES):
         return self.cache(SERVICES).empty(WITH_SELECTOR)
 
     def _keys_for_pod(self, old: View | None, new: View | None) -> Iterable[str]:
-        return find_affected_services(self.cache(SERVICES), old, new)
+        return self._entries.record_change(self.cache(SERVICES), old, new)
 
     def _keys_for_slice(self, old: View | None, new: View | None) -> Iterable[str]:
         return dict.fromkeys(key for view in (old, new) if view is not None for key in index_by_service(view))
 
     async def reconcile(self, key: str) -> Outcome:
         service = self.cache(SERVICES).get_key(key)
-        if service is None or service.deleting:
+        if service is None or service.deleting or not has_selector(service):
             self._hint_problems.pop(key, None)
+            self._forget_entries(key)
             return DONE
-        if not has_selector(service):
-            return DONE
+        if (zones := self._used_zones.get(key)) and zones != find_node_zones(self.cache(NODES), zones):
+            self._forget_entries(key)
         slices = self.cache(ENDPOINTSLICES).by_index(BY_SERVICE, key)
-        pods = select_service_pods(self.cache(PODS), service)
         shares = self._get_zone_shares() if has_automatic_hints(service) else NO_ZONES
-        planned = plan_slices(service, pods, slices, find_node_zones(self.cache(NODES), pods), shares)
+        planned = plan_slices(service, self._entries.refresh(service, self.cache(PODS)), slices, shares)
         self._report_hints(service, planned.hint_problems)
         requests: list[Request] = [
             *(create(ENDPOINTSLICES, manifest, want=ResponseDetail.REVISION) for manifest in planned.create),
@@ -357,6 +370,15 @@ class EndpointSliceController(Controller, kind=SERVICES):
         failures = list_failed_writes(await self.write(key, ENDPOINTSLICES, requests))
         persistent = [message for _, reason, message in failures if reason != "NotFound"]
         return retry(persistent[0]) if persistent else DONE
+
+    def _build_entries(self, service: View, pods: Sequence[View]) -> Iterable[Entry[EndpointGroup]]:
+        zones = find_node_zones(self.cache(NODES), {get_pod_info(pod).node for pod in pods})
+        self._used_zones.setdefault(service.key, {}).update(zones)
+        return build_entries(service, pods, zones)
+
+    def _forget_entries(self, key: str) -> None:
+        self._entries.forget(key)
+        self._used_zones.pop(key, None)
 
     def _get_zone_shares(self) -> Mapping[str, float]:
         statistics = self.cache(NODES).statistics()
@@ -376,12 +398,6 @@ class EndpointSliceController(Controller, kind=SERVICES):
                 self.event(SERVICES, service, reason, text, warning=bool(problem))
 
 
-def find_node_zones(nodes: Cache, pods: Iterable[View]) -> dict[str, str]:
-    """The zones of the nodes on which these pods run."""
-    zone_by_node: dict[str, str] = {}
-    for name in {get_pod_info(view).node: None for view in pods}:
-        node = nodes.get("", name) if name else None
-        zone = node.labels.get(ZONE_LABEL) if node is not None else None
-        if zone:
-            zone_by_node[name] = zone
-    return zone_by_node
+def find_node_zones(nodes: Cache, names: Iterable[str]) -> dict[str, str | None]:
+    """The zone of each node: "" if the node has no zone, and None if the node does not exist."""
+    return {name: None if (node := nodes.get_key(name)) is None else node.labels.get(ZONE_LABEL, "") for name in names}

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from typing import Any
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar
 
 import msgspec
 
@@ -30,6 +30,70 @@ class ServiceMember(msgspec.Struct, frozen=True):
     terminating: bool
     node: str
     hostname: str
+
+
+Group = TypeVar("Group", bound=Hashable)
+
+
+class Entry(NamedTuple, Generic[Group]):
+    """What a controller writes about a pod. ``name`` is unique within ``group``."""
+
+    pod_key: str
+    group: Group
+    name: str
+    content: Object
+
+
+class _TrackedService(msgspec.Struct, Generic[Group]):
+    inputs: object
+    groups: dict[Group, dict[str, Object]] = {}
+    names_by_pod: dict[str, list[tuple[Group, str]]] = {}
+    changed_pods: dict[str, None] = {}
+
+
+class EntryTracker(Generic[Group]):
+    """Keeps the entries of each Service, so that a reconcile reads only the pods that have changed.
+
+    ``build_entries`` gets a Service and some of its pods. A caller may replace the content of an entry with an equal
+    object, but must change nothing else.
+    """
+
+    def __init__(self, build_entries: Callable[[View, Sequence[View]], Iterable[Entry[Group]]]) -> None:
+        self._build_entries = build_entries
+        self._by_key: dict[str, _TrackedService[Group]] = {}
+
+    def record_change(self, services: Cache, old: View | None, new: View | None) -> Iterable[str]:
+        """Record the change of a pod. Returns the keys of the affected Services."""
+        keys = find_affected_services(services, old, new)
+        for key in keys:
+            if key in self._by_key and (pod := new or old) is not None:
+                self._by_key[key].changed_pods[pod.key] = None
+        return keys
+
+    def forget(self, key: str) -> None:
+        self._by_key.pop(key, None)
+
+    def refresh(self, service: View, pods: Cache) -> Mapping[Group, dict[str, Object]]:
+        """Return the content of the Service's entries, by group and name. No group is empty."""
+        # An informer that has crashed lists again, and may not have reported its last changes.
+        inputs, selector = (service, pods.relisted_at), service.memoize(_read_selector)
+        tracked = self._by_key.pop(service.key, None)  # After an exception, the entries are built again.
+        if tracked is None or tracked.inputs != inputs:
+            tracked, unread_pods = _TrackedService(inputs), pods.select(selector, service.namespace)
+        else:
+            changed_pods = map(pods.get_key, tracked.changed_pods)
+            unread_pods = [pod for pod in changed_pods if pod is not None and selector.matches(pod.labels)]
+        for pod_key in tracked.changed_pods:
+            for group, name in tracked.names_by_pod.pop(pod_key, ()):
+                del tracked.groups[group][name]
+                if not tracked.groups[group]:
+                    del tracked.groups[group]
+        for entry in self._build_entries(service, unread_pods) if unread_pods else ():
+            tracked.names_by_pod.setdefault(entry.pod_key, []).append((entry.group, entry.name))
+            tracked.groups.setdefault(entry.group, {})[entry.name] = entry.content
+        tracked.changed_pods = {}
+        self._by_key[service.key] = tracked
+        return tracked.groups
 
 
 def has_selector(service: View) -> bool:
@@ -61,17 +125,13 @@ def find_affected_services(services: Cache, old: View | None, new: View | None) 
     return keys
 
 
-def select_service_pods(pods: Cache, service: View) -> Sequence[View]:
-    """The pods that a Service selects."""
-    return pods.select(service.memoize(_read_selector), service.namespace)
-
-
 def affects_endpoints(old: View | None, new: View | None) -> bool:
     """Whether a change of a pod affects the endpoints of a Service."""
     if old is None or new is None:
         return True
     return (
         old.meta.labels != new.meta.labels
+        or old.uid != new.uid
         or old.deleting != new.deleting
         or _get_endpoint_fields(get_pod_info(old)) != _get_endpoint_fields(get_pod_info(new))
     )

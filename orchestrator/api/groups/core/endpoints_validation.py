@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from orchestrator.apimachinery.addresses import ADDRESS_TEXT, validate_endpoint_ip, validate_ip
+from functools import lru_cache
+
+from orchestrator.apimachinery.addresses import ADDRESS_TEXT, CACHE_SIZE, validate_endpoint_ip, validate_ip
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key, check_port_number
@@ -19,11 +21,20 @@ def validate_endpoints(obj: Object) -> list[FieldError]:
             errors.append(required(path, "must specify `addresses` or `notReadyAddresses`"))
         for key in ("addresses", "notReadyAddresses"):
             for number, address in enumerate(subset.get(key) or ()):
-                _validate_address(address, path.child(key).index(number), errors)
+                if not _is_valid_address(address.get("ip"), address.get("hostname"), address.get("nodeName")):
+                    _validate_address(address, path.child(key).index(number), errors)
         ports = subset.get("ports") or ()
         for number, port in enumerate(ports):
             _validate_port(port, path.child("ports").index(number), errors, is_named=len(ports) > 1)
     return errors
+
+
+@lru_cache(CACHE_SIZE)
+def _is_valid_address(ip: str | None, hostname: str | None, node_name: str | None) -> bool:
+    """Each update of a large object repeats nearly all of its addresses."""
+    errors: list[FieldError] = []
+    _validate_address({"ip": ip, "hostname": hostname, "nodeName": node_name}, _SUBSETS, errors)
+    return not errors
 
 
 def _validate_address(address: Object, path: Path, errors: list[FieldError]) -> None:
