@@ -15,7 +15,14 @@ from pathlib import Path
 from tests.conformance.report import format_outcomes, has_only_known_failures, parse_outcomes
 from tests.e2e.containerd import run_containerd
 from tests.e2e.daemon import Daemon
+from tests.e2e.ordinary import OrdinaryDaemon, ordinary_user
+from tests.engines.root import CACHE, build_root_command, ensure_root, find_missing_requirement
+from tests.engines.servers import set_up_network, start_engine
 
+PROGRAMS = ("ginkgo", "e2e.test", "kubectl")
+IMAGES = "images.tar"
+ROOT_SUITE = Path("/tmp/suite")
+"""Where the root file system of Debian unstable has the programs, the images and the output."""
 NODES = 2
 """Some tests move pods between nodes."""
 AREAS = "api-machinery,apps,architecture,auth,cli,instrumentation,network,node,scheduling,storage"
@@ -39,6 +46,12 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--processes", type=int, default=4, help="tests that run at the same time (default 4)")
     parser.add_argument("--timeout", default="6h", help="the longest duration of the run (default 6h)")
     parser.add_argument("--runtime", choices=("docker", "cri"), default="docker", help="what runs the containers")
+    parser.add_argument(
+        "--ordinary-user",
+        action="store_true",
+        help="run the daemon as a user in the group docker, on Debian unstable's engine with the containerd store",
+    )
+    parser.add_argument("--in-root", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--kubeconfig", type=Path, help="use this cluster instead of a new one")
     parser.add_argument("--output", type=Path, default=Path("conformance"), help="where log and report are written")
     parser.add_argument("--check-programs", action="store_true", help="only check that the programs exist")
@@ -46,14 +59,23 @@ def parse_arguments() -> argparse.Namespace:
 
 
 @contextmanager
-def start_cluster(programs: Path, runtime: str, version: str | None = None) -> Iterator[Path]:
+def start_cluster(programs: Path, options: argparse.Namespace) -> Iterator[Path]:
     """The kubeconfig of a new cluster with ``NODES`` nodes."""
+    runtime, version = options.runtime, options.kubernetes_version
     with tempfile.TemporaryDirectory(prefix="podium-conformance-") as folder, ExitStack() as stack:
         if runtime == "cri":
             containerd_dir = Path(folder, "containerd")
             containerd_dir.mkdir()
             os.environ["CONTAINER_RUNTIME_ENDPOINT"] = f"unix://{stack.enter_context(run_containerd(containerd_dir))}"
-        daemon = Daemon(Path(folder, "podium"), runtime, programs / "kubectl", nodes=NODES)
+        if options.in_root:
+            set_up_network()
+            start_engine("docker-containerd-store")
+            subprocess.run(["docker", "load", "--quiet", "--input", programs / IMAGES], check=True)
+            user = stack.enter_context(ordinary_user(docker=True))
+            daemon = OrdinaryDaemon(user, "podium", runtime, programs / "kubectl")
+            daemon.nodes = NODES
+        else:
+            daemon = Daemon(Path(folder, "podium"), runtime, programs / "kubectl", nodes=NODES)
         try:
             daemon.up(*(["--kubernetes-version", version] if version else []))
             if runtime == "cri":
@@ -61,6 +83,24 @@ def start_cluster(programs: Path, runtime: str, version: str | None = None) -> I
             yield daemon.kubeconfig
         finally:
             daemon.down()
+            shutil.copy(daemon.data_dir / "daemon.log", options.output)
+
+
+def run_in_root(programs: Path, options: argparse.Namespace) -> int:
+    """Repeat this command in the root file system of Debian unstable, with copies of the programs and images."""
+    ensure_root()
+    with tempfile.TemporaryDirectory(dir=CACHE) as scratch:
+        copies = Path(scratch, "tmp", "suite")
+        (copies / "output").mkdir(parents=True)
+        for name in PROGRAMS:
+            shutil.copy(programs / name, copies)
+        subprocess.run(["docker", "save", "--output", copies / IMAGES, *list_available_images(programs)], check=True)
+        command = ["env", "-u", "DOCKER_HOST", sys.executable, "-m", "tests.conformance", *sys.argv[1:], "--in-root"]
+        print(f"during the run, {ROOT_SUITE} is {copies}", flush=True)
+        try:
+            return subprocess.run(build_root_command(command, Path(scratch), own_network=True)).returncode
+        finally:
+            shutil.copytree(copies / "output", options.output, dirs_exist_ok=True)
 
 
 def list_available_images(programs: Path) -> list[str]:
@@ -99,13 +139,21 @@ def build_suite_command(options: argparse.Namespace, programs: Path, kubeconfig:
 
 def main() -> int:
     options = parse_arguments()
+    if options.in_root:
+        options.programs, options.output = ROOT_SUITE, ROOT_SUITE / "output"
     programs = (options.programs / "bin" if (options.programs / "bin").is_dir() else options.programs).absolute()
-    missing = [name for name in ("ginkgo", "e2e.test", "kubectl") if shutil.which(programs / name) is None]
+    missing = [name for name in PROGRAMS if shutil.which(programs / name) is None]
     if missing:
         print(f"expected {', '.join(missing)} in {programs}: see tests/conformance/README.md", file=sys.stderr)
         return 2
+    needs_root_system = options.ordinary_user and not options.in_root
+    if needs_root_system and (reason := find_missing_requirement()):
+        print(reason, file=sys.stderr)
+        return 2
     if options.check_programs:
         return 0
+    if needs_root_system:
+        return run_in_root(programs, options)
     options.output.mkdir(parents=True, exist_ok=True)
     log, report = options.output / "log.txt", options.output / "report.json"
     report.unlink(missing_ok=True)
@@ -116,7 +164,7 @@ def main() -> int:
                 build_suite_command(options, programs, options.kubeconfig.absolute()), stdout=file, stderr=file
             )
         else:
-            with start_cluster(programs, options.runtime, options.kubernetes_version) as kubeconfig:
+            with start_cluster(programs, options) as kubeconfig:
                 process = subprocess.run(build_suite_command(options, programs, kubeconfig), stdout=file, stderr=file)
     if not report.exists():
         print(f"the suite did not run: {log} says why", file=sys.stderr)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from tests.e2e.binaries import require_binary
 from tests.engines.root import CACHE, STORE_DIRECTORY, build_root_command, ensure_root, find_missing_requirement
-from tests.polling import block_until
+from tests.engines.servers import SERVERS, set_up_network, start_engine
 
 CANNOT_RUN_STATUS = 77
 COMMON_TESTS = (
@@ -31,55 +31,13 @@ TESTS = {
     "containerd": ("tests/kubelet/runtime/test_cri.py", *COMMON_TESTS, "-k", "cri or containerd"),
     "podman": DOCKER_TESTS,
 }
-DOCKER_29_DEFAULTS = f"""
-mount -t tmpfs -o size=600m tmpfs {STORE_DIRECTORY}
-ulimit -Sn 1024; ulimit -Hn 8192
-containerd &
-until [ -S /run/containerd/containerd.sock ]; do sleep 0.1; done
-exec dockerd --feature containerd-snapshotter --containerd /run/containerd/containerd.sock
-"""
-SERVERS = {
-    "docker": ["dockerd"],
-    "docker-containerd-store": ["sh", "-ec", DOCKER_29_DEFAULTS],
-    "podman": ["podman", "system", "service", "--time=0", "unix:///run/docker.sock"],
-}
-"""The tests start containerd themselves."""
-PODMAN_FILES = {
-    "CONTAINERS_CONF_OVERRIDE": '[engine]\nruntime = "runc"\ncgroup_manager = "cgroupfs"\nevents_logger = "file"\n',
-    "CONTAINERS_REGISTRIES_CONF": '[[registry]]\nlocation = "127.0.0.1"\ninsecure = true\n',
-}
-"""The content of Podman's configuration files, by the environment variable that names each file."""
-NETWORK_SETUP = """
-ip link set lo up
-ip link add uplink type bridge
-ip address add 192.0.2.2/24 dev uplink
-ip link set uplink up
-ip route add default dev uplink
-: >/etc/resolv.conf
-echo "127.0.0.1 localhost $(hostname)" >/etc/hosts
-"""
-
-
-def start_engine(engine: str) -> None:
-    """Start the engine's server, which ends with the PID namespace."""
-    if engine == "podman":
-        for variable, content in PODMAN_FILES.items():
-            os.environ[variable] = f"/run/{variable.lower()}"
-            Path(os.environ[variable]).write_text(content)
-    log_path = CACHE / f"{engine}.log"
-    with log_path.open("wb") as log:
-        server = subprocess.Popen(SERVERS[engine], stdout=log, stderr=log)
-
-    def is_ready() -> bool:
-        assert server.poll() is None, f"{engine} did not start; see {log_path}"
-        return subprocess.run(["docker", "info"], capture_output=True).returncode == 0
-
-    block_until(is_ready, timeout_seconds=120, interval_seconds=1, description=f"the start of {engine}")
 
 
 def run_tests(engine: str, pytest_arguments: list[str]) -> int:
     """Run inside the root. With ``CI=true``, a missing program fails a test instead of skipping the test."""
-    subprocess.run(["sh", "-ec", NETWORK_SETUP], check=True)
+    set_up_network()
+    if engine == "docker-containerd-store":  # A test fills this disk.
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=600m", "tmpfs", STORE_DIRECTORY], check=True)
     subprocess.run([engine.partition("-")[0], "--version"], check=True)
     if engine in SERVERS:
         start_engine(engine)

@@ -26,7 +26,7 @@ CI_SEEDS = {"cluster": 30, "store": 500, "powercut": 500, "corruption": 2000, "a
 COVERAGE_FLOOR = "--cov-fail-under=80.8 --cov-precision=1"
 """The percentage of statements and branches that the unit tests must reach. Raise the floor when the coverage rises."""
 MUTANTS = "python -m tests.mutants --jobs 1"
-CONFORMANCE = 'python -m tests.conformance "$E2E" --processes 10 --output .cache/conformance'
+CONFORMANCE = 'python -m tests.conformance "$E2E" --ordinary-user --processes 10 --output .cache/conformance'
 RELEASE_TESTS = (
     *("e2e-upgrade", "e2e-release-data", "e2e-hosts-service-upgrade"),  # upgrades
     "e2e-backup",
