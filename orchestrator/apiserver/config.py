@@ -74,6 +74,8 @@ class ServerConfig:
     """The settings of an API server. Changing a setting needs a new server; only the files of authentication,
     authorization and static admission are reloaded."""
 
+    cluster_cidr: str = field(default="", kw_only=True)
+    """The setting ``clusterCIDR``, which joining machines need for their routes."""
     service_cidr: str = "10.96.0.0/16"
     node_port_first: int = 30000
     node_port_last: int = 32767

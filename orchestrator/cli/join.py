@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import asyncio
-import socket
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -24,7 +23,7 @@ from orchestrator.cli.token import parse_token
 from orchestrator.client.nodes.joining import CA_HASH_PATTERN, NODE_NAME_SYNTAX, ClusterInfo
 from orchestrator.cluster.config import DEFAULT_PORT, RUNTIMES, document
 from orchestrator.cluster.errors import ConfigError, StartError
-from orchestrator.cluster.host.addresses import resolve_local_address
+from orchestrator.cluster.host.addresses import find_source_address, resolve_host, resolve_local_address
 from orchestrator.cluster.members.state_file import read_member_state
 from orchestrator.daemon import datadir
 from orchestrator.private_files import create_private_directory
@@ -329,13 +328,13 @@ def build_membership(options: argparse.Namespace, data_dir: Path, url: str, clus
 
     config = load_node_config(options, data_dir)
     name = options.node_name or find_previous_name(data_dir, url, cluster) or choose_node_name(options)
-    local_address, server_address = resolve_route_addresses(url)
+    server_address = resolve_host(urlsplit(url).hostname or "")
     return Membership(
         url=url,
         others=tuple(other_url for other_url in options.server if other_url != url),
         cluster=cluster,
         name=name,
-        address=options.node_ip or local_address,
+        address=options.node_ip or find_source_address(server_address),
         server_address=server_address,
         labels=options.labels,
         taints=merge_taints(load_node_settings(config, name).taints, options.taints),
@@ -351,13 +350,3 @@ def find_previous_name(data_dir: Path, url: str, cluster: Any) -> str:
     if previous is None or (url not in previous.server_urls and previous.cluster.authority != cluster.authority):
         return ""
     return previous.name
-
-
-def resolve_route_addresses(url: str) -> tuple[str, str]:
-    """The local address that this machine uses to reach the server, and the server's address. Sends no packet."""
-    parts = urlsplit(url)
-    assert parts.hostname
-    [(family, _, _, _, socket_address), *_] = socket.getaddrinfo(parts.hostname, parts.port, type=socket.SOCK_DGRAM)
-    with socket.socket(family, socket.SOCK_DGRAM) as probe:
-        probe.connect(socket_address)
-        return str(probe.getsockname()[0]), str(socket_address[0])

@@ -20,7 +20,10 @@ APISERVER_FLAGS_BY_OPTION = FLAGS_BY_OPTION | {
     "token_auth_file": "token-auth-file",
 }
 """The options of ``podium up`` that set flags of kube-apiserver."""
-OPTIONS = ("nodes", "runtime", "listen", "tls_san", "store", "place", "config", "manifests", *APISERVER_FLAGS_BY_OPTION)
+OPTIONS = (
+    *("nodes", "runtime", "listen", "tls_san", "node_ip", "store", "place", "config", "manifests"),
+    *APISERVER_FLAGS_BY_OPTION,
+)
 PATH_OPTIONS = ("config", "token_auth_file")
 
 StartOptions = dict[str, Any]

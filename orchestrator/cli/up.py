@@ -73,6 +73,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="NAME",
         help="a further host name or address of this machine, for the certificate of the API",
     )
+    parser.add_argument("--node-ip", metavar="ADDRESS", help="an address of this machine for its only node")
     parser.add_argument(
         "--members",
         type=int,
@@ -399,6 +400,7 @@ def build_cluster_config(options: argparse.Namespace) -> ClusterConfig:
     if options.config:
         config = load(options.config, config)
     overrides: dict[str, Any] = {name: getattr(options, name) for name in ("nodes", "runtime", "store")}
+    overrides["node_address"] = options.node_ip
     if config.encryption_keys:
         setting = read_yaml_mapping("config", options.config)["encryptionKeys"]
         contents = datadir.inspect_data_dir(data_dir)

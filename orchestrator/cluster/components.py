@@ -123,6 +123,7 @@ class ComponentFactory:
         self.server_config = ServerConfig(
             enforces_quota_spec=not config.delays,
             service_cidr=config.service_cidr,
+            cluster_cidr=config.cluster_cidr,
             cluster_domain=config.cluster_domain,
             advertise_address=get_advertise_address(config),
             advertise_port=config.listen[1] if config.listen else 6443,
@@ -293,6 +294,7 @@ class ComponentFactory:
             "send_aggregated": partial(self._send_to_aggregated_api, entry.identity),
             "sign": self._sign_request if self._pki and self._pki.authority else None,
             "kubelet_of": requested_kubelet_user,
+            "first_pool": self._config.pod_pool,
             "second_pool": get_machine_ipv6_pool(self._config),
             "schema": self.server_config.features.served_schema,
             "pool": self._config.balancer_pool,

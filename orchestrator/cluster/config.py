@@ -18,6 +18,7 @@ from orchestrator.store.archive.retention import MIN_BYTES, MIN_SECONDS, Archive
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 
 if TYPE_CHECKING:
+    from orchestrator.machine_network.ranges import Pool
     from orchestrator.scheduler.configuration import SchedulerConfiguration
 
 RUNTIMES = ("auto", "docker", "cri", "process", "simulated")
@@ -25,6 +26,8 @@ TOOLS_BY_API_GROUP = {"kind.x-k8s.io": "kind", "kind.sigs.k8s.io": "kind", "k3d.
 """Other tools whose configuration files users pass to ``--config``."""
 DEFAULT_PORT = 6443
 ETCD_SCHEME = "etcd://"
+MACHINE_PREFIXES = {4: 24, 6: 64}
+"""For each IP version, the prefix length of a machine's part of ``clusterCIDR``, as in kube-controller-manager."""
 MAX_NODES = 20_000
 """Limit of simulated nodes in one process, far above the largest cluster measured."""
 
@@ -69,7 +72,7 @@ class ClusterConfig:
     root, the daemon takes a network in 127.96.0.0/12, or on Docker in 10.160.0.0/11.
     """
     pod_cidr: str = ""
-    """The range of pod addresses on the process and docker runtimes, with an optional second range for IPv6.
+    """The range of the pod addresses on this machine, with an optional second range for IPv6.
 
     By default, a daemon that runs as root chooses an unused network, and other process pods get loopback addresses. A
     range in 127.0.0.0/8 always means loopback. Pods in Docker's default network keep that network's range.
@@ -126,7 +129,10 @@ class ClusterConfig:
     """The name of this process's only node, if it has joined a cluster (``daemon.joining``). Empty: nodes are
     numbered."""
     node_address: str = ""
-    """The IP address of the node that ``node_name`` names."""
+    """An IPv4 address of this machine, which becomes the InternalIP of a server's only node.
+
+    By default, each node of a server gets an address that only the machines of the cluster reach.
+    """
     kernel: bool = False
     """Whether routes and other kernel state may be changed. Only the daemon does this."""
     faults: bool | None = None
@@ -166,6 +172,12 @@ class ClusterConfig:
     """
     system_pods: bool = field(default=False, kw_only=True)
     """Whether kube-system has pods that stand in for the control plane, CoreDNS and kube-proxy."""
+    cluster_cidr: str = field(default="", kw_only=True)
+    """The range of the pod addresses on all machines, with an optional second range for IPv6.
+
+    Each machine gets a /24 and a /64, and the server takes the first ones. By default, each machine gets a /20 of
+    10.240.0.0/12.
+    """
 
     @property
     def workers(self) -> list[str]:
@@ -195,11 +207,24 @@ class ClusterConfig:
         if self.history and self.data_dir is None:
             raise ConfigError("history", "expected a data directory to record it in")
         services = _parse_networks("serviceCIDR", self.service_cidr, "10.96.0.0/12", any_order=not self.nodes)
+        if self.cluster_cidr:
+            object.__setattr__(self, "pod_cidr", self._choose_pod_ranges(services))
         pods = _parse_networks("podCIDR", self.pod_cidr, "10.244.0.0/16") if self.pod_cidr else ()
         if len(pods) > len(services):
             raise ConfigError("podCIDR", "expected one range, because serviceCIDR has no second one for IPv6")
 
         self._check_balancer_pool(services)
+
+    def _choose_pod_ranges(self, services: tuple[Any, ...]) -> str:
+        """Check ``clusterCIDR``, and return this machine's part."""
+        pools = _parse_networks("clusterCIDR", self.cluster_cidr, "10.244.0.0/16")
+        if len(pools) > len(services):
+            raise ConfigError("clusterCIDR", "expected one range, because serviceCIDR has no second one for IPv6")
+        for pool in pools:
+            longest = MACHINE_PREFIXES[pool.version]
+            if not longest - 16 <= pool.prefixlen <= longest:
+                raise ConfigError("clusterCIDR", f"expected a prefix from /{longest - 16} to /{longest}, found {pool}")
+        return self.pod_cidr or ",".join(f"{pool[0]}/{MACHINE_PREFIXES[pool.version]}" for pool in pools)
 
     def _check_balancer_pool(self, services: tuple[Any, ...]) -> None:
         try:
@@ -223,6 +248,15 @@ class ClusterConfig:
     def service_ipv6(self) -> ipaddress.IPv6Network | None:
         """The IPv6 range of Services; None in a single-stack cluster."""
         return _find_ipv6_network(self.service_cidr) if "," in self.service_cidr else None
+
+    @property
+    def pod_pool(self) -> Pool | None:
+        """The IPv4 ranges of ``clusterCIDR``, if that is set."""
+        if not self.cluster_cidr:
+            return None
+        from orchestrator.machine_network.ranges import Pool
+
+        return Pool(str(parse_networks(self.cluster_cidr)[0]), MACHINE_PREFIXES[4])
 
     @property
     def pod_ipv4(self) -> ipaddress.IPv4Network | None:
@@ -264,6 +298,8 @@ FIELDS_BY_YAML_NAME = {
     "encryptionKeys": "encryption_keys",
     "serviceCIDR": "service_cidr",
     "podCIDR": "pod_cidr",
+    "clusterCIDR": "cluster_cidr",
+    "nodeIP": "node_address",
     "loadBalancerAddresses": "load_balancer_addresses",
     "clusterDomain": "cluster_domain",
     "ingressAllowedNetworks": "ingress_allowed_networks",
@@ -332,7 +368,7 @@ def settings(document: dict[str, Any], folder: Path = Path()) -> dict[str, Any]:
     fields_by_name = {
         name: name for name in (f.name for f in fields(ClusterConfig)) if name not in FIELDS_BY_YAML_NAME.values()
     } | FIELDS_BY_YAML_NAME
-    for internal_field in ("kernel", "node_name", "node_address", "machine_address"):
+    for internal_field in ("kernel", "node_name", "machine_address"):
         fields_by_name.pop(internal_field)
     arguments: dict[str, Any] = {}
     for name, value in document.items():
@@ -477,6 +513,8 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "dataDir": config.data_dir and str(config.data_dir.expanduser().absolute()),
         "listen": config.listen and f"{f'[{host}]' if ':' in (host := config.listen[0]) else host}:{config.listen[1]}",
         "podCIDR": config.pod_cidr,
+        "clusterCIDR": config.cluster_cidr,
+        "nodeIP": "" if config.node_name else config.node_address,
         "loadBalancerAddresses": config.load_balancer_addresses,
         "registryMirrors": config.registry_mirrors,
         "containerRuntimeEndpoint": config.container_runtime_endpoint,

@@ -487,8 +487,9 @@ class ClusterRuntime:
         bridge, network = self.node_factory.pod_bridge, self.network
         networks = (bridge and bridge.ipv4, network.node_network, bridge and bridge.ipv6, network.node_ipv6_network)
         # The nodes of a restored member still have the address of the original machine, which "" replaces.
-        has_address = self.config.machine_address or membership.read_restored_node_names(self.config.data_dir)
-        address = {MACHINE_ADDRESS_ANNOTATION: self.config.machine_address} if has_address else {}
+        own_address = self.config.machine_address or self.config.node_address
+        has_address = own_address or membership.read_restored_node_names(self.config.data_dir)
+        address = {MACHINE_ADDRESS_ANNOTATION: own_address} if has_address else {}
         reached = build_reached_networks_annotation() if bridge else {}
         return {NETWORKS_ANNOTATION: ",".join(map(str, filter(None, networks))), **address, **reached}
 

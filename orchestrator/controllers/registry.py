@@ -186,7 +186,9 @@ CONTROLLERS: list[ControllerEntry] = [
     ControllerEntry(
         "garbage-collector", "api.garbage_collector:GarbageCollector", "generic-garbage-collector", ("send_aggregated",)
     ),
-    ControllerEntry("node-ipam", "nodes.pod_ranges:NodeIpamController", "node-controller", ("second_pool",)),
+    ControllerEntry(
+        "node-ipam", "nodes.pod_ranges:NodeIpamController", "node-controller", ("first_pool", "second_pool")
+    ),
     ControllerEntry("node-lifecycle", "nodes.lifecycle:NodeLifecycleController", "node-controller"),
     ControllerEntry(
         "taint-eviction", "nodes.taint_eviction:TaintEvictionController", "node-controller", triggers=(kinds.PODS,)

@@ -60,7 +60,7 @@ def resolve_member_config(config: ClusterConfig) -> ClusterConfig:
         raise StartError(f"member {state.member} cannot start: {error}") from error
     if not address:
         return config
-    node_address = address if config.node_name else ""
+    node_address = address if config.node_name else config.node_address
     return replace(config, machine_address=address, node_address=node_address, tls_names=(*config.tls_names, address))
 
 

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from orchestrator.cluster.runtime import ClusterRuntime
 
 API_NAME_PREFIX = "kubernetes.default.svc."
+CLUSTER_RANGE_FILE = "cluster-range"
 NEW_CLUSTER_REMEDY = "create another cluster with `podium up NAME --config FILE`"
 MOVE_REMEDY = "start it without that store, or stop it and move it there with `podium store move`"
 STOP_PODS_REMEDY = "stop the pods first: start with that value, and run `podium down`"
@@ -48,6 +49,9 @@ def check_setting_changes(config: ClusterConfig) -> None:
         _check_cluster_domain(config)
         _check_node_prefix(config, config.data_dir)
         _check_pod_range(config, config.data_dir)
+        _check_cluster_range(config, config.data_dir)
+    if config.cluster_cidr:
+        write_private_file(config.data_dir / CLUSTER_RANGE_FILE, config.cluster_cidr.encode())
 
 
 def check_not_moved(data_dir: Path, store: str) -> None:
@@ -64,6 +68,7 @@ def check_changes_before_stop(config: ClusterConfig, running: DaemonRecord) -> N
     assert config.data_dir is not None
     _check_cluster_domain(config)
     _check_node_prefix(config, config.data_dir)
+    _check_cluster_range(config, config.data_dir)
     if config.store and inspect_data_dir(config.data_dir).list_logs():
         raise StartError(f"the cluster's state is not in {config.store}; {MOVE_REMEDY}")
     current = (running.settings or {}).get("serviceCIDR", DEFAULT_RANGE)
@@ -92,6 +97,15 @@ def _check_node_prefix(config: ClusterConfig, data_dir: Path) -> None:
     prefixes = sorted(folder.name.removesuffix("-1") for folder in data_dir.glob("nodes/*-1"))
     if prefixes and prefix not in prefixes and (config.node_prefix or not config.member):
         raise SettingChangeError("nodePrefix", prefixes[0], prefix, "pods and volumes are bound to the names of nodes")
+
+
+def _check_cluster_range(config: ClusterConfig, data_dir: Path) -> None:
+    """A member has the setting of its group. A restored directory has no record until its first start."""
+    path = data_dir / CLUSTER_RANGE_FILE
+    current = path.read_text() if path.exists() else ""
+    if current != config.cluster_cidr and (current or (data_dir / "nodes").exists()) and not config.member:
+        old, new = current or '""', config.cluster_cidr or '""'
+        raise SettingChangeError("clusterCIDR", old, new, "the pod range of a Node cannot change")
 
 
 def _check_pod_range(config: ClusterConfig, data_dir: Path) -> None:

@@ -56,6 +56,7 @@ from orchestrator.diagnostics.storage import explain_claim, explain_volume
 from orchestrator.diagnostics.surprises import SURPRISE_FINDERS
 from orchestrator.diagnostics.suspension import explain_suspension
 from orchestrator.diagnostics.text import event_timestamp, judge_wait, object_title, to_clause
+from orchestrator.diagnostics.traffic.shared_address import explain_shared_address
 from orchestrator.diagnostics.warning_events import explain_warnings
 from orchestrator.diagnostics.workloads.autoscaler import explain_autoscaler
 from orchestrator.diagnostics.workloads.budget import explain_budget, explain_drain
@@ -160,6 +161,8 @@ def _diagnose_object(kind: Kind, name: str, namespace: str, is_named: bool) -> S
     cause = explain_conditions(kind, obj) if diagnoser is None else (yield from diagnoser(obj))
     if cause is not None:
         return (yield from adapt_advice(kind, obj, (yield from _excuse_new_object(obj, cause))))
+    if kind == PODS and is_named and (cause := (yield from explain_shared_address(obj))):
+        return cause
     if cause := (yield from explain_warnings(kind, obj)):
         return cause
     return (yield from SURPRISE_FINDERS[kind](obj)) if kind in SURPRISE_FINDERS else None

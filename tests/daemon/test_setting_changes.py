@@ -28,6 +28,7 @@ from tests.polling import block_until
 REFUSED = {
     "serviceCIDR": ("172.30.0.0/16", "keep `serviceCIDR: 10.96.0.0/12`"),
     "clusterDomain": ("example.test", "keep `clusterDomain: cluster.local`"),
+    "clusterCIDR": ("10.244.0.0/16", 'keep `clusterCIDR: ""`'),
     "nodePrefix": ("worker", "keep `nodePrefix: node`"),
     "runtime": ("process", "`podium up NAME --runtime process` creates another cluster"),
     "store": ("etcd://127.0.0.1:1", "start it without that store"),
@@ -40,7 +41,7 @@ APPLIED = {
     "": """
         backup behaviours dataDir delays dns etcd exposeHostPorts faults history images ingress ingressAllowedNetworks
         joins kubeletPorts listen loadBalancerAddresses localRegistry manifests members name nodes place registryMirrors
-        portMappings scheduler systemPods tlsSAN
+        nodeIP portMappings scheduler systemPods tlsSAN
     """,
     "apiserver.": """
         admission-control-config-file anonymous-auth audit-log-compress audit-log-maxage audit-log-maxbackup
@@ -71,7 +72,7 @@ EFFECTS = [
     ({"loadBalancerAddresses": "192.0.2.7-192.0.2.7"}, "service/web", '"ip": "192.0.2.7"'),
 ]
 """A change, an object, and a text that the object has afterwards."""
-INTERNAL_FIELDS = {"kernel", "node_name", "node_address", "machine_address"}
+INTERNAL_FIELDS = {"kernel", "node_name", "machine_address"}
 FIRST_SETTINGS = {"runtime": "simulated", "nodes": 2, "listen": "127.0.0.1:0", "encryptionKeys": "first.keys"}
 OBJECTS = """
 {apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {password: example}}

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
-from orchestrator.client.kinds import EVENTS, NODES, SERVICES
+from orchestrator.client.kinds import EVENTS, NODES, PODS, SERVICES
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.diagnostics.survey.problems import MAX_ENTRIES
 from orchestrator.ui.reasons import build_problems_response
@@ -151,3 +151,15 @@ async def test_a_refused_signal_explains_why_a_deleted_pod_stays(cluster):
     await cluster.delete("pod/web")
     await record_warning(cluster, await cluster.get("pod/web"), "FailedKillPod", "permission denied")
     assert "the container runtime did not stop it: permission denied" in await cluster.why("pod/web")
+
+
+@pytest.mark.parametrize("host_network", [False, True])
+async def test_pods_with_one_address_are_named_unless_they_use_the_nodes_network(cluster, host_network):
+    spec = {"nodeName": "far", "hostNetwork": host_network, "containers": [{"name": "main", "image": "app:1"}]}
+    for name, address in {"a": "10.1.2.3", "b": "10.1.2.3", "c": "10.1.2.4"}.items():
+        await cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec})
+        status = {"status": {"phase": "Running", "podIP": address, "conditions": [{"type": "Ready", "status": "True"}]}}
+        await cluster.client.patch(PODS, name, "default", status, subresource="status")
+    survey = await build_problems_response(cluster._runtime.api, ADMIN_IDENTITY, "", now=cluster.system.clock.time())
+    assert list_titles(survey["problems"]) == ([] if host_network else [["pod/a", "pod/b"]])
+    assert ("pod/b on far have the same address 10.1.2.3" in str(await cluster.why("pod/a"))) != host_network

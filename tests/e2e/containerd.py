@@ -9,7 +9,7 @@ import platform
 import shutil
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from orchestrator.extras import format_install_command
@@ -36,7 +36,8 @@ version = 2
 class Containerd:
     """A containerd process of the tests. ``folder`` holds everything that it stores."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, prefix: Sequence[str] = ()) -> None:
+        self._prefix = prefix
         self.folder = folder
         self.socket = folder / "containerd.sock"
         self._server: subprocess.Popen[bytes] | None = None
@@ -47,7 +48,7 @@ class Containerd:
         command += ["--root", str(self.folder / "root"), "--state", str(self.folder / "state")]
         self.socket.unlink(missing_ok=True)
         with (self.folder / "log").open("ab") as log:
-            self._server = subprocess.Popen(command, stdout=log, stderr=log)
+            self._server = subprocess.Popen([*self._prefix, *command], stdout=log, stderr=log)
         deadline = time.monotonic() + 30
         while not self.socket.exists():
             if self._server.poll() is not None or time.monotonic() > deadline:
@@ -91,8 +92,11 @@ def run_containerd(folder: Path) -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def start_containerd(folder: Path) -> Iterator[Containerd]:
-    """Like ``run_containerd``, but yields the ``Containerd`` itself, for tests that kill it."""
+def start_containerd(folder: Path, prefix: Sequence[str] = ()) -> Iterator[Containerd]:
+    """Like ``run_containerd``, but yields the ``Containerd`` itself, for tests that kill it.
+
+    ``prefix`` is a command that runs containerd, for example in another network namespace.
+    """
     if os.geteuid() or shutil.which("containerd") is None or not (PLUGINS / "bridge").exists():
         skip_unavailable(
             "no containerd with CNI plugins (Debian: containerd, containernetworking-plugins), or not root"
@@ -101,7 +105,7 @@ def start_containerd(folder: Path) -> Iterator[Containerd]:
         skip_unavailable(f"the packages of the extra cri are missing: {format_install_command('cri')}")
     (folder / "cni").mkdir()
     (folder / "config.toml").write_text(CONFIG.format(plugins=PLUGINS, folder=folder))
-    containerd = Containerd(folder)
+    containerd = Containerd(folder, prefix)
     try:
         containerd.start()
         for image in (IMAGE, USERS):
@@ -124,7 +128,7 @@ def allow_plain_http(socket: Path, host: str) -> None:
 
 
 def _get_bridge_name(folder: Path) -> str:
-    from orchestrator.kubelet.runtime.cri.network import bridge_name
+    from orchestrator.kubelet.runtime.cri.bridges import bridge_name
 
     return bridge_name(str(folder / "cni"))
 

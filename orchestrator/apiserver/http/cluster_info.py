@@ -30,6 +30,7 @@ def build_cluster_info(config: ServerConfig) -> dict[str, object]:
         client_authorities=config.keys.client_authorities if config.keys else "",
         url=f"https://{host}:{config.advertise_port}",
         service_cidr=config.service_cidr,
+        cluster_cidr=config.cluster_cidr,
         domain=config.cluster_domain,
         version=__version__,
         kubernetes_version=config.git_version,

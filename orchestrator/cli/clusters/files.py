@@ -23,7 +23,7 @@ CLUSTER_FILES = (
     *(*LOG_FILES, "kubeconfig-copies", "runtime", "shutdown", datadir.ADMIN_KUBECONFIG, PORT_FILE),
     *("service-range", "history", datadir.FOUNDERS_FILE, datadir.JOIN_FILE, last_start.FILE),
     *(datadir.RESTORE_STAGING, datadir.RESTORE_MARKER, datadir.RESTORED_SETTINGS, datadir.LAST_BACKUP_FILE),
-    *(NODE_NAMES_FILE, "misplaced-objects", encryption_key.RECORD_FILE),
+    *(NODE_NAMES_FILE, "cluster-range", "misplaced-objects", encryption_key.RECORD_FILE),
     *(datadir.MEMBER_FILE, datadir.PROCESS_FILE, datadir.REMOVED_STORE, RECORD_FILE),
     *(datadir.STOP_MARKER, datadir.LAST_RUN_FILE),
     "network",  # Deleted last: after a failed reset, this entry tells the next one that Docker can delete the rest.

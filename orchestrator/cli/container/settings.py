@@ -21,7 +21,7 @@ PARENT_FOLDER, FOLDER = "/etc", "podium"
 CONFIG_FILE = f"{PARENT_FOLDER}/{FOLDER}/config.json"
 HOST_SETTINGS = ("dataDir", "listen", "name", "runtime")
 """The settings that apply on this machine. The image has its own values."""
-UNSUPPORTED_SETTINGS = ("encryptionKeys", "backup", "store", "etcd", "member", "loadBalancerAddresses")
+UNSUPPORTED_SETTINGS = ("encryptionKeys", "backup", "store", "etcd", "member", "loadBalancerAddresses", "nodeIP")
 """The settings that need lasting files or addresses of the daemon's machine."""
 
 

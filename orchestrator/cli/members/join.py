@@ -100,8 +100,8 @@ def _admit_if_needed(options: argparse.Namespace, contents: datadir.DataDirConte
 
 
 def _select_start_options(options: argparse.Namespace) -> argparse.Namespace:
-    """The options of ``podium up`` that this command line has."""
-    return argparse.Namespace(**{name: getattr(options, name, None) for name in last_start.OPTIONS})
+    """The options of ``podium up`` that this command line has. A member's state has its ``--node-ip``."""
+    return argparse.Namespace(**{name: getattr(options, name, None) for name in last_start.OPTIONS} | {"node_ip": None})
 
 
 def _admit_machine(

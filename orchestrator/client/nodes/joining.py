@@ -69,6 +69,8 @@ class ClusterInfo(msgspec.Struct, frozen=True, rename="camel"):
     kubernetes_version: str = KUBERNETES_VERSION
     """The version that the cluster's nodes report. Earlier releases send none."""
     on_etcd: bool = False
+    cluster_cidr: str = ""
+    """The setting ``clusterCIDR``; empty for ``POD_POOL``."""
 
     def is_same_cluster(self, cluster_id: str, founding_authority: str) -> bool:
         """Whether this is the cluster with that ID. If an ID is unknown, the first authorities decide."""

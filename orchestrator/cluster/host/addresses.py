@@ -6,6 +6,7 @@ import ipaddress
 import socket
 import struct
 from pathlib import Path
+from typing import Any
 
 SIOCGIFADDR = 0x8915
 """The request for the IPv4 address of an interface (netdevice(7))."""
@@ -34,10 +35,22 @@ def find_external_ipv6_address() -> str:
     return str(min(stable, key=lambda candidate: not candidate.is_global)) if stable else ""
 
 
+def _look_up(host: str, port: int = 0) -> tuple[socket.AddressFamily, Any]:
+    """The family and socket address for ``host``. IPv4 comes first, because the routes between machines need it."""
+    entries = socket.getaddrinfo(host, port, type=socket.SOCK_DGRAM)
+    family, _, _, _, socket_address = min(entries, key=lambda entry: not _is_routed_ipv4(entry[4][0]))
+    return family, socket_address
+
+
+def _is_routed_ipv4(address: object) -> bool:
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        return ":" not in str(address) and probe.connect_ex((address, DISCARD_PORT)) == 0
+
+
 def resolve_host(host: str) -> str:
     """The first IP address for which ``host`` stands; "" if it has none."""
     try:
-        return str(socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM)[0][4][0])
+        return str(_look_up(host)[1][0])
     except (OSError, UnicodeError):
         return ""
 
@@ -45,7 +58,7 @@ def resolve_host(host: str) -> str:
 def resolve_local_address(host: str) -> str:
     """The IP address for which ``host`` stands, if this machine has that address now; else ""."""
     try:
-        [(family, _, _, _, socket_address), *_] = socket.getaddrinfo(host, 0, type=socket.SOCK_DGRAM)
+        family, socket_address = _look_up(host)
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
             probe.bind(socket_address)
             if ipaddress.ip_address(socket_address[0]).is_unspecified:
@@ -60,7 +73,7 @@ def resolve_local_address(host: str) -> str:
 def find_source_address(host: str) -> str:
     """The address from which this machine reaches ``host``; "" if it has no route. Sends no packet to the host."""
     try:
-        [(family, _, _, _, socket_address), *_] = socket.getaddrinfo(host, DISCARD_PORT, type=socket.SOCK_DGRAM)
+        family, socket_address = _look_up(host, DISCARD_PORT)
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
             probe.connect(socket_address)
             return str(probe.getsockname()[0])

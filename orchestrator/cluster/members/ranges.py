@@ -58,7 +58,8 @@ class RangePlanner:
             machine.pods,
             *self._drop_conflicts(record.pod_ranges),
         ]
-        pod_ranges = self._choose_ranges(preferred_pods, used, POD_POOLS, PODS_SUBNET)
+        pod_pools = [config.pod_pool] if config.pod_pool else POD_POOLS
+        pod_ranges = self._choose_ranges(preferred_pods, used, pod_pools, PODS_SUBNET)
         preferred_nodes = [machine.nodes, *self._drop_conflicts(record.node_ranges)]
         node_ranges = (
             () if config.node_address else self._choose_ranges(preferred_nodes, used, NODE_POOLS, NODES_SUBNET)

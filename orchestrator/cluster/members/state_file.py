@@ -19,6 +19,7 @@ FIXED_SETTINGS = ("serviceCIDR", "clusterDomain")
 """The settings that must be equal on all members, and that never change."""
 SHARED_SETTINGS = (
     *FIXED_SETTINGS,
+    "clusterCIDR",
     "apiserver",
     "scheduler",
     "tlsSAN",

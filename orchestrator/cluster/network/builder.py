@@ -42,6 +42,7 @@ from orchestrator.cluster.network.degradations import (
 from orchestrator.cluster.network.dual_stack import (
     check_dual_stack_support,
     enable_ipv6_forwarding,
+    get_pod_ipv6_range,
 )
 from orchestrator.cluster.network.nftables_rules import (
     POLICY_RULES,
@@ -112,6 +113,8 @@ class ClusterNetwork:
             if ":" in host and host != "::":
                 text = f"pods reach the API by IPv4: expected an IPv4 address, or [::] for both families, found {host}"
                 raise ConfigError("listen", text)
+            if config.node_address and not config.node_name:
+                _check_node_ip(config.node_address, config.nodes)
             if config.load_balancer_addresses and not routed:
                 raise ConfigError("loadBalancerAddresses", "expected a daemon that runs as root and may change routes")
         self.contained = _create_container_addresses(config) if self._has_real_nodes and not config.kernel else None
@@ -240,8 +243,8 @@ class ClusterNetwork:
         """The IPv6 address of a node of this machine; "" in a cluster with one IP family."""
         if self._config.service_ipv6 is None:
             return ""
-        if self._config.node_address and self._config.pod_ipv6 is not None:
-            return str(self._config.pod_ipv6[1])  # the bridge's address, to which other machines have a route
+        if self._config.node_address and (pods := get_pod_ipv6_range(self._config)):
+            return str(pods[1])  # the bridge's address, to which other machines have a route
         if self.node_ipv6_network is None:
             return IPV6_LOOPBACK
         return str(self.node_ipv6_network[list_node_names(self._config).index(name) + 1])
@@ -546,6 +549,13 @@ class ClusterNetwork:
         return list(filter(None, [os.environ.get(OUTER_MACHINE_VARIABLE) or address]))
 
 
+def _check_node_ip(address: str, nodes: int) -> None:
+    if nodes > 1:
+        raise ConfigError("nodeIP", f"expected one node for this address, found {nodes}")
+    if ":" in address or addresses.resolve_local_address(address) != address:
+        raise ConfigError("nodeIP", f"expected an IPv4 address of this machine, found {address!r}")
+
+
 def _create_container_addresses(config: ClusterConfig) -> ContainerServiceAddresses | None:
     if not uses_network_container(config) or not _has_docker(config):
         return None
@@ -572,13 +582,13 @@ def get_advertise_address(config: ClusterConfig) -> str:
     """The address that other programs use for the API server.
 
     This is its listening address. If it listens on all addresses, it is the address at which other members
-    reach the machine, or else the machine's first external address.
+    reach the machine, or else ``nodeIP`` or the machine's first external address.
     """
     with suppress(ValueError):
         address = ipaddress.ip_address(config.listen[0] if config.listen else "")
         if not address.is_unspecified:
             return str(address)
-        return config.machine_address or addresses.external_address() or LOOPBACK
+        return config.machine_address or config.node_address or addresses.external_address() or LOOPBACK
     return LOOPBACK
 
 

@@ -53,6 +53,8 @@ def enable_ipv6_forwarding(settings: Path = IPV6_SYSCTL_DIRECTORY) -> None:
 
 def get_machine_ipv6_pool(config: ClusterConfig) -> IPv6Network | None:
     """The IPv6 range from which each joining machine gets a subnet for its pods; None without IPv6."""
+    if "," in config.cluster_cidr:
+        return IPv6Network(config.cluster_cidr.partition(",")[2].strip())
     return (
         None
         if config.service_ipv6 is None

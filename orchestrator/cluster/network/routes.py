@@ -7,6 +7,7 @@ from collections.abc import Collection
 from functools import partial
 
 from actors import ChildSpec
+from orchestrator.client.nodes.joining import POD_POOL
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.specs import build_component_spec
@@ -30,11 +31,12 @@ def build_router_specs(
     async def replace(wanted: Routes) -> None:
         await asyncio.to_thread(kernel.replace, wanted)
 
+    pool = config.pod_pool.network if config.pod_pool else POD_POOL
     restore = partial(asyncio.to_thread, kernel.restore)
     components.network.router_step = RestoreStep(MACHINE_ROUTES, restore, "after a change of the network")
     return [
         build_component_spec(
-            partial(NodeRouter, components.informers, own_nodes, server, replace, config.machine_address),
+            partial(NodeRouter, components.informers, own_nodes, server, replace, config.machine_address, pool=pool),
             "routes",
         )
     ]
@@ -51,4 +53,11 @@ def _create_kernel_routes(components: ComponentFactory, config: ClusterConfig) -
     if (bridge := components.nodes.pod_bridge) is None:
         return None
     authority = components.founding_authority
-    return KernelRoutes(str(config.data_dir), str(bridge.ipv4), bridge.name, authority, str(bridge.ipv6 or ""))
+    return KernelRoutes(
+        str(config.data_dir),
+        str(bridge.ipv4),
+        bridge.name,
+        authority,
+        str(bridge.ipv6 or ""),
+        is_needed=bridge.is_in_use,
+    )

@@ -81,9 +81,7 @@ class NodeFactory:
 
     @property
     def pod_ranges(self) -> tuple[str, ...]:
-        """The address ranges of this machine's pods to which other machines can have a route."""
-        bridge = self.pod_bridge
-        return () if bridge is None else tuple(str(network) for network in (bridge.ipv4, bridge.ipv6) if network)
+        return () if self._host is None else self._host.pod_ranges
 
     @property
     def has_pod_interfaces(self) -> bool:
@@ -161,6 +159,8 @@ class NodeFactory:
             first=name == self._first_node and not self._config.port_mappings,
             kubelet_port=port,
         )
+        if self._config.cluster_cidr and self._configured == {name} and not config.pod_cidr:
+            config = msgspec.structs.replace(config, pod_cidr=self._config.pod_cidr)  # CNI plugins read the range.
         if name in self._config.kubelet.get("nodes", ()):
             config = msgspec.structs.replace(config, settings=load_node_settings(self._config, name))
         if not self.is_configured_node(name):

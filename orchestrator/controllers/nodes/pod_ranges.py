@@ -28,6 +28,7 @@ Network = ipaddress.IPv4Network
 RANGES_KEYS = ("ranges",)
 """The only key: ranges are assigned one after the other, so that no two nodes get the same."""
 RECHECK_SECONDS = 0.5
+DEFAULT_POOL = Pool(POD_POOL, POD_PREFIX)
 
 
 def needs_pod_cidr(node: View) -> bool:
@@ -50,7 +51,9 @@ def iter_reached_networks(node: View) -> Iterator[Network]:
             yield Network(text)
 
 
-def find_free_range(used: Iterable[Network], reached: Iterable[Network] = ()) -> Network | None:
+def find_free_range(
+    used: Iterable[Network], reached: Iterable[Network] = (), pool: Pool = DEFAULT_POOL
+) -> Network | None:
     """The first range that overlaps no used range and, if possible, no ``reached`` network.
 
     The networks of one machine must not keep all other machines from joining.
@@ -58,16 +61,17 @@ def find_free_range(used: Iterable[Network], reached: Iterable[Network] = ()) ->
     taken = set(used)
     avoided = [*map(UsedNetwork, taken), *(UsedNetwork(network, Usage.SUMMARY) for network in reached)]
     try:
-        return choose_range(
-            [network for network in Pool(POD_POOL, POD_PREFIX).list_ranges() if network not in taken], avoided
-        )
+        return choose_range([network for network in pool.list_ranges() if network not in taken], avoided)
     except OSError:
         return None
 
 
-def derive_ipv6_range(first: Network, pool: ipaddress.IPv6Network) -> ipaddress.IPv6Network:
-    """The IPv6 /64 that has the same position in ``pool`` as the IPv4 range ``first`` has in ``POD_POOL``."""
-    number = (int(first.network_address) - int(Network(POD_POOL).network_address)) >> (32 - POD_PREFIX)
+def derive_ipv6_range(
+    first: Network, pool: ipaddress.IPv6Network, first_pool: Pool = DEFAULT_POOL
+) -> ipaddress.IPv6Network:
+    """The IPv6 /64 that has the same position in ``pool`` as the IPv4 range ``first`` has in ``first_pool``."""
+    offset = int(first.network_address) - int(Network(first_pool.network).network_address)
+    number = offset >> (32 - first_pool.prefix_length)
     return ipaddress.IPv6Network((int(pool.network_address) + (number << 64), 64))
 
 
@@ -76,9 +80,16 @@ def keys_if_needs_cidr(old: View | None, new: View | None) -> Iterable[str]:
 
 
 class NodeIpamController(Controller, kind=NODES):
-    def __init__(self, *args: Any, second_pool: ipaddress.IPv6Network | None = None, **options: Any) -> None:
+    def __init__(
+        self,
+        *args: Any,
+        first_pool: Pool | None = None,
+        second_pool: ipaddress.IPv6Network | None = None,
+        **options: Any,
+    ) -> None:
         """Create the controller. ``second_pool`` has the IPv6 ranges; it is None in clusters with one IP family."""
         super().__init__(*args, **options)
+        self._pool = first_pool or DEFAULT_POOL
         self._ipv6_pool = second_pool
 
     def watches(self) -> list[WatchedKind]:
@@ -95,14 +106,16 @@ class NodeIpamController(Controller, kind=NODES):
         reached = {network for node in nodes for network in iter_reached_networks(node)}
         requests = []
         for node in waiting:
-            free_range = find_free_range(used, reached)
+            free_range = find_free_range(used, reached, self._pool)
             if free_range is None:
-                self.event(NODES, node, "CIDRNotAvailable", f"every range of {POD_POOL} is in use", warning=True)
+                self.event(
+                    NODES, node, "CIDRNotAvailable", f"every range of {self._pool.network} is in use", warning=True
+                )
                 continue
             used.append(free_range)
             ranges = [
                 str(free_range),
-                *([str(derive_ipv6_range(free_range, self._ipv6_pool))] if self._ipv6_pool else ()),
+                *([str(derive_ipv6_range(free_range, self._ipv6_pool, self._pool))] if self._ipv6_pool else ()),
             ]
             requests.append(patch(NODES, node.name, "", {"spec": {"podCIDR": ranges[0], "podCIDRs": ranges}}))
         failures = list_failed_writes(await self.write(key, NODES, requests))

@@ -138,5 +138,6 @@ def apply_membership(config: ClusterConfig, membership: Membership) -> ClusterCo
         service_cidr=services,
         cluster_domain=membership.cluster.domain,
         pod_cidr=pods,
+        cluster_cidr=membership.cluster.cluster_cidr.partition(",")[0],
         load_balancer_addresses="",  # A node answers only for the Local load balancers of its own pods.
     )

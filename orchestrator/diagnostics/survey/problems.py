@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import islice
 
 import msgspec
 
@@ -19,6 +20,7 @@ from orchestrator.diagnostics.search import RootCause, Search, State, Subject
 from orchestrator.diagnostics.survey.snapshot import MAX_OBJECTS, Snapshot
 from orchestrator.diagnostics.text import name_workload
 from orchestrator.diagnostics.traffic.connection import is_port_probed, list_tcp_targets
+from orchestrator.diagnostics.traffic.shared_address import find_shared_addresses
 from orchestrator.diagnostics.warning_events import describe_port_limits, quote_warnings
 
 CLUSTER_KINDS = (
@@ -64,6 +66,8 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
     if kinds.NODES in snapshot.indexes and not _list_views(snapshot, kinds.NODES):
         no_nodes = RootCause("the cluster has no nodes, so no pod can run", NO_NODES_ADVICE)
         entries.append(Entry(Subject(kinds.NODES, "", ""), no_nodes, ("", "node/")))
+    for (pod, *others), conflict in islice(find_shared_addresses(_list_views(snapshot, kinds.PODS)), MAX_ENTRIES):
+        entries.append(Entry(pod, conflict, (pod.namespace, pod.title), others))
     idle: list[Subject] = []
     partly_checked: list[Subject] = []
     subjects, checked = list(_iter_subjects(snapshot)), 0

@@ -8,6 +8,7 @@ from actors import Actor, Exit, Tell
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import NODES
 from orchestrator.client.messages import Enqueue
+from orchestrator.client.nodes.joining import POD_POOL
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.network.routes.plan import Routes, plan_routes
@@ -34,8 +35,16 @@ class NodeRouter(Actor):
     """
 
     def __init__(
-        self, informers: Informers, own: Collection[str], server: str, replace: ReplaceRoutes, own_address: str = ""
+        self,
+        informers: Informers,
+        own: Collection[str],
+        server: str,
+        replace: ReplaceRoutes,
+        own_address: str = "",
+        *,
+        pool: str = POD_POOL,
     ) -> None:
+        self._pool = pool
         self._own_address = own_address
         self._informers = informers
         self._local_nodes = own
@@ -57,7 +66,7 @@ class NodeRouter(Actor):
 
     async def _sync_routes(self) -> None:
         wanted = plan_routes(
-            (await self._informers.synced(NODES)).list(), self._local_nodes, self._server, self._own_address
+            (await self._informers.synced(NODES)).list(), self._local_nodes, self._server, self._own_address, self._pool
         )
         if wanted == self._installed:
             return

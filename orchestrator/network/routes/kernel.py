@@ -9,6 +9,7 @@ import hashlib
 import ipaddress
 import socket
 import threading
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.kubelet.runtime.process.bridge import IFF_UP, add_ipv6
@@ -40,10 +41,20 @@ class KernelRoutes:
     IPv6 packets always take the tunnel, because the machines themselves may have only IPv4.
     """
 
-    def __init__(self, owner: str, pods: str = "", bridge: str = "", cluster: str = "", ipv6: str = "") -> None:
+    def __init__(
+        self,
+        owner: str,
+        pods: str = "",
+        bridge: str = "",
+        cluster: str = "",
+        ipv6: str = "",
+        *,
+        is_needed: Callable[[], bool] = lambda: True,
+    ) -> None:
         """Derive the route metric and the tunnel's name from ``owner``, and the tunnel's ID from ``cluster``.
 
-        ``cluster`` identifies the cluster: it is equal on all its machines and differs between clusters.
+        ``cluster`` identifies the cluster: it is equal on all its machines and differs between clusters. While
+        ``is_needed`` returns False, the kernel has none of the routes.
         """
         digest = hashlib.sha256(owner.encode()).hexdigest()
         self._metric = int(digest[:6], 16)
@@ -52,6 +63,7 @@ class KernelRoutes:
         self._pods = pods
         self._bridge = bridge
         self._ipv6 = ipv6
+        self._is_needed = is_needed
         self._installed: Routes = {}
         """The routes of the last ``replace``; empty if it failed."""
         self._lock = threading.Lock()
@@ -76,6 +88,8 @@ class KernelRoutes:
         from pyroute2 import IPRoute
         from pyroute2.netlink.exceptions import NetlinkError
 
+        if not self._is_needed():
+            wanted = {}
         if not self._ipv6:
             wanted = {network: machine for network, machine in wanted.items() if ":" not in network}
         try:

@@ -30,16 +30,20 @@ Routes = dict[str, Machine]
 """The machine of each address range."""
 
 
-def plan_routes(nodes: Iterable[View], own_nodes: Collection[str], server: str, own_address: str = "") -> Routes:
+def plan_routes(
+    nodes: Iterable[View], own_nodes: Collection[str], server: str, own_address: str = "", pool: str = POD_POOL
+) -> Routes:
     """The routes of the machine that runs the nodes ``own_nodes``.
 
     ``server`` is the API server's address; "" on its own machine. ``own_address`` is that of this machine, on which
-    other members may run too. If several nodes claim the same range, the oldest node gets it.
+    other members may run too. If several nodes claim the same range, the oldest node gets it. ``pool`` contains
+    the ranges of joined nodes.
     """
     routes: Routes = {}
     taken: list[Network] = []
     for node in sorted(nodes, key=lambda node: (str(node.metadata.get("creationTimestamp")), node.name)):
-        ranges = [network for network in _read_node_ranges(node) if not any(network.overlaps(other) for other in taken)]
+        claimed = _read_node_ranges(node, ipaddress.IPv4Network(pool))
+        ranges = [network for network in claimed if not any(network.overlaps(other) for other in taken)]
         taken += ranges
         address = _find_machine_address(node, server)
         if ranges and ranges[0].version == 4 and address not in ("", own_address) and node.name not in own_nodes:
@@ -64,30 +68,33 @@ def _internal_ip(node: View) -> str:
     return next((address for address in internal_ips if ":" not in address), "")
 
 
-def _read_node_ranges(node: View) -> list[Network]:
+def _read_node_ranges(node: View, pool: ipaddress.IPv4Network) -> list[Network]:
     """The address ranges behind a node's machine.
 
     For a node with the ``KUBELET_AUTHORITY_ANNOTATION`` annotation, only the pod CIDRs that the cluster assigned count.
     Other nodes list their ranges in the ``NETWORKS_ANNOTATION`` annotation.
     """
     if KUBELET_AUTHORITY_ANNOTATION in node.annotations:
-        assigned = _parse_private_range(node.spec.get("podCIDR") or "")
-        if not isinstance(assigned, ipaddress.IPv4Network) or not assigned.subnet_of(ipaddress.IPv4Network(POD_POOL)):
+        assigned = _parse_private_range(node.spec.get("podCIDR") or "", pool)
+        if not isinstance(assigned, ipaddress.IPv4Network) or not assigned.subnet_of(pool):
             return []
-        extra_ranges = (_parse_private_range(text) for text in (node.spec.get("podCIDRs") or ())[1:])
+        extra_ranges = (_parse_private_range(text, pool) for text in (node.spec.get("podCIDRs") or ())[1:])
         return [assigned, *(network for network in extra_ranges if isinstance(network, ipaddress.IPv6Network))]
-    annotated = map(_parse_private_range, (node.annotations.get(NETWORKS_ANNOTATION) or "").split(","))
+    annotated = (
+        _parse_private_range(text, pool) for text in (node.annotations.get(NETWORKS_ANNOTATION) or "").split(",")
+    )
     return [network for network in annotated if network is not None]
 
 
-def _parse_private_range(text: str) -> Network | None:
+def _parse_private_range(text: str, pool: ipaddress.IPv4Network) -> Network | None:
     """The address range in ``text``; None unless it is a private range of a plausible size, because users can write the
-    field."""
+    field. The pool counts as private."""
     try:
         network = ipaddress.ip_network(text)
     except ValueError:
         return None
     is_private = network.is_private and not network.is_loopback and not network.is_link_local
+    is_private |= isinstance(network, ipaddress.IPv4Network) and network.subnet_of(pool)
     return network if is_private and network.prefixlen >= MIN_PREFIX[network.version] else None
 
 

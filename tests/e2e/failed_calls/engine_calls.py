@@ -7,8 +7,8 @@ from pathlib import Path
 import aiodocker
 from grpclib.const import Status
 
+from orchestrator.kubelet.runtime.cri.bridges import bridge_name
 from orchestrator.kubelet.runtime.cri.client import CallFailure
-from orchestrator.kubelet.runtime.cri.network import bridge_name
 from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import socket
-from ipaddress import IPv6Network
+from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +13,7 @@ import pytest
 from orchestrator.kubelet.runtime.cri.address import find_socket
 from orchestrator.kubelet.runtime.cri.network import (
     CONFIG_FILE,
+    DISABLING_FILE,
     REQUIRED_PLUGINS,
     CniFolders,
     read_cni_folders,
@@ -61,6 +62,19 @@ def test_a_configuration_of_the_user_is_left_alone(folders: CniFolders, name: st
     assert not write_configuration(folders)
     assert not write_configuration(folders, IPv6Network("fd00:1::/64"))
     assert min(name, CONFIG_FILE) == name
+
+
+def test_the_range_of_the_node_replaces_the_chosen_range(folders):
+    assert write_configuration(folders)
+    assert write_configuration(folders, ipv4=IPv4Network("10.9.8.0/24"))
+    assert not write_configuration(folders)
+    assert read_ipam_ranges(folders) == [[{"subnet": "10.9.8.0/24"}]]
+
+
+def test_nothing_is_written_while_the_network_is_disabled(folders):
+    folders.configuration.mkdir()
+    (folders.configuration / DISABLING_FILE).touch()
+    assert not write_configuration(folders)
 
 
 def test_missing_plugins_are_named(folders: CniFolders) -> None:

@@ -80,6 +80,8 @@ class PodBridge(NamedTuple):
     name: str
     ipv4: ipaddress.IPv4Network
     ipv6: ipaddress.IPv6Network | None
+    is_in_use: Callable[[], bool] = lambda: True
+    """Returns False once a CNI plugin has taken over the pod network. Blocking."""
 
 
 class HostNodeFactory(ABC):
@@ -102,6 +104,12 @@ class HostNodeFactory(ABC):
     @property
     def bridge(self) -> PodBridge | None:
         return None
+
+    @property
+    def pod_ranges(self) -> tuple[str, ...]:
+        """The address ranges that contain all pods of this machine; empty if they are not known."""
+        bridge = self.bridge
+        return () if bridge is None else tuple(str(network) for network in (bridge.ipv4, bridge.ipv6) if network)
 
     @property
     def has_pod_interfaces(self) -> bool:

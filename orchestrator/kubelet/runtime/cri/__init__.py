@@ -6,6 +6,6 @@ In reading order: ``runtime`` (the interface), ``view`` (what exists in the runt
 ``support`` (the fields of a pod that it serves), ``specification`` (builds requests), ``parsing`` (parses replies),
 ``files`` (of a pod on the node), ``streaming`` (exec, attach, port-forward), ``exec_processes`` (ends the processes of
 exec), ``images``, ``image_store`` (loads images), ``oci`` (builds images), ``unpacking`` (image volumes),
-``network`` (CNI), ``containerd`` (events, imports), ``client`` (the connection), ``address``, ``api_pb2`` (messages,
-generated from ``api.proto``), ``cleanup``.
+``network`` (CNI) with ``bridges``, ``containerd`` (events, imports), ``client`` (the connection), ``address``,
+``api_pb2`` (messages, generated from ``api.proto``), ``cleanup``.
 """

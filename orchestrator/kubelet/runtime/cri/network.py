@@ -1,12 +1,11 @@
 """Writes a CNI configuration where the runtime has none: a bridge with ``containernetworking-plugins``.
 
 Its file name sorts behind all others, and runtimes use the first one. So a configuration that Calico, Cilium or a user
-writes wins at once, also when it comes later.
+writes wins at once, also when it comes later. While ``DISABLING_FILE`` exists, Podium does not create its file.
 """
 
 from __future__ import annotations
 
-import hashlib
 import ipaddress
 import json
 import subprocess
@@ -14,12 +13,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from orchestrator.kubelet.runtime.cri.bridges import bridge_name, choose_bridge
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.bridge import choose_pod_range, find_pod_mtu
 from orchestrator.kubelet.runtime.process.firewall import allow_egress, allow_service_clients, has_service_client_rules
 from orchestrator.private_files import write_private_file
 
 CONFIG_FILE = "99-podium.conflist"
+DISABLING_FILE = "99-podium.disabled"
 SUFFIXES = (".conf", ".conflist", ".json")
 REQUIRED_PLUGINS = ("bridge", "host-local", "loopback")
 OPTIONAL_PLUGINS = ("portmap", "firewall")
@@ -34,6 +35,12 @@ class CniFolders(NamedTuple):
     programs: tuple[Path, ...]
 
 
+class CniNetwork(NamedTuple):
+    bridge: str
+    ipv4: ipaddress.IPv4Network
+    ipv6: ipaddress.IPv6Network | None
+
+
 def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
     """The directories in the verbose status of containerd; for other runtimes the usual ones."""
     try:
@@ -44,26 +51,60 @@ def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
     return CniFolders(Path(cni.get("confDir") or DEFAULT_CONFIG_FOLDER), tuple(map(Path, programs)))
 
 
-def write_configuration(folders: CniFolders, ipv6: ipaddress.IPv6Network | None = None) -> bool:
-    """Write Podium's CNI configuration unless a configuration exists. Returns whether it was written.
+def has_foreign_configuration(folders: CniFolders) -> bool:
+    """Whether the runtime has another CNI configuration than Podium's. Blocking."""
+    return any(file.suffix in SUFFIXES and file.name != CONFIG_FILE for file in folders.configuration.glob("*"))
 
-    ``ipv6`` is the IPv6 pod range of a dual-stack cluster. Podium's own file is rewritten if it lacks that range.
+
+def read_own_network(folders: CniFolders) -> CniNetwork | None:
+    """The network in Podium's CNI configuration; None if the runtime has another configuration, or none. Blocking."""
+    if has_foreign_configuration(folders):
+        return None
+    try:
+        plugin = json.loads((folders.configuration / CONFIG_FILE).read_text())["plugins"][0]
+        ipv4, *ipv6 = (address_range["subnet"] for [address_range] in plugin["ipam"]["ranges"])
+        return CniNetwork(plugin["bridge"], ipaddress.IPv4Network(ipv4), next(map(ipaddress.IPv6Network, ipv6), None))
+    except (FileNotFoundError, LookupError, TypeError, ValueError):  # A damaged file is written again.
+        return None
+
+
+def plan_network(
+    folders: CniFolders, ipv4: ipaddress.IPv4Network | None, ipv6: ipaddress.IPv6Network | None
+) -> CniNetwork | None:
+    """The network that Podium's configuration should have; None if another configuration takes precedence.
+
+    A range that is not given stays as it is. Blocking. Raises ``OSError``.
+    """
+    if has_foreign_configuration(folders):
+        return None
+    current = read_own_network(folders)
+    if current is not None and ipv4 in (None, current.ipv4):
+        return current._replace(ipv6=ipv6 or current.ipv6)
+    ipv4 = ipv4 or choose_pod_range(str(folders.configuration))
+    return CniNetwork(choose_bridge(folders.configuration, ipv4), ipv4, ipv6)
+
+
+def write_configuration(
+    folders: CniFolders, ipv6: ipaddress.IPv6Network | None = None, ipv4: ipaddress.IPv4Network | None = None
+) -> bool:
+    """Write the configuration for ``plan_network``, unless it is up to date. Returns whether it was written.
+
     Blocking. Raises ``RuntimeFailure``.
     """
     folder = folders.configuration
     try:
-        existing = [file for file in folder.iterdir() if file.suffix in SUFFIXES] if folder.is_dir() else []
-        if existing and not (ipv6 and existing == [folder / CONFIG_FILE] and str(ipv6) not in existing[0].read_text()):
+        is_disabled = (folder / DISABLING_FILE).exists() and not (folder / CONFIG_FILE).exists()
+        network = None if is_disabled else plan_network(folders, ipv4, ipv6)
+        if network is None or network == read_own_network(folders):
             return False
         missing = [name for name in REQUIRED_PLUGINS if not _is_installed(folders, name)]
         if missing:
             searched = ", ".join(map(str, folders.programs))
             text = f"expected the CNI plugins {', '.join(missing)} in {searched}; Debian has them in "
             raise RuntimeFailure("NetworkNotReady", f"{text}containernetworking-plugins")
-        network = _read_subnet(existing[0].read_text()) if existing else choose_pod_range(str(folder))
         extra = [name for name in OPTIONAL_PLUGINS if _is_installed(folders, name)]
         folder.mkdir(parents=True, exist_ok=True)
-        configuration = build_configuration(str(folder), network, extra, ipv6)
+        configuration = build_configuration(str(folder), network, extra)
         configuration["plugins"][0]["mtu"] = _find_mtu()
         text = json.dumps(configuration, indent=2) + "\n"
         write_private_file(folder / CONFIG_FILE, text.encode(), mode=0o644)  # Runtimes must not read half a file.
@@ -77,8 +118,8 @@ def allow_remote_service_clients(folders: CniFolders) -> str:
 
     Returns the error, or "" on success.
     """
-    bridge = bridge_name(str(folders.configuration))
-    return next(filter(None, [allow_service_clients(bridge, network) for network in _list_own_networks(folders)]), "")
+    errors = [allow_service_clients(bridge, network) for bridge, network in _list_own_ranges(folders)]
+    return next(filter(None, errors), "")
 
 
 def restore_firewall_rules(folders: CniFolders) -> str:
@@ -86,39 +127,29 @@ def restore_firewall_rules(folders: CniFolders) -> str:
 
     The CNI plugins add their rules only when a pod starts. Returns the error, or "" on success.
     """
-    bridge = bridge_name(str(folders.configuration))
     try:
-        flushed = [network for network in _list_own_networks(folders) if not has_service_client_rules(bridge, network)]
+        flushed = [entry for entry in _list_own_ranges(folders) if not has_service_client_rules(*entry)]
     except subprocess.SubprocessError as error:
         return str(error)
-    return next(filter(None, [allow_egress(bridge, network) for network in flushed]), "")
+    return next(filter(None, [allow_egress(bridge, network) for bridge, network in flushed]), "")
 
 
-def _list_own_networks(folders: CniFolders) -> list[str]:
-    """The pod ranges in Podium's CNI configuration; none if the runtime uses another configuration."""
-    folder = folders.configuration
-    if not folder.is_dir() or [file.name for file in folder.iterdir() if file.suffix in SUFFIXES] != [CONFIG_FILE]:
-        return []
-    ranges = json.loads((folder / CONFIG_FILE).read_text())["plugins"][0]["ipam"]["ranges"]
-    return [address_range["subnet"] for [address_range] in ranges]
+def _list_own_ranges(folders: CniFolders) -> list[tuple[str, str]]:
+    """The bridge with each pod range in Podium's CNI configuration."""
+    own = read_own_network(folders)
+    return [(own.bridge, str(subnet)) for subnet in (own.ipv4, own.ipv6) if subnet] if own else []
 
 
-def bridge_name(folder: str) -> str:
-    """The runtimes of one machine have a bridge each, named by the directory of their configuration."""
-    return f"pdc{hashlib.sha256(folder.encode()).hexdigest()[:8]}"
-
-
-def build_configuration(
-    folder: str, network: ipaddress.IPv4Network, extra: list[str], ipv6: ipaddress.IPv6Network | None = None
-) -> dict[str, Any]:
+def build_configuration(folder: str, network: CniNetwork, extra: list[str]) -> dict[str, Any]:
+    """The name of the network never changes, because the plugins release the addresses of older pods by that name."""
     addresses = {
         "type": "host-local",
-        "ranges": [[{"subnet": str(subnet)}] for subnet in (network, ipv6) if subnet],
-        "routes": [{"dst": "0.0.0.0/0"}, *([{"dst": "::/0"}] if ipv6 else ())],
+        "ranges": [[{"subnet": str(subnet)}] for subnet in (network.ipv4, network.ipv6) if subnet],
+        "routes": [{"dst": "0.0.0.0/0"}, *([{"dst": "::/0"}] if network.ipv6 else ())],
     }
     bridge = {
         "type": "bridge",
-        "bridge": bridge_name(folder),
+        "bridge": network.bridge,
         "isGateway": True,
         "ipMasq": True,
         "hairpinMode": True,
@@ -134,11 +165,6 @@ def build_configuration(
 
 def _is_installed(folders: CniFolders, name: str) -> bool:
     return any((folder / name).exists() for folder in folders.programs)
-
-
-def _read_subnet(text: str) -> ipaddress.IPv4Network:
-    """The subnet in a CNI configuration that Podium wrote. The bridge already uses it."""
-    return ipaddress.IPv4Network(json.loads(text)["plugins"][0]["ipam"]["ranges"][0][0]["subnet"])
 
 
 def _find_mtu() -> int:

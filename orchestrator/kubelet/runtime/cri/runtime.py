@@ -10,7 +10,7 @@ import asyncio
 import contextlib
 import shutil
 from collections.abc import AsyncIterator, Awaitable, Callable
-from ipaddress import IPv6Network
+from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any
 
@@ -106,8 +106,8 @@ log = Log(name="orchestrator.kubelet")
 class CriRuntime:
     """The runtime of one node whose containers run in a CRI runtime.
 
-    ``owner`` consists of the data directory's id and the node's name. ``root`` holds the files of pods. ``ipv6`` is the
-    IPv6 range of dual-stack pods in the CNI configuration that Podium writes.
+    ``owner`` consists of the data directory's id and the node's name. ``root`` holds the files of pods. ``ipv4`` and
+    ``ipv6`` are the ranges of pods in the CNI configuration that Podium writes.
     """
 
     def __init__(
@@ -118,6 +118,7 @@ class CriRuntime:
         mirrors: Mirrors | None = None,
         ipv6: IPv6Network | None = None,
         *,
+        ipv4: IPv4Network | None = None,
         log_rotation: LogRotation = DEFAULT_LOG_ROTATION,
     ) -> None:
         self.name = "cri"
@@ -130,6 +131,7 @@ class CriRuntime:
         self._root = root
         self._socket = socket
         self._mirrors = mirrors or {}
+        self._ipv4 = ipv4
         self._ipv6 = ipv6
         self._log_rotation = log_rotation
         self.cni_folders: network.CniFolders | None = None
@@ -190,9 +192,7 @@ class CriRuntime:
                 await asyncio.sleep(UNSTARTED_REMOVAL_RETRY_SECONDS)
 
     async def _fetch_runtime_status(self) -> api.Status:
-        return await self._connected_client.call(
-            "Status", api.StatusRequest(verbose=True), api.Status, reason="EngineFailed", seconds=HEALTH_CHECK_SECONDS
-        )
+        return await _fetch_status(self._connected_client)
 
     async def _prepare_network_and_image(self, status: api.Status) -> None:
         """Provide the network of pods and the image of sandboxes if the runtime has none."""
@@ -201,8 +201,7 @@ class CriRuntime:
         await self._ensure_sandbox_image()
         self.problem = describe_unready_conditions(status)
         folders = network.read_cni_folders(status.info)
-        outdated = self._ipv6 is not None and (folders.configuration / network.CONFIG_FILE).exists()
-        if outdated or _is_without_network(status):
+        if (folders.configuration / network.CONFIG_FILE).exists() or _is_without_network(status):
             await self._write_cni_configuration(folders)
         if error := await asyncio.to_thread(network.allow_remote_service_clients, folders):
             log.warning("other machines do not reach the Services", reason=error)
@@ -210,7 +209,7 @@ class CriRuntime:
 
     async def _write_cni_configuration(self, folders: network.CniFolders) -> None:
         try:
-            written = await asyncio.to_thread(network.write_configuration, folders, self._ipv6)
+            written = await asyncio.to_thread(network.write_configuration, folders, self._ipv6, self._ipv4)
         except RuntimeFailure as failure:
             self.problem = failure.message
             return
@@ -595,6 +594,17 @@ class CriRuntime:
                 await self._connected_client.call("ListContainerStats", request, api.StatsList, reason="StatsFailed")
             ).stats
         )
+
+
+async def fetch_cni_folders(socket: Path) -> network.CniFolders:
+    """Ask the runtime for its CNI directories. Raises ``RuntimeFailure``."""
+    with contextlib.closing(CriClient(socket)) as client:
+        return network.read_cni_folders((await _fetch_status(client)).info)
+
+
+async def _fetch_status(client: CriClient) -> api.Status:
+    request = api.StatusRequest(verbose=True)
+    return await client.call("Status", request, api.Status, reason="EngineFailed", seconds=HEALTH_CHECK_SECONDS)
 
 
 def describe_unready_conditions(status: api.Status) -> str:
