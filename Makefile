@@ -75,7 +75,7 @@ simulate-%: $(DEV) ## run a seeded simulation, such as cluster, store, actors or
 mutants: $(DEV) ## check that the simulations find each planted bug, or your own: PATCH=file
 	@$(BIN)/python -m tests.mutants $(if $(PATCH),--patch "$(PATCH)") $(ARGS)
 
-fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel, selectors, spdy, templates, jsonpath
+fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel, selectors, spdy, grpc, templates, jsonpath
 	@$(BIN)/python -m pip install --quiet "atheris>=3,<4"
 	@$(BIN)/python -m tests.fuzz $* $(ARGS)
 

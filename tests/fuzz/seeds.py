@@ -2,7 +2,9 @@
 
 import json
 
+import hpack
 import yaml
+from hyperframe import frame
 
 from orchestrator.api.codec import protobuf_writer
 from orchestrator.http.spdy import SpdyConnection
@@ -123,6 +125,28 @@ def _build_spdy_session():
 
 
 FRAMES = [_build_spdy_session(), b"\x80\x03\x00\x06\x00\x00\x00\x04\x00\x00\x00\x01"]
+
+
+def _build_grpc_session():
+    """What etcd sends for a watch (stream 1), a write (stream 3) and a refused write (stream 5)."""
+    headers = hpack.Encoder()
+    event, reply = b"\x18\x01\x5a\x0a\x12\x08\x0a\x01k\x18\x07\x2a\x01v", b"\x0a\x02\x18\x07\x10\x01"
+    frames = [
+        frame.SettingsFrame(settings={1: 100, 3: 10, 4: 20_000}),
+        frame.WindowUpdateFrame(5, 100_000),
+        frame.HeadersFrame(1, headers.encode({":status": "200"}), flags=["END_HEADERS"]),
+        frame.DataFrame(1, len(event).to_bytes(5) + event, flags=["PADDED"], pad_length=3),
+        frame.PingFrame(0, b"12345678"),
+        frame.DataFrame(3, len(reply).to_bytes(5) + reply),
+        frame.HeadersFrame(3, headers.encode({"grpc-status": "0"}), flags=["END_STREAM"]),
+        frame.ContinuationFrame(3, headers.encode({"grpc-message": ""}), flags=["END_HEADERS"]),
+        frame.RstStreamFrame(5, 7),
+        frame.GoAwayFrame(0, 3),
+    ]
+    return [b"".join(item.serialize() for item in frames), event, reply]
+
+
+GRPC_INPUTS = _build_grpc_session()
 
 WORDS = [
     *(b"null", b"true", b"[]", b"{}", b'""', b"[null]", b"[{}]", b"[[]]", b"-1", b"0", b"1e999", b"1.5", b"9" * 30),

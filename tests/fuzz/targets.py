@@ -2,9 +2,11 @@
 
 from collections.abc import Callable
 from contextlib import contextmanager, suppress
-from functools import cache
+from functools import cache, partial
+from types import SimpleNamespace
 from typing import NamedTuple
 
+import msgspec
 import orjson
 
 from orchestrator.api.cel.dynamic import compile_dynamic
@@ -27,7 +29,9 @@ from orchestrator.apiserver.objects import rules_of
 from orchestrator.apiserver.writes.create import build_new_object
 from orchestrator.apiserver.writes.patch import build_patched_object
 from orchestrator.client.protocol import Identity, Options, PatchType, Request, Target, Verb
+from orchestrator.http.grpc_client import GrpcCall, GrpcConnection, HeaderCodec, _take_messages
 from orchestrator.http.spdy import SpdyConnection, SpdyError
+from orchestrator.store.etcd_backend import messages
 from tests.fuzz import seeds
 
 KINDS = ResourceCatalog(load_schema())
@@ -132,6 +136,28 @@ def fuzz_spdy(data):
     assert receive([data]) == receive([data[start : start + 13] for start in range(0, len(data), 13)])
 
 
+def fuzz_grpc(data):
+    """Every call ends exactly once, and a message of etcd decodes to the declared types or is refused."""
+    ended, connection = [], GrpcConnection(HeaderCodec("http", "etcd"))
+    connection.connection_made(SimpleNamespace(is_closing=lambda: False, abort=lambda: None, write=len))
+    calls = [GrpcCall("/Watch", "", b"watch", lambda: None, is_streaming=True)]
+    calls += [GrpcCall("/Txn", "token", bytes(size), partial(ended.append, size)) for size in (9, 70_000, 10)]
+    connection._unsent_calls += calls
+    for start in range(0, len(data), 13):
+        connection.data_received(data[start : start + 13])
+    connection.connection_lost(None)
+    assert sorted(ended) == [9, 10, 70_000]
+    assert calls[0].status is not None
+    for message in (data, calls[1].response, *_take_messages(bytearray(calls[0].received))):
+        with suppress(messages.MalformedMessage):
+            assert isinstance(messages.decode_revision(message), int)
+        with suppress(messages.MalformedMessage):
+            assert isinstance(messages.decode_write_revision(message), int | None)
+        with suppress(messages.MalformedMessage):
+            response = messages.decode_watch_responses([message])
+            assert msgspec.convert(msgspec.to_builtins(response), messages.WatchResponse) == response
+
+
 def fuzz_templates(data):
     with suppress(TemplateError):
         Template(data.decode(errors="replace"), {}).render(seeds.DEPLOYMENT)
@@ -150,6 +176,7 @@ TARGETS = {
     "cel": FuzzTarget(fuzz_cel, seeds.EXPRESSIONS),
     "selectors": FuzzTarget(fuzz_selectors, seeds.SELECTORS),
     "spdy": FuzzTarget(fuzz_spdy, seeds.FRAMES),
+    "grpc": FuzzTarget(fuzz_grpc, seeds.GRPC_INPUTS),
     "templates": FuzzTarget(fuzz_templates, seeds.TEMPLATES),
     "jsonpath": FuzzTarget(fuzz_jsonpath, seeds.PATHS),
 }

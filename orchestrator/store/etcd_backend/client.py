@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import ssl
 from collections.abc import AsyncGenerator, Callable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, suppress
 from typing import Any, cast
 from urllib.parse import urlsplit
 
@@ -18,7 +18,7 @@ import msgspec
 import orjson
 
 from actors.log import Log
-from orchestrator.http.grpc_client import NOT_PROCESSED, OK, GrpcConnection, open_grpc_connection
+from orchestrator.http.grpc_client import NOT_PROCESSED, OK, GrpcCall, GrpcConnection, open_grpc_connection
 from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
 from orchestrator.store.etcd_backend import messages
 from orchestrator.store.etcd_backend.encoding import encode_key
@@ -141,7 +141,8 @@ class EtcdClient:
             endpoint, request = self._endpoints[0], messages.encode_count_request(key.encode())
             [call] = await self._grpc.call_all(messages.RANGE_METHOD, [request], self._token, CALL_SECONDS)
             if call.status == OK:
-                return messages.decode_revision(call.response) + self.revision_offset
+                with suppress(messages.MalformedMessage):
+                    return messages.decode_revision(call.response) + self.revision_offset
             if call.status not in REFUSAL_CODES:
                 self._switch_endpoint(endpoint, EtcdUnavailable(call.reason))
         response = await self.call("kv/range", {"key": encode_key(key), "count_only": True}, safe=True)
@@ -160,13 +161,20 @@ class EtcdClient:
             return [None] * len(requests)
         endpoint = self._endpoints[0]
         calls = await self._grpc.call_all(messages.TXN_METHOD, requests, self._token, CALL_SECONDS)
-        for call in calls:
-            if call.status != OK and call.status not in REFUSAL_CODES:
-                error = EtcdOutcomeUnknown(f"a write at {endpoint.url}: {call.reason}")
-                self._switch_endpoint(endpoint, error)
-                raise error
-        revisions = (messages.decode_write_revision(call.response) if call.status == OK else None for call in calls)
-        return [revision and revision + self.revision_offset for revision in revisions]
+        try:
+            return [self._decode_write(call) for call in calls]
+        except ConnectionError as failure:
+            error = EtcdOutcomeUnknown(f"a write at {endpoint.url}: {failure}")
+            self._switch_endpoint(endpoint, error)
+            raise error from None
+
+    def _decode_write(self, call: GrpcCall) -> int | None:
+        if call.status in REFUSAL_CODES:
+            return None
+        if call.status != OK:
+            raise ConnectionError(call.reason)
+        revision = messages.decode_write_revision(call.response)
+        return revision and revision + self.revision_offset
 
     async def _post_as_user(self, endpoint: ConnectionPool, path: str, data: bytes, seconds: float) -> Json:
         """Sends a request, and repeats it with a new token if etcd no longer accepts the current token."""

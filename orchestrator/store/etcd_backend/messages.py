@@ -6,14 +6,16 @@ the same classes from the JSON of the gateway.
 
 from __future__ import annotations
 
-from typing import Any
-
 import msgspec
 
 RANGE_METHOD, TXN_METHOD, WATCH_METHOD = "/etcdserverpb.KV/Range", "/etcdserverpb.KV/Txn", "/etcdserverpb.Watch/Watch"
-DELIMITED = 2
+VARINT, DELIMITED = 0, 2
 FIXED_SIZES = {1: 8, 5: 4}
 """The size of a field by its wire type, for the types of fixed size."""
+
+
+class MalformedMessage(ConnectionError):
+    """A response is not the expected message. Like a lost connection, it leaves the outcome of a write unknown."""
 
 
 class KeyValue(msgspec.Struct, frozen=True, gc=False):
@@ -62,67 +64,74 @@ def encode_watch_request(start_revision: int) -> bytes:
 
 
 def decode_revision(response: bytes) -> int:
-    """The revision (3) in the header (1) of any response."""
-    revision: int = dict(_read_fields(dict(_read_fields(response))[1]))[3]
-    return revision
+    """The revision (3) in the header (1) of any response. All decoders raise ``MalformedMessage``."""
+    return _read_revision(dict(_read_fields(response)[1]))
 
 
 def decode_write_revision(response: bytes) -> int | None:
     """The revision of a ``TxnResponse``; None unless the transaction has succeeded (2)."""
-    fields = dict(_read_fields(response))
-    return dict(_read_fields(fields[1]))[3] if fields.get(2) else None
+    numbers, strings = _read_fields(response)
+    revision = _read_revision(dict(strings))
+    return revision if numbers.get(2) else None
+
+
+def _read_revision(strings: dict[int, bytes]) -> int:
+    if revision := _read_fields(strings.get(1, b""))[0].get(3):
+        return revision
+    raise MalformedMessage("expected a revision in the response")
 
 
 def decode_watch_responses(messages: list[bytes]) -> WatchResponse:
     """Merges consecutive responses, because etcd sends a response for each revision."""
-    response = WatchResponse()
-    for number, value in _read_fields(b"".join(messages)):
-        match number:
-            case 11:
-                response.events.append(_decode_event(value))
-            case 3:
-                response.created = bool(value)
-            case 4:
-                response.canceled = bool(value)
-            case 5:
-                response.compact_revision = value
-            case 6:
-                response.cancel_reason = value.decode(errors="replace")
-    return response
+    numbers, strings = _read_fields(b"".join(messages))
+    return WatchResponse(
+        created=bool(numbers.get(3)),
+        canceled=bool(numbers.get(4)),
+        compact_revision=numbers.get(5, 0),
+        cancel_reason=dict(strings).get(6, b"no reason").decode(errors="replace"),
+        events=[_decode_event(value) for field, value in strings if field == 11],
+    )
 
 
 def _decode_event(message: bytes) -> WatchEvent:
-    event = dict(_read_fields(message))
-    fields = dict(_read_fields(event[2]))
-    lease = fields.get(6, 0)
+    event_numbers, event_strings = _read_fields(message)
+    numbers, pairs = _read_fields(dict(event_strings).get(2, b""))
+    strings, lease = dict(pairs), numbers.get(6, 0)
+    if 1 not in strings or 3 not in numbers:
+        raise MalformedMessage("expected a key and a revision in the event")
     signed_lease = lease - 2**64 if lease >= 2**63 else lease
-    kv = KeyValue(fields[1], fields.get(2, 0), fields[3], fields.get(4, 0), fields.get(5, b""), signed_lease)
-    return WatchEvent(kv, "DELETE" if event.get(1) else "PUT")
+    kv = KeyValue(strings[1], numbers.get(2, 0), numbers[3], numbers.get(4, 0), strings.get(5, b""), signed_lease)
+    return WatchEvent(kv, "DELETE" if event_numbers.get(1) else "PUT")
 
 
-def _read_fields(message: bytes) -> list[tuple[int, Any]]:
-    """The numbers and values of the varints and the length-delimited fields."""
-    fields: list[tuple[int, Any]] = []
+def _read_fields(message: bytes) -> tuple[dict[int, int], list[tuple[int, bytes]]]:
+    """The varints, and the length-delimited fields, which may repeat. Each comes with its field number."""
+    numbers, strings = {}, []
     offset, size = 0, len(message)
-    while offset < size:
-        tag = message[offset]
-        offset += 1
-        if tag > 0x7F:
-            tag, offset = _continue_varint(message, offset, tag)
-        wire_type = tag & 7
-        if wire_type & 1:
-            offset += FIXED_SIZES[wire_type]
-            continue
-        value = message[offset]
-        offset += 1
-        if value > 0x7F:
-            value, offset = _continue_varint(message, offset, value)
-        if wire_type == DELIMITED:
-            fields.append((tag >> 3, message[offset : offset + value]))
-            offset += value
-        else:
-            fields.append((tag >> 3, value))
-    return fields
+    try:
+        while offset < size:
+            tag = message[offset]
+            offset += 1
+            if tag > 0x7F:
+                tag, offset = _continue_varint(message, offset, tag)
+            wire_type = tag & 7
+            if wire_type not in (VARINT, DELIMITED):
+                offset += FIXED_SIZES[wire_type]
+                continue
+            value = message[offset]
+            offset += 1
+            if value > 0x7F:
+                value, offset = _continue_varint(message, offset, value)
+            if wire_type == DELIMITED:
+                strings.append((tag >> 3, message[offset : offset + value]))
+                offset += value
+            else:
+                numbers[tag >> 3] = value
+    except LookupError:
+        raise MalformedMessage(f"expected a protobuf field at byte {offset}") from None
+    if offset > size:
+        raise MalformedMessage("the message ends within a field")
+    return numbers, strings
 
 
 def _continue_varint(message: bytes, offset: int, first_byte: int) -> tuple[int, int]:
