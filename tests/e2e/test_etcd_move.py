@@ -3,6 +3,8 @@
 import asyncio
 import json
 import shutil
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 import pytest
 
@@ -10,6 +12,7 @@ from orchestrator.cli.main import main
 from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.moving import EtcdMove
 from tests.e2e.daemon import CommandFailed
+from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.e2e.releases import extract_release, run_python
 from tests.store.etcd import run_etcd
@@ -101,6 +104,54 @@ def test_neither_copy_starts_after_an_interruption_until_the_move_is_repeated(si
     site.manage("first", *site.move)
     site.manage("first", "up", "--detach")
     assert site.list_uids("first") == uids
+
+
+def test_members_move_with_the_writes_that_a_stopped_member_has_missed_and_go_back(site):
+    names = ("first", "second", "third")
+    site.manage("first", *UP)
+    site.join("worker", site.create_join_command("first"))
+    for name in names[1:]:
+        site.join(name, site.create_join_command("first", "--control-plane"))
+    site.manage("first", *DOWN)
+    site.write("second", "missed")
+    uids = site.list_uids("second")
+    assert "at these members too: 2, 3" in site.manage("first", *site.move)
+    site.expect_refusal("is incomplete", "first", "up", "--detach")
+    for command in (DOWN, site.move):
+        for name in names[1:]:
+            site.manage(name, *command)
+    for name in names:
+        site.manage(name, "up", "--detach")
+        assert site.list_members(name) == ["1", "2", "3"]
+        assert site.list_uids(name) == uids
+    for node in ("node-1", "second", "third"):
+        site.ask("first", "cordon", node)
+    site.ask("first", "run", "late", "--image", "app")
+    site.ask("first", "wait", "pod/late", "--for", "condition=Ready", "--timeout", "120s")
+    after = site.write("first", "after")
+
+    site.manage("first", *DOWN)
+    site.expect_refusal("still run", "first", "store", "move", "--undo")
+    for name in names[1:]:
+        site.manage(name, *DOWN)
+    for name in names:
+        wait_for_output(partial(site.manage, name, "store", "move", "--undo"), "is back", 60)
+    with ThreadPoolExecutor() as pool:
+        list(pool.map(lambda name: site.manage(name, "up", "--detach"), names))
+    assert all(site.list_uids(name) == uids for name in names)
+    assert site.write("first", "again") > after
+
+
+def test_a_group_on_one_machine_moves_with_one_command(site):
+    site.manage("group", *UP, "--members", "3", "--nodes", "3")
+    site.write("group", "early")
+    uids = site.list_uids("group")
+    site.manage("group", *DOWN)
+    assert "moved the cluster" in site.manage("group", *site.move)
+    assert "3 members" in site.manage("group", "up", "--detach")
+    assert site.list_uids("group") == uids
+    site.manage("group", *DOWN)
+    assert "remain in etcd://" in site.manage("group", "reset", "--yes")
 
 
 def test_an_encrypted_cluster_moves_only_with_consent(site):

@@ -22,7 +22,7 @@ from orchestrator.store.etcd_backend.encoding import encode_key
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.polling import wait_until
-from tests.store.etcd import run_etcd_cluster
+from tests.store.etcd import find_etcd_binary, run_etcd_cluster
 from tests.store.test_etcd_operation import call_etcd
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
@@ -146,5 +146,38 @@ def test_each_rollback_begins_an_incarnation_whether_the_daemon_runs_or_not(
         wait_for_incarnation(2)
         etcd.restart_from(copy)
         wait_for_incarnation(3)
+    finally:
+        daemons.kill("data")
+
+
+def test_a_restore_with_a_bumped_revision_begins_one_incarnation(etcd: ReplaceableEtcd, tmp_path: Path) -> None:
+    etcdutl = Path(find_etcd_binary()).with_name("etcdutl")
+    if not etcdutl.exists():
+        pytest.skip("needs ETCD=PATH of version 3.6 or later, with etcdutl in the same folder")
+    daemons, copy = Members(tmp_path), tmp_path / "copy" / "etcd"
+
+    def restore_copy(bump: int) -> None:
+        options = [f"--bump-revision={bump}", "--mark-compacted", "--skip-hash-check", f"--data-dir={copy}-{bump}"]
+        subprocess.run([etcdutl, "snapshot", "restore", copy / "member/snap/db", *options], check=True)
+        etcd.restart_from(Path(f"{copy}-{bump}"))
+
+    def wait_for_incarnation(number: int) -> None:
+        wait_for_output(lambda: daemons.manage("data", "status", "-o", "json"), f'"incarnation": {number}', 60)
+
+    try:
+        store = etcd.url.replace("http", "etcd")
+        daemons.manage("data", "up", "--detach", "--runtime", "simulated", "--listen", "127.0.0.1:0", "--store", store)
+        wait_for_incarnation(1)
+        etcd.restart_from(copy)
+        wait_for_output(lambda: daemons.ask("data", "create", "configmap", "undone"), "created")
+        restore_copy(1000)
+        wait_for_incarnation(2)
+        assert "undone" not in daemons.ask("data", "get", "configmaps")
+        daemons.kill("data")
+        restore_copy(1_000_000_000)
+        for _ in range(2):
+            daemons.manage("data", "up", "--detach")
+            wait_for_incarnation(3)
+            daemons.manage("data", "down")
     finally:
         daemons.kill("data")

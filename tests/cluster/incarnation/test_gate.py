@@ -101,6 +101,9 @@ async def test_an_etcd_with_a_lower_revision_or_an_undone_history_is_a_rollback(
     rollback.needs_incarnation = True
     for _ in range(2):
         assert await server.run(rollback, gate=EtcdIncarnationGate) == (3, ROLLBACK)
+    rollback.restored_before = server.revision
+    for _ in range(2):
+        assert await server.run(rollback, gate=EtcdIncarnationGate) == (4, ROLLBACK)
 
 
 @pytest.mark.parametrize(("cause", "missing"), [(RESTORE, ("late",)), (ROLLBACK, ("late",)), (RECOVERY, ())])

@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 from pathlib import Path
 
+import msgspec
+
 from orchestrator.cli import last_start
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store.move import MoveError
@@ -17,6 +19,7 @@ from orchestrator.cluster.incarnation.record import (
     read_incarnation_record,
     update_incarnation_record,
 )
+from orchestrator.cluster.members.etcd_group import GROUP, Group
 from orchestrator.cluster.members.state_file import read_member_state, update_member_state
 from orchestrator.daemon.datadir import LOG_FILE, DataDirContents, DataDirKind
 from orchestrator.daemon.encryption_key import read_key_record
@@ -27,6 +30,7 @@ from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknow
 from orchestrator.store.etcd_backend.encoding import DELETE_COMMAND
 from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
 from orchestrator.store.log.encryption import Keyring, load_keys
+from orchestrator.store.protocol import Change
 
 Markers = dict[Path, MoveMarker]
 """The marker of each member, by the member's data directory."""
@@ -154,4 +158,7 @@ async def _contribute_latest_log(move: EtcdMove, markers: Markers, keys: Keyring
     )
     if ID_KEY not in machine.live:
         raise MoveError(f"{latest / MOVED_LOG_FILE} holds no cluster")
+    removed = tuple(filter(machine.config.was_removed, machine.config.addresses))
+    group = Group(dict.fromkeys(own.members - {0}, ""), removed)  # On etcd, a key replaces Raft's membership.
+    machine.replay(machine.revision + 1, 0, Change(GROUP.key, (msgspec.json.encode(group),)))
     return await move.contribute_log(own, machine, ProgressPrinter("").report)

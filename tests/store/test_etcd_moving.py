@@ -1,0 +1,73 @@
+"""Copies of built-in stores in a real etcd."""
+
+import pytest
+
+from actors import Refused
+from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused
+from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
+from orchestrator.store.etcd_backend.settings import EtcdSettings
+from orchestrator.store.mvcc.machine import StateMachine
+from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, Txn
+from tests.store.etcd import run_etcd
+from tests.store.test_etcd_operation import list_keys, put, read_start_failure, start_store
+
+pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+OFFSET = 5000
+
+
+@pytest.fixture
+def url(tmp_path):
+    with run_etcd(tmp_path / "etcd") as url:
+        yield url
+
+
+async def contribute(url, keys, *, member=0, index=1, members=(0,)):
+    machine, client = StateMachine(), EtcdClient([url])
+    for revision, key in enumerate(keys, 1):
+        machine.replay(revision, 0, Change(key, (b"value",)))
+    own = MoveRecord(
+        cluster_id="id", log_end=(1, index), revision_offset=OFFSET, members={*members}, moved_members={member}
+    )
+    try:
+        move = EtcdMove(client)
+        await move.read_record()
+        await move.contribute_log(own, machine, lambda text: None)
+    finally:
+        await client.close()
+
+
+async def test_the_latest_log_wins_and_no_store_starts_before_all_members_have_moved(url):
+    await contribute(url, ["a", "deleted", "z"], member=1, index=5, members=(1, 2, 3))
+    await contribute(url, ["a", "latest"], member=3, index=9, members=(1, 2, 3))
+    assert "at these members too: 2" in await read_start_failure(url, EtcdSettings())
+    await contribute(url, ["a"], member=2, index=7, members=(1, 2, 3))
+    async with start_store(url) as store:
+        assert await list_keys(store) == ["a", "latest", "move"]
+
+
+async def test_a_move_does_not_replace_the_keys_of_a_store(url):
+    async with start_store(url) as store:
+        await put(store, "first")
+        with pytest.raises(EtcdRefused, match="writes to this etcd"):
+            await contribute(url, ["a"])
+        assert await list_keys(store) == ["first"]
+
+
+async def test_revisions_continue_after_those_of_the_built_in_store(url):
+    await contribute(url, ["a"])
+    async with start_store(url) as store:
+        revision = (await store.ask(Range("a"))).values[0].mod_revision
+        assert revision > OFFSET
+        for build_request in (Batch, lambda changes: Txn([], changes), Batch):
+            [result] = (await store.ask(build_request([Change("a", (b"new",), expect=revision)]))).results
+            assert result.outcome is ChangeOutcome.DONE
+            assert result.revision > revision
+            revision = result.revision
+        stale = [Change("a", (b"",), expect=revision - OFFSET), Change("missing", (b"",), expect=OFFSET - 1)]
+        assert ChangeOutcome.DONE not in [result.outcome for result in (await store.ask(Batch(stale))).results]
+        with pytest.raises(Refused, match="compacted"):
+            await store.ask(Range("", revision=OFFSET))
+        await store.ask(Compact(revision - 1))
+        earlier = await store.ask(Range("a", revision=revision - 1))
+    async with start_store(url) as store:
+        assert await store.ask(Range("a", revision=revision - 1)) == earlier
