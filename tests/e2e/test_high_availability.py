@@ -1,11 +1,12 @@
 """A control plane on three machines, built with the printed commands alone. A fourth machine has joined as a node.
 
-``make test-full ARGS=e2e-high-availability`` runs it.
+``make test-full ARGS=e2e-high-availability`` runs it, on the built-in store and on an etcd.
 """
 
 import contextlib
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -14,10 +15,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
-from tests.e2e.machines import NEAR, create_machines
+from tests.e2e.machines import NEAR, Machine, create_machines
+from tests.e2e.releases import extract_release
 from tests.polling import block_until
+from tests.store.etcd import find_etcd_binary
 
 pytestmark = pytest.mark.nightly
 
@@ -39,6 +43,25 @@ kind: Service
 metadata: {name: web}
 spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}
 """
+DATABASE = """
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: db}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: db}
+spec:
+  nodeSelector: {kubernetes.io/hostname: node-1}
+  terminationGracePeriodSeconds: 1
+  volumes: [{name: data, persistentVolumeClaim: {claimName: db}}]
+  containers:
+  - name: c
+    image: podium/sh
+    command: [sh, -c, echo mounted; exec sleep 900]
+    volumeMounts: [{name: data, mountPath: /data}]
+"""
 
 
 def find_process_trees(text):
@@ -57,7 +80,8 @@ def find_process_trees(text):
 class Site:
     """Machines by the names of their nodes. Each has a data directory of that name."""
 
-    def __init__(self, folder, machines):
+    def __init__(self, folder, machines, store=""):
+        self.store = store
         self.folder = folder
         self.machines = machines
         (folder / "settings.yaml").write_text(SETTINGS)
@@ -72,13 +96,35 @@ class Site:
         return self.machines[name].podium(*arguments, kubeconfig=str(self.folder / name / "kubeconfig"))
 
     def found(self):
-        self.manage("node-1", "up", "--listen", "0.0.0.0", *self.start_options)
+        self.manage(
+            "node-1", "up", "--listen", "0.0.0.0", *self.start_options, *(["--store", self.store] if self.store else [])
+        )
         (self.folder / "web.yaml").write_text(WEB)
         self.ask("node-1", "apply", "-f", str(self.folder / "web.yaml"))
 
     def join(self, name, through, *token_options):
         command = self.ask(through, "token", "create", *token_options).split()[1:]
         return self.manage(name, *command, "--node-name", name, *self.start_options)
+
+    def move_leadership(self):
+        """Stop the first daemon until another daemon leads the controllers."""
+        self.manage("node-1", "down", "--keep-containers")
+        lease = (
+            "get",
+            "lease",
+            "kube-controller-manager",
+            "-n",
+            "kube-system",
+            "-o",
+            "jsonpath={.spec.holderIdentity}",
+        )
+        block_until(
+            lambda: self.ask("second", *lease).strip() in ("podium-2", "podium-3"),
+            timeout_seconds=SECONDS,
+            interval_seconds=2,
+            retry_on=(CommandFailed,),
+        )
+        self.manage("node-1", "up", "--detach")
 
     def kill(self, name):
         """Cut the machine off, so that its connections fall silent, and kill its daemon and its pods."""
@@ -122,14 +168,34 @@ class Site:
             find_connected_pods, timeout_seconds=SECONDS, interval_seconds=2, retry_on=(CommandFailed, LookupError)
         )
 
+    def check_new_claim(self, through):
+        """A pod of the first machine gets a new volume, and its log can be read through another daemon."""
+        manifest = self.folder / "db.yaml"
+        manifest.write_text(DATABASE)
+        self.ask(through, "apply", "-f", str(manifest))
+        wait_for_output(lambda: self.ask(through, "logs", "db"), "mounted", SECONDS)
+        self.ask(through, "delete", "-f", str(manifest))
+
     def wait_until_stopped(self, name):
         block_until(lambda: not (self.folder / name / "process.json").exists(), timeout_seconds=SECONDS)
 
 
-@pytest.fixture
-def site(tmp_path):
-    with create_machines(near=4) as machines:
-        site = Site(tmp_path, dict(zip(("node-1", "second", "third", "worker"), machines, strict=True)))
+@contextlib.contextmanager
+def run_etcd_at_router(router, folder):
+    """Yield the setting ``store``. The first daemon waits until etcd answers."""
+    program, url = find_etcd_binary() or skip_unavailable("etcd is not installed"), f"http://{NEAR}.1:2379"
+    machine = Machine(router, f"{NEAR}.1", router)
+    machine.run("ip", "link", "set", "lo", "up")
+    options = ("--listen-client-urls", url, "--advertise-client-urls", url, "--logger", "zap", "--log-level", "error")
+    with machine.start(program, "--data-dir", str(folder / "etcd"), *options):
+        yield url.replace("http", "etcd")
+
+
+@pytest.fixture(params=["built-in", "etcd"])
+def site(tmp_path, request):
+    with create_machines(near=4) as machines, contextlib.ExitStack() as stack:
+        store = stack.enter_context(run_etcd_at_router(machines[0].router, tmp_path)) if request.param == "etcd" else ""
+        site = Site(tmp_path, dict(zip(("node-1", "second", "third", "worker"), machines, strict=True)), store)
         try:
             site.found()
             yield site
@@ -167,11 +233,13 @@ def test_each_machine_is_killed_in_turn_and_one_is_replaced(site):
     client = SteadyClient(site)
     try:
         client.wait_for_progress()
-        assert "2 voters" in site.join("second", "node-1", "--control-plane")
-        assert "3 voters" in site.join("third", "second", "--control-plane")
+        assert ("member 2" if site.store else "2 voters") in site.join("second", "node-1", "--control-plane")
+        assert ("member 3" if site.store else "3 voters") in site.join("third", "second", "--control-plane")
+        site.move_leadership()
         pods = site.wait_for_pod_network("third", site.machines)
         assert pods["node-1"]["status"] == first_pods["node-1"]["status"], "growing did not disturb the pod"
         assert len(site.ask("second", "top", "nodes").splitlines()) == 1 + len(site.machines)
+        site.check_new_claim("second")
         for name, survivor in ("second", "third"), ("third", "node-1"), ("node-1", "second"):
             site.kill(name)
             client.wait_for_progress()
@@ -201,6 +269,7 @@ def test_machines_follow_their_addresses_and_the_group_shrinks(site):
     site.manage("worker", "join", f"{NEAR}.21")
     for name in ("second", "third"):
         site.join(name, "node-1", "--control-plane")
+    site.move_leadership()
     site.change_address("second", f"{NEAR}.22")
     site.change_address("worker", f"{NEAR}.24")
     site.wait_for_pod_network("third", site.machines)
@@ -219,6 +288,7 @@ def test_a_rotation_of_the_authority_reaches_all_machines(site):
     site.join("worker", "second")
     site.manage("second", "certificate", "rotate", "authority")
     site.join("third", "node-1", "--control-plane")
+    site.move_leadership()
     old_authority = (site.folder / "third" / "pki" / "ca.key").read_text()
     finish = ("certificate", "rotate", "authority", "--finish")
     block_until(
@@ -233,3 +303,29 @@ def test_a_rotation_of_the_authority_reaches_all_machines(site):
     site.manage("third", "down", "--keep-containers")
     site.manage("third", "up", "--detach")
     site.wait_for_pod_network("third", site.machines)
+
+
+def test_daemons_of_the_old_etcd_guide_reach_all_pods_after_their_upgrade(tmp_path, tmp_path_factory):
+    release = extract_release("5d350f43", tmp_path_factory.mktemp("release"))
+    with create_machines(near=2) as machines, run_etcd_at_router(machines[0].router, tmp_path) as store:
+        site = Site(tmp_path, dict(zip(("node-1", "second"), machines, strict=True)), store)
+        try:
+            with pytest.MonkeyPatch.context() as patch:
+                patch.chdir(release)
+                patch.setenv("PYTHONPATH", str(release))
+                site.found()
+                shutil.copytree(tmp_path / "node-1" / "pki", tmp_path / "second" / "pki")
+                site.manage("second", "up", "--listen=0.0.0.0", "--nodes=0", "--store", store, *site.start_options)
+            assert not (tmp_path / "second" / "member.json").exists()
+            [pod] = site.wait_for_pod_network("node-1", ["node-1"]).values()
+            for name in ("second", "node-1"):
+                site.manage(name, "down", "--keep-containers")
+                site.manage(name, "up", "--detach")
+            site.check_new_claim("second")
+            site.manage("second", "down")
+            site.manage("second", "up", "--detach", "--keep-options", "--nodes=1")
+            pods = site.wait_for_pod_network("second", ["node-1", "node-1-1"])
+            assert pods["node-1"]["status"] == pod["status"], "the upgrade did not disturb the pod"
+        finally:
+            for name in site.machines:
+                site.kill(name)
