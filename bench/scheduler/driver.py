@@ -33,6 +33,7 @@ from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import RESTARTS
+from orchestrator.cluster.tree.branches import build_placed_spec
 from orchestrator.store.protocol import StoreStatus
 
 BATCH = 100
@@ -56,7 +57,7 @@ class SchedulingCluster(ClusterRuntime):
     """A cluster without controllers and kubelets."""
 
     def _build_control_plane_supervisor(self) -> Supervisor:
-        scheduler = self._build_component_spec("scheduler", "scheduler")
+        scheduler = build_placed_spec(self.components, "scheduler", "scheduler")
         return Supervisor(one_for_one, RESTARTS, children=[scheduler])
 
     def _build_fleet_specs(self) -> list[ChildSpec]:

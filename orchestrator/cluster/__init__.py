@@ -4,7 +4,8 @@ In reading order:
 
 - ``config``, ``kubelet_settings``, ``etcd_settings``, ``ingress_settings``, ``backup_policy`` (the settings),
   ``errors``
-- ``runtime`` (the composition root: the whole supervision tree), ``components`` (creates the components of one process)
+- ``runtime`` (the composition root: the whole supervision tree) with ``tree/`` (its branches)
+- ``components`` (creates the components of one process)
   with ``identities``, ``mailboxes``, ``disk_policy``, ``specs`` (restart policy) and ``kind_monitor`` (empty kinds)
 - ``nodes/`` (kubelets and container runtimes), ``network/`` (addresses, proxy and DNS), ``addons`` (components that
   need custom kinds), ``host/`` (this machine and process)

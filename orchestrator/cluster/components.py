@@ -8,8 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import cached_property, partial
 from importlib import import_module
 from typing import TYPE_CHECKING, Any
@@ -37,13 +38,14 @@ from orchestrator.cluster.degradation import Degradation, DegradationsByName, fl
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
 from orchestrator.cluster.incarnation.record import list_missing_nodes, read_identity
 from orchestrator.cluster.keys import Pki
-from orchestrator.cluster.membership import get_kubelet_ref
+from orchestrator.cluster.membership import get_kubelet_ref, list_node_names
 from orchestrator.cluster.metrics import MeasureNow
-from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
+from orchestrator.cluster.network.builder import NetworkBuilder, get_advertise_address, list_exposed_addresses
 from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
+from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout
 from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, format_worker_node_name
-from orchestrator.cluster.specs import build_component_spec
+from orchestrator.cluster.specs import StopStep, build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
 from orchestrator.controllers.framework.dormant import define_dormant_class
 from orchestrator.controllers.registry import ControllerEntry
@@ -59,6 +61,8 @@ from orchestrator.store.local_access import KeyReader, LocalAccess
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.http.server import HttpServer
+    from orchestrator.cluster.members.roster import MemberRecord
+    from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 
 MEASURE_SECONDS = 15.0
 """How long a request for resource usage waits for the stats of all nodes."""
@@ -82,7 +86,7 @@ class ComponentFactory:
     """Creates the components of one process.
 
     ``home`` names the actor system that runs the API server and the event writers. ``client_for`` creates a client for
-    a user.
+    a user. A worker process passes the ``layout`` of its daemon; any other process calls ``prepare_machine``.
     """
 
     def __init__(
@@ -96,25 +100,29 @@ class ComponentFactory:
         pki: Pki | None = None,
         founding_authority: str = "",
         make_http_server: Callable[..., HttpServer] = create_http_server,
+        is_daemon: bool = False,
+        node_overrides: Mapping[str, Any] | None = None,
+        layout: MachineLayout | None = None,
     ) -> None:
-        self._system = system
-        self._config = config
+        self.system = system
+        self.config = config
         self._home = home
-        self._pki = pki
+        self.pki = pki
         self.founding_authority = pki.founding_authority if pki else founding_authority
         """The cluster's first authority (PEM), which is the same on all its machines and identifies the cluster."""
         self._make_http_server = make_http_server
         self.network = ClusterNetwork(config)
-        self.nodes = NodeFactory(config, system.clock, system.random_for("nodes"), self.network.nameservers)
+        overrides = {"machine_addresses": list_exposed_addresses(config), **(node_overrides or {})}
+        self.nodes = NodeFactory(
+            config, system.clock, system.random_for("nodes"), network=self.network, overrides=overrides
+        )
         if self.nodes.runtime != "simulated":
             import_module("aiohttp")  # Otherwise the import would count towards the timeout of the first HTTP probe.
-        self.nodes.update_shared_config(machine_addresses=self.network.list_exposed_addresses())
-        if self.network.contained is not None and self.nodes.runtime == "docker":
-            self.nodes.use_docker(self.network.contained.engine, self.network.contained.network)
-        self.kubelet_ports: dict[str, int] = {}
-        """The kubelet's HTTPS port for each node that has one. Set before the kubelets are created."""
-        self.is_daemon = False
-        """See ``ClusterRuntime.is_daemon``."""
+        self._layout = layout
+        self.ports: KubeletPorts | None = None
+        """The sockets of the kubelets' ports. If None, kubelets can be reached only through ``nodes/proxy``."""
+        self.is_daemon = is_daemon
+        """Whether the cluster is a daemon's, which has the add-ons of kind and k3d."""
         self.started = asyncio.Event()
         """Cleared while the controllers run before the kubelets and the metrics collector, which they must wait for."""
         self.started.set()
@@ -147,6 +155,37 @@ class ComponentFactory:
         self.crashes = CrashRecord(system)
         self._event_clock = EventClock(system.clock)
 
+    async def prepare_machine(self, ranges: MemberRecord | None = None, *, opens_ports: bool = False) -> None:
+        """Prepare the network, the container runtime and the kubelets' ports. A member passes its ``ranges``."""
+        if ranges is not None:
+            self.config = replace(self.config, pod_cidr=",".join(ranges.pod_ranges))
+        network = await self.network.prepare(self.system, ranges.node_ranges if ranges else ())
+        pods = await self.nodes.prepare(self.config.pod_cidr)
+        self.network.check_pod_access(pods.runtime, is_embedded=not self.is_daemon)
+        if opens_ports:
+            from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
+
+            get_address = NetworkBuilder(self.config, self.network, MachineLayout(network, pods)).get_node_address
+            self.ports = KubeletPorts()
+            self.ports.prepare({name: get_address(name) for name in list_node_names(self.config)}, self.system)
+        self._layout = MachineLayout(network, pods, self.ports.ports_by_node if self.ports else {})
+
+    def list_release_steps(self) -> Iterator[StopStep]:
+        """The steps that undo ``prepare_machine``, also if it has failed, after the actors have stopped."""
+        if self.ports is not None:
+            yield self.ports.release
+        yield lambda: self.network.release(keep=self.nodes.keep_containers)
+        yield self.nodes.release
+
+    @property
+    def layout(self) -> MachineLayout:
+        assert self._layout is not None, "the machine is prepared before its components are created"
+        return self._layout
+
+    @cached_property
+    def network_builder(self) -> NetworkBuilder:
+        return NetworkBuilder(self.config, self.network, self.layout)
+
     def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
         """The features of this machine's network and nodes that do not work, and the work that keeps failing."""
         return flatten_degradations(self.group_degradations(is_starting))
@@ -158,16 +197,20 @@ class ComponentFactory:
             "nodes": self.nodes.list_degradations(),
             "manifests": self.manifest_degradations,
         }
-        for failure in (*self.crashes.list_crash_loops(), *list_lasting_failures(self._system)):
+        for failure in (*self.crashes.list_crash_loops(), *list_lasting_failures(self.system)):
             by_name[failure.name] = [*by_name.get(failure.name, ()), Degradation.from_failure(failure)]
         return {name: degradations for name, degradations in by_name.items() if degradations}
 
     async def collect_degradations(self, is_starting: bool = False) -> DegradationsByName:
         """The degradations of this process and of its worker processes."""
         if is_starting:
-            await self.network.wait_for_proxy(self._system, self._home)
-        workers = [format_worker_node_name(self._home, process) for process in self._config.workers]
-        return await add_worker_degradations(self._system, workers, self.group_degradations(is_starting))
+            await self.network.wait_for_proxy(self.system, self._home)
+        return await add_worker_degradations(
+            self.system, self.list_worker_nodes(), self.group_degradations(is_starting)
+        )
+
+    def list_worker_nodes(self) -> list[str]:
+        return [format_worker_node_name(self._home, process) for process in self.config.workers]
 
     def get_factory(self, part: str) -> ActorFactory | None:
         """The factory of a component, by its name in ``--place``; a kubelet's is ``kubelet/NODE``.
@@ -199,7 +242,7 @@ class ComponentFactory:
 
         The function holds only the ref of the metrics collector, so it does not keep this object alive.
         """
-        collector: Ref[MeasureNow] = self._system.ref("metrics/collector", self._home)
+        collector: Ref[MeasureNow] = self.system.ref("metrics/collector", self._home)
         started = self.started
 
         async def read_usage() -> Usage:
@@ -217,30 +260,36 @@ class ComponentFactory:
             case "scheduler":
                 return self._create_scheduler_factory()
             case "proxy":
-                return self.network.create_proxy_factory(self.informers, self.get_recorder("proxy"))
+                return self.network_builder.create_proxy_factory(self.informers, self.get_recorder("proxy"))
             case "dns":
-                return self.network.create_dns_factory(self.informers, self.get_recorder("proxy"))
+                return self.network_builder.create_dns_factory(self.informers, self.get_recorder("proxy"))
             case "policies":
-                return self.network.create_enforcer_factory(self.informers, self.get_recorder("proxy"))
+                return self.network_builder.create_enforcer_factory(self.informers, self.get_recorder("proxy"))
             case "restorer":
-                return self.network.create_restorer_factory(self.nodes.list_restore_steps)
+                return self.network_builder.create_restorer_factory(self.nodes.list_restore_steps)
             case "ingress":
                 client = self.client_for(build_component_identity(INGRESS_USER))
-                return self.network.create_ingress_factory(
+                return self.network_builder.create_ingress_factory(
                     client, self.informers, self.get_recorder("proxy"), self._issue_ingress_certificate
                 )
+            case "port-mappings":
+                return self.network_builder.create_port_forwarder_factory()
             case "door":
                 return self._create_http_server_factory()
             case _ if part.startswith(KUBELET_PREFIX):
-                self.nodes.isolate = self._wait_for_pod_isolation if self.get_factory("policies") is not None else None
-                name = part.removeprefix(KUBELET_PREFIX)
-                address = self.network.get_node_address(name)
-                port = self.kubelet_ports.get(name, KUBELET_PORT)
-                client, ipv6 = self.client_for(build_node_identity(name)), self.network.get_node_ipv6(name)
-                return self.nodes.create_kubelet_factory(
-                    name, address, client, self.get_recorder("kubelets"), port, ipv6
-                )
+                return self._create_kubelet_factory(part.removeprefix(KUBELET_PREFIX))
         return self._create_controller_factory(part)
+
+    def _create_kubelet_factory(self, name: str) -> ActorFactory:
+        return self.nodes.create_kubelet_factory(
+            name,
+            isolate=self._wait_for_pod_isolation if self.get_factory("policies") is not None else None,
+            address=self.network_builder.get_node_address(name),
+            ipv6=self.network_builder.get_node_ipv6(name),
+            port=self.layout.kubelet_ports.get(name, KUBELET_PORT),
+            client=self.client_for(build_node_identity(name)),
+            recorder=self.get_recorder("kubelets"),
+        )
 
     async def _wait_for_pod_isolation(self, pod: Pod, addresses: tuple[str, ...]) -> None:
         """Wait until the NetworkPolicy rules cover a pod, or raise ``RuntimeFailure``.
@@ -251,7 +300,7 @@ class ComponentFactory:
             return
         meta = pod.metadata
         message = IsolatePod(meta.namespace, meta.name, meta.labels or {}, addresses, pod.uid)
-        enforcer: Ref[IsolatePod] = self._system.ref("network/policies", self._home)
+        enforcer: Ref[IsolatePod] = self.system.ref("network/policies", self._home)
         with suppress(ActorError):
             if error := await enforcer.ask(message, ISOLATE_SECONDS):
                 raise RuntimeFailure("CreateContainerError", f"the NetworkPolicies cannot be applied: {error}")
@@ -264,7 +313,7 @@ class ComponentFactory:
 
         copies_topology = "PodTopologyLabels" in self.server_config.admission
         return partial(
-            Scheduler, client, self.informers, recorder, self._config.scheduler, copies_topology=copies_topology
+            Scheduler, client, self.informers, recorder, self.config.scheduler, copies_topology=copies_topology
         )
 
     def _create_controller_factory(self, part: str) -> ActorFactory:
@@ -282,22 +331,22 @@ class ComponentFactory:
 
     def _select_controller_options(self, entry: ControllerEntry) -> dict[str, Any]:
         available_options: dict[str, Any] = {
-            "certificate": self._pki.ca_certificate if self._pki else "",
-            "key_feed": self._pki.feed if self._pki and self._pki.snapshot else None,
+            "certificate": self.pki.ca_certificate if self.pki else "",
+            "key_feed": self.pki.feed if self.pki and self.pki.snapshot else None,
             "base_path": str(self.nodes.claims_folder),
-            "started_at": self._system.clock.time(),
+            "started_at": self.system.clock.time(),
             "ask_node": self.ask_node_about_volume,
-            "list_missing_nodes": partial(list_missing_nodes, self._config.data_dir),
+            "list_missing_nodes": partial(list_missing_nodes, self.config.data_dir),
             "serves_local_path": self.is_daemon,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
             "send_aggregated": partial(self._send_to_aggregated_api, entry.identity),
-            "sign": self._sign_request if self._pki and self._pki.authority else None,
+            "sign": self._sign_request if self.pki and self.pki.authority else None,
             "kubelet_of": requested_kubelet_user,
-            "first_pool": self._config.pod_pool,
-            "second_pool": get_machine_ipv6_pool(self._config),
+            "first_pool": self.config.pod_pool,
+            "second_pool": get_machine_ipv6_pool(self.config),
             "schema": self.server_config.features.served_schema,
-            "pool": self._config.balancer_pool,
+            "pool": self.config.balancer_pool,
             "on_loopback": self.network.balancers_on_loopback,
             "first_port": self.network.read_lowest_bindable_port,
             "enforced": lambda: self.get_factory("policies") is not None,
@@ -309,14 +358,14 @@ class ComponentFactory:
         if self.nodes.runtime == "simulated" and KUBELET_AUTHORITY_ANNOTATION not in node.annotations:
             return VolumeDirectory()
         await self.started.wait()
-        kubelet = get_kubelet_ref(self._system, self._config, node.name, self._home)
+        kubelet = get_kubelet_ref(self.system, self.config, node.name, self._home)
         directory: VolumeDirectory = await kubelet.ask(request, VOLUME_SECONDS)
         return directory
 
     def _sign_request(self, spec: Object, now: float) -> bytes | None:
-        assert self._pki is not None
-        assert self._pki.authority is not None
-        return sign_request_spec(self._pki.authority, spec, now)
+        assert self.pki is not None
+        assert self.pki.authority is not None
+        return sign_request_spec(self.pki.authority, spec, now)
 
     async def _read_from_aggregated_api(self, identity: Identity, target: Target, query: Mapping[str, str]) -> Object:
         """Read ``target`` from an aggregated API server as the user ``identity``. Raises ``StatusError``."""
@@ -325,7 +374,7 @@ class ComponentFactory:
         )
 
         return await read_aggregated_document(
-            self._find_api_server(), identity, self.server_config.front_proxy, self._system.clock, target, query
+            self._find_api_server(), identity, self.server_config.front_proxy, self.system.clock, target, query
         )
 
     async def _send_to_aggregated_api(
@@ -335,31 +384,31 @@ class ComponentFactory:
         from orchestrator.apiserver.aggregation.reading import send_aggregated_request
 
         api, proxy = self._find_api_server(), self.server_config.front_proxy
-        return await send_aggregated_request(api, identity, proxy, self._system.clock, verb, target, query, body)
+        return await send_aggregated_request(api, identity, proxy, self.system.clock, verb, target, query, body)
 
     def _create_http_server_factory(self) -> ActorFactory | None:
-        if self._config.listen is None:
+        if self.config.listen is None:
             return None
         # Imported late: only a port needs aiohttp.
         from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR, build_admission_route
         from orchestrator.cluster.profiling.route import build_profile_route
         from orchestrator.ui.routes import list_ui_routes
 
-        host, port = self._config.listen
+        host, port = self.config.listen
         return lambda: self._make_http_server(
             self._find_api_server(),
             self.server_config,
             host=host,
             port=port,
-            tls=self._pki.tls if self._pki else None,
+            tls=self.pki.tls if self.pki else None,
             report=self._request_status_report,
             metrics=self._request_component_metrics,
             degradations=self._request_degradations,
             local_reads=self.local_reads,
             extra_routes=[
-                *list_ui_routes(self.explain_placement, cluster_name=self._config.name),
-                build_profile_route(self._system.ref("report", self._home)),
-                build_admission_route(self._system.ref(ADMISSION_ACTOR, self._home)),
+                *list_ui_routes(self.explain_placement, cluster_name=self.config.name),
+                build_profile_route(self.system.ref("report", self._home)),
+                build_admission_route(self.system.ref(ADMISSION_ACTOR, self._home)),
             ],
         )
 
@@ -367,13 +416,13 @@ class ComponentFactory:
         """Explain why the scheduler placed the pod ``key`` on ``node``: see ``scheduler.replay``."""
         from orchestrator.scheduler.replay import explain_placement
 
-        explanation: Object = await self._system.blocking(explain_placement, self._config.scheduler, key, node, objects)
+        explanation: Object = await self.system.blocking(explain_placement, self.config.scheduler, key, node, objects)
         return explanation
 
     def build_gateway_specs(self, kinds: Sequence[Kind]) -> list[ChildSpec]:
         """The spec of the Gateway API router, or an empty list while the Gateway API kinds are not defined."""
         client = self.client_for(build_component_identity(INGRESS_USER))
-        factory = self.network.create_gateway_factory(
+        factory = self.network_builder.create_gateway_factory(
             client, self.informers, self.get_recorder("proxy"), self._issue_ingress_certificate, kinds
         )
         return [] if factory is None else [build_component_spec(factory, "gateways")]
@@ -384,29 +433,29 @@ class ComponentFactory:
 
     @cached_property
     def _ingress_certificate(self) -> TransientCertificate:
-        if self._pki is not None and self._pki.snapshot is not None:
-            return TransientCertificate(INGRESS_CERTIFICATE, self._pki.get_serving_authority)
-        authority = create_entry(CLUSTER_CA, self._system.clock.time())
+        if self.pki is not None and self.pki.snapshot is not None:
+            return TransientCertificate(INGRESS_CERTIFICATE, self.pki.get_serving_authority)
+        authority = create_entry(CLUSTER_CA, self.system.clock.time())
         return TransientCertificate(INGRESS_CERTIFICATE, lambda: authority)
 
     async def _request_status_report(self) -> Object:
-        reporter: Ref[ReportNow] = self._system.ref("report", self._home)
+        reporter: Ref[ReportNow] = self.system.ref("report", self._home)
         report: Object = await reporter.ask(ReportNow(), REPORT_SECONDS)
         return report
 
     async def _request_degradations(self) -> DegradationsByName:
-        reporter: Ref[ReportDegradations] = self._system.ref("report", self._home)
+        reporter: Ref[ReportDegradations] = self.system.ref("report", self._home)
         return await reporter.ask(ReportDegradations(), REPORT_SECONDS)
 
     async def _request_component_metrics(self) -> list[ComponentMetrics]:
-        reporter: Ref[ReportMetrics] = self._system.ref("report", self._home)
+        reporter: Ref[ReportMetrics] = self.system.ref("report", self._home)
         return await reporter.ask(ReportMetrics(), REPORT_SECONDS)
 
     def get_recorder(self, name: str) -> EventRecorder:
         """The recorder that writes through the event writer ``name``, shared by all its users."""
         if name not in self._recorders:
-            self._recorders[name] = EventRecorder(self._system.ref(f"events/{name}", self._home), self._event_clock)
+            self._recorders[name] = EventRecorder(self.system.ref(f"events/{name}", self._home), self._event_clock)
         return self._recorders[name]
 
     def _find_api_server(self) -> Ref[ServerRequest]:
-        return self._system.ref("server/apiserver", self._home)
+        return self.system.ref("server/apiserver", self._home)

@@ -37,7 +37,9 @@ from orchestrator.daemon.succession import Refusal, SuccessionCheck, SuccessionW
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
+    from orchestrator.cluster.keys import Pki
     from orchestrator.cluster.runtime import ClusterRuntime
+    from orchestrator.cluster.tree.server import DaemonSetup
 
 log = Log(name="orchestrator.daemon")
 
@@ -115,44 +117,65 @@ async def check_succession(config: ClusterConfig) -> SuccessionCheck:
     return check
 
 
-async def start_cluster(cluster: ClusterRuntime, control: RunControl, check: SuccessionCheck) -> bool:
-    """Start the cluster. Returns False if the daemon must stop or restart before it has started.
-
-    Raises ``StartError`` if the member learns that it was removed.
-    """
-    from orchestrator.cluster.cleanup import remove_orphaned_pods
-    from orchestrator.cluster.specs import build_component_spec
+def build_daemon_setup(
+    config: ClusterConfig,
+    pki: Pki,
+    *,
+    control: RunControl,
+    check: SuccessionCheck,
+    report_progress: Callable[[str], None],
+) -> DaemonSetup:
+    from orchestrator.cluster.members.connector import PeerSettings
+    from orchestrator.cluster.tree.server import DaemonSetup
     from orchestrator.daemon.service_range_gate import ServiceRangeGate
 
-    config, peers = cluster.config, cluster.peers
+    assert config.data_dir is not None
+    assert config.listen is not None
     stop_daemon = partial(_stop_refused_daemon, check, control)
-    cluster.guard_specs = [
-        build_component_spec(lambda: SuccessionWatcher(check, cluster.store, stop_daemon), "succession")
-    ]
-    pods = None if config.member else config.pod_ipv4  # A member's group replaces a range that is taken.
-    may_move = uses_network_container(config)
-    gate = build_component_spec(
-        lambda: ServiceRangeGate(cluster.store, config.service_cidr, pods, may_leave_loopback=may_move), "range"
-    )
-    cluster.gate_specs = [gate]
+    gates: dict[str, Callable[..., Actor]] = {
+        "range": partial(
+            ServiceRangeGate,
+            service_cidr=config.service_cidr,
+            pods=None if config.member else config.pod_ipv4,  # A member's group replaces a range that is taken.
+            may_leave_loopback=uses_network_container(config),
+        )
+    }
     if config.store:
         from orchestrator.daemon.joining.etcd_gate import EtcdGate
 
-        assert cluster.pki is not None
-        create_gate = partial(
-            EtcdGate, config=config, pki=cluster.pki, restart_daemon=control.request_restart, stop_daemon=stop_daemon
+        gates["registration"] = partial(
+            EtcdGate, config=config, pki=pki, restart_daemon=control.request_restart, stop_daemon=stop_daemon
         )
-        cluster.gate_specs.append(build_component_spec(lambda: create_gate(cluster.store), "registration"))
-    elif peers is None:
+    create_peer_settings = None
+    if state := read_member_state(config.data_dir):
+        create_peer_settings = partial(
+            PeerSettings,
+            member=state.member,
+            listen_addresses=locate_member(state, config.listen[0]).listen_addresses,
+            addresses=select_dial_addresses(state),
+            on_removed=partial(_leave_group, config.data_dir, control),
+        )
+    return DaemonSetup(
+        guards={"succession": partial(SuccessionWatcher, check, stop_daemon=stop_daemon)},
+        gates=gates,
+        node_overrides={"labels": state.labels, "taints": tuple(state.taints)} if state and state.node_name else {},
+        create_peer_settings=create_peer_settings,
+        report_progress=report_progress,
+    )
+
+
+async def start_cluster(cluster: ClusterRuntime, control: RunControl) -> bool:
+    """Start the cluster. Returns False if the daemon must stop or restart before it has started.
+
+    Raises ``StartError`` if the daemon learns that it was removed or must join again.
+    """
+    from orchestrator.cluster.cleanup import remove_orphaned_pods
+
+    config = cluster.config
+    assert config.data_dir is not None
+    if not config.member and not config.store:
         await cluster.__aenter__()
         return True
-    assert config.data_dir is not None
-    assert config.listen is not None
-    if peers is not None and (state := read_member_state(config.data_dir)):
-        peers.listen_addresses = locate_member(state, config.listen[0]).listen_addresses
-        peers.addresses = select_dial_addresses(state)
-        peers.on_removed = partial(_leave_group, config.data_dir, control)
-        cluster.node_overrides = {"labels": state.labels, "taints": tuple(state.taints)} if state.node_name else {}
     try:
         async with control.cancel_on_stop():
             await cluster.__aenter__()
@@ -191,12 +214,14 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
     from orchestrator.cluster.specs import build_component_spec
 
     config, spawn = cluster.config, cluster.system.spawn
-    parts = (cluster.store, cluster.client, config)
+    store, client = cluster.store, cluster.client
     if cluster.peers is not None:
-        await spawn(
-            build_component_spec(partial(MemberRegistrar, *parts, cluster.peers, cluster.member_nodes), "roster")
+        registrar = partial(
+            MemberRegistrar, store, client, config=config, peers=cluster.peers, proxies=cluster.member_nodes
         )
-    await spawn(build_component_spec(partial(MemberAdmission, *parts, control.request_restart), ADMISSION_ACTOR))
+        await spawn(build_component_spec(registrar, "roster"))
+    admission = partial(MemberAdmission, store, client, config=config, restart_daemon=control.request_restart)
+    await spawn(build_component_spec(admission, ADMISSION_ACTOR))
     if listens_on_all_addresses(config):
         address = cluster.components.server_config.advertise_address
         await spawn(build_component_spec(partial(AddressWatcher, address, control.request_restart), "address"))

@@ -49,6 +49,7 @@ from orchestrator.daemon.log.setup import configure_logging as configure_logging
 from orchestrator.daemon.log_file import DaemonLogFile
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.daemon.member import (
+    build_daemon_setup,
     check_succession,
     resolve_member_config,
     spawn_incarnation_actors,
@@ -224,11 +225,13 @@ async def serve_cluster(
     check = await check_succession(config)
     pki, kubeconfigs = _load_keys(config, directory), KubeconfigPublisher(directory)
     place = config.place if config.member else choose_placement(config.place, config.nodes, measure_free_cores)
-    cluster = cluster_class(replace(config, place=place), pki=pki, opening=lambda: kubeconfigs.publish(pki.kubeconfig))
-    cluster.is_daemon = True
-    cluster.report_progress = partial(_report_start_progress, ready_fd, notifier, ProgressPrinter(""))
+    report_progress = partial(_report_start_progress, ready_fd, notifier, ProgressPrinter(""))
+    setup = build_daemon_setup(config, pki, control=control, check=check, report_progress=report_progress)
+    cluster = cluster_class(
+        replace(config, place=place), pki=pki, daemon=setup, opening=lambda: kubeconfigs.publish(pki.kubeconfig)
+    )
     with explain_start_errors(cluster.system, directory, StartError):
-        if not await start_cluster(cluster, control, check):
+        if not await start_cluster(cluster, control):
             return
     cluster.node_factory.keep_containers = True  # A start that fails must not end the adopted pods.
     try:
@@ -251,8 +254,10 @@ async def serve_cluster(
             notifier.notify("STOPPING=1")
             await _begin_stop(cluster, directory, StopProgressReporter(directory, record, foreground=ready_fd is None))
     finally:
-        await cluster.__aexit__(None, None, None)
-        record_path(directory).unlink(missing_ok=True)
+        try:
+            await cluster.__aexit__(None, None, None)
+        finally:
+            record_path(directory).unlink(missing_ok=True)
 
 
 def _load_keys(config: ClusterConfig, directory: Path) -> Pki:

@@ -8,6 +8,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
+import msgspec
+
 from actors import Actor, Ref, Supervisor, System, one_for_one
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
@@ -18,6 +20,7 @@ from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.host.loop import resolve_addresses_inline
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.network.machine import MachineLayout
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
 from orchestrator.cluster.renewal import KeyRenewer
 from orchestrator.cluster.specs import RESTARTS, build_component_spec
@@ -73,6 +76,8 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         client_for=client_for,
         spawn_informer=spawn_informer,
         pki=pki,
+        is_daemon=daemon_info["is_daemon"],
+        layout=msgspec.convert(daemon_info["layout"], MachineLayout),
     )
     if faults is not None:
         await system.spawn(
@@ -81,19 +86,12 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
     await system.spawn(build_component_spec(MemoryHousekeeper, "housekeeper"))
     group_degradations = partial(components.group_degradations, is_starting=True)  # The daemon checks the rest.
     await system.spawn(build_component_spec(WorkerReporter, WORKER_REPORTER, group_degradations))
-    components.is_daemon = daemon_info["is_daemon"]
-    components.kubelet_ports = daemon_info["ports"]
-    components.network.adopt_settings(
-        daemon_info["reachable"],
-        daemon_info["node_network"],
-        daemon_info["pod_interfaces"],
-        daemon_info["node_ipv6_network"],
-    )
-    components.network.pod_ranges = daemon_info["pod_ranges"]
-    if daemon_info["proxy"] and (restorer := components.network.create_restorer_factory(None)):
+    if components.network.contained is not None:
+        components.network.contained.enable_pod_access()
+    if daemon_info["proxy"] and (restorer := components.network_builder.create_restorer_factory(None)):
         await system.spawn(build_component_spec(restorer, "restorer"))
     if daemon_info["kubelets"]:
-        await components.nodes.prepare()
+        await components.nodes.prepare(config.pod_cidr)
     return Worker(components, faults)
 
 

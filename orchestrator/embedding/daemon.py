@@ -12,8 +12,7 @@ from actors import Down, Ref, child
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.client.protocol import ApiRequest, Response
-from orchestrator.cluster.runtime import SERVER_LATER, SERVER_MAILBOX
-from orchestrator.cluster.specs import RESTART_BACKOFF
+from orchestrator.cluster.specs import RESTART_BACKOFF, SERVER_LATER, SERVER_MAILBOX
 from orchestrator.embedding.errors import TimeIsReal
 from orchestrator.embedding.faults import FailStarts, Fault, Heal, Kill
 from orchestrator.embedding.https_server import STREAMING_SUBRESOURCES, EmbeddedServer
@@ -67,10 +66,11 @@ class FaultyDaemon(FaultyCluster):
         await super()._start_api()
         if self.config.workers:
             watches: RelayedWatches = {}
-            parts = (lambda identity: self.client_for(identity).transport, self._read_fault_state, watches)
             await self.system.spawn(
                 child(
-                    lambda: FaultRelay(*parts),
+                    lambda: FaultRelay(
+                        lambda identity: self.client_for(identity).transport, self._read_fault_state, watches
+                    ),
                     name=RELAY_PATH,
                     mailbox=SERVER_MAILBOX,
                     backoff=RESTART_BACKOFF,
@@ -84,7 +84,7 @@ class FaultyDaemon(FaultyCluster):
     async def inject(self, fault: Fault) -> bool:
         """Also puts ``fault`` into effect in the worker processes. Each process has informers of its own."""
         done = await super().inject(fault)
-        for worker in self._list_worker_nodes():
+        for worker in self.components.list_worker_nodes():
             actor: Ref[SetFaultState | Kill | FailStarts | Heal] = self.system.ref(WORKER_FAULTS_PATH, worker)
             with suppress(Down):  # A worker process that restarts reads the state itself.
                 await actor.ask(SetFaultState(self._read_fault_state()), WORKER_SECONDS)

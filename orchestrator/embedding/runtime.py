@@ -21,6 +21,7 @@ from orchestrator.cluster.host.gc_thresholds import EMBEDDED
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
+from orchestrator.cluster.specs import run_stop_steps
 from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
@@ -142,13 +143,8 @@ class EmbeddedRuntime(FaultyCluster):
     async def _stop_components(self) -> None:
         try:
             with self.let_time_pass():
-                try:
-                    await self.guests.stop()
-                finally:
-                    if self._guard is not None:
-                        self._guard.stop()
-                    await self.watch_tasks.close()
-                    await super()._stop_components()
+                guard_steps = [] if self._guard is None else [self._guard.stop]
+                await run_stop_steps(self.guests.stop, *guard_steps, self.watch_tasks.close, super()._stop_components)
             if self.disposable_dir is not None and not self.node_factory.keep_containers:
                 from orchestrator.embedding.disposable import delete_stopped_cluster
 

@@ -324,8 +324,10 @@ async def test_each_background_task_of_a_restored_member_restarts_its_actor(fold
     check = await member.check_succession(config)
     schedule_incarnation(folder, "restore", time.time())
     update_incarnation_record(folder, original_members=(f"https://127.0.0.1:{listen[1]}",))
-    cluster = ClusterRuntime(config, pki=prepare_pki(config))
-    assert await member.start_cluster(cluster, control, check)
+    pki = prepare_pki(config)
+    setup = member.build_daemon_setup(config, pki, control=control, check=check, report_progress=print)
+    cluster = ClusterRuntime(config, pki=pki, daemon=setup)
+    assert await member.start_cluster(cluster, control)
     try:
         await member.spawn_member_actors(cluster, control)
         await member.spawn_incarnation_actors(cluster, folder)

@@ -33,7 +33,7 @@ REFUSING = Plugin("Refusing", refuse_name)
 def test_a_new_member_of_the_runtime_is_not_a_member_of_the_cluster() -> None:
     cluster = Cluster()
     assert not isinstance(cluster, ClusterRuntime)
-    for name in ("wait_for_pod_statuses", "guard_specs"):
+    for name in ("wait_for_pod_statuses", "relays_faults"):
         assert hasattr(cluster._runtime, name)
         assert not hasattr(cluster, name)
 

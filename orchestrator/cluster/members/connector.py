@@ -28,7 +28,7 @@ SYNC_SECONDS = 0.5
 
 @dataclass
 class PeerSettings:
-    """Where a member listens and dials. The daemon may change the fields; the connector reads them at every sync."""
+    """Where a member listens and dials. The registrar updates ``addresses``, which the connector reads."""
 
     member: int
     security: Security

@@ -1,6 +1,7 @@
 """Sets up a cluster's network on this machine, and creates the components of ``orchestrator.network``.
 
-In reading order: ``builder`` (creates the proxy, DNS and routers), ``service_range``, ``dual_stack`` and
+In reading order: ``machine`` (prepares and releases the machine's network),
+``builder`` (creates the proxy, DNS and routers), ``service_range``, ``dual_stack`` and
 ``node_addresses`` (choose addresses), ``network_container`` and ``engine_range`` (Docker without root), ``routes`` (to
 other machines), ``machine_ranges`` (the ranges that this machine uses), ``nftables_rules``, ``pod_rules`` (what is
 restored for each runtime), ``degradations`` (why pods reach no Services), ``cleanup`` (after killed clusters),

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
@@ -20,6 +20,7 @@ from orchestrator.client.recorder import EventRecorder
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.membership import list_node_names
+from orchestrator.cluster.network.machine import ClusterNetwork, PodLayout
 from orchestrator.cluster.nodes.engines import choose_runtime, describe_process_fallback
 from orchestrator.cluster.nodes.node_settings import load_node_settings
 from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
@@ -28,7 +29,7 @@ from orchestrator.cluster.nodes.shutdown import is_machine_shutting_down, shut_d
 from orchestrator.cluster.nodes.stopping import PodStopOptions, stop_pods, wait_for_statuses
 from orchestrator.kubelet.messages import KubeletRequest
 from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
-from orchestrator.kubelet.node.objects import KUBELET_PORT, NodeConfig, count_heartbeat_slots
+from orchestrator.kubelet.node.objects import NodeConfig, count_heartbeat_slots
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.runtime.cri.address import find_socket
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
@@ -37,27 +38,35 @@ from orchestrator.version import format_git_version
 if TYPE_CHECKING:
     from orchestrator.cluster.nodes.runtimes.host import HostNodeFactory, PodBridge
     from orchestrator.kubelet.container_config.builder import IsolatePod
-    from orchestrator.kubelet.runtime.docker.engine import DockerEngine
-    from orchestrator.kubelet.runtime.docker.network.pod_network import DockerNetwork
     from orchestrator.network.restorer import RestoreStep
 
 
 class NodeFactory:
     """Creates kubelets for the configured runtime. A node's runtime and clock outlive restarts of its kubelet."""
 
-    def __init__(self, config: ClusterConfig, clock: Clock, random: random.Random, dns: tuple[str, ...] = ()) -> None:
+    def __init__(
+        self,
+        config: ClusterConfig,
+        clock: Clock,
+        random: random.Random,
+        *,
+        network: ClusterNetwork,
+        overrides: Mapping[str, Any],
+    ) -> None:
+        """``overrides`` are fields of ``NodeConfig`` for all nodes."""
         self._config = config
         self._clock = clock
         features = read_features(config.apiserver)
-        self._shared_config = NodeConfig(
+        shared_config = NodeConfig(
             "",
-            cluster_dns=dns,
+            cluster_dns=network.nameservers,
             cluster_domain=config.cluster_domain,
             heartbeat_slots=count_heartbeat_slots(config.nodes),
             settings=load_node_settings(config),
             declared_features=list_declared_features(features.gates),
             version=format_git_version(features.minor),
         )
+        self._shared_config = msgspec.structs.replace(shared_config, **overrides)
         """The settings that all nodes share."""
         self._configured = frozenset(list_node_names(config))
         self._first_node = next(iter(list_node_names(config)), "")
@@ -69,55 +78,35 @@ class NodeFactory:
         """Whether containers keep running after the cluster has stopped, so that the next start adopts them."""
         self.stopping = PodStopOptions()
         """How pods are stopped at the end of the cluster."""
-        self.isolate: IsolatePod | None = None
-        """None if NetworkPolicies are not enforced."""
         self._host: HostNodeFactory | None = None
         """The factory of real nodes, from ``prepare`` on."""
+        if network.contained is not None and self.runtime == "docker":
+            from orchestrator.cluster.nodes.runtimes.docker import DockerNodeFactory
+
+            self._host = DockerNodeFactory(config, clock, network.contained.engine, network.contained.network)
         self._have_pods_stopped = False
 
     @property
     def pod_bridge(self) -> PodBridge | None:
         return None if self._host is None else self._host.bridge
 
-    @property
-    def pod_ranges(self) -> tuple[str, ...]:
-        return () if self._host is None else self._host.pod_ranges
-
-    @property
-    def has_pod_interfaces(self) -> bool:
-        """Whether each pod has a network interface of its own."""
-        return self._host is None or self._host.has_pod_interfaces
-
     @cached_property
     def claims_folder(self) -> Path:
         """The directory of dynamically provisioned volumes. Simulated nodes have none."""
         return (self._config.data_dir or Path("/var/lib/podium")).absolute() / CLAIMS_DIRECTORY
 
-    def update_shared_config(self, **settings: Any) -> None:
-        """Change settings that all nodes share, named as in ``NodeConfig``. Call it before creating any node."""
-        self._shared_config = msgspec.structs.replace(self._shared_config, **settings)
-
-    def adopt_pod_ranges(self, pod_cidr: str) -> None:
-        """Use the address ranges that the cluster has allocated to this member. Call it before ``prepare``."""
-        self._config = replace(self._config, pod_cidr=pod_cidr)
-        if self._host is not None:
-            self._host.config = self._config
-
-    def use_docker(self, engine: DockerEngine, network: DockerNetwork) -> None:
-        """Put the pods into a Docker network that the caller creates. ``release`` removes it after the pods."""
-        from orchestrator.cluster.nodes.runtimes.docker import DockerNodeFactory
-
-        self._host = DockerNodeFactory(self._config, self._clock, engine, network)
-
-    async def prepare(self) -> None:
-        """Prepare what the nodes of this machine share; call it before creating any node."""
+    async def prepare(self, pod_cidr: str) -> PodLayout:
+        """Prepare what the nodes of this machine share. A member's ``pod_cidr`` may differ from its setting."""
         if self.runtime == "simulated":
-            return
+            return PodLayout(self.runtime)
+        self._config = replace(self._config, pod_cidr=pod_cidr)
         if self.runtime == "cri" and self._config.runtime == "auto":
             await self._fall_back_if_cri_unavailable()
         self._host = self._host or _import_host_factory(self.runtime)(self._config, self._clock)
+        self._host.config = self._config
         await self._host.prepare()
         self.note = "; ".join(filter(None, (self.note, self._host.note)))
+        return PodLayout(self.runtime, self._host.has_pod_interfaces, self._host.pod_ranges)
 
     async def _fall_back_if_cri_unavailable(self) -> None:
         """Fall back to the process runtime if the CRI socket does not answer. Docker's containerd serves no CRI."""
@@ -144,13 +133,18 @@ class NodeFactory:
     def create_kubelet_factory(
         self,
         name: str,
+        *,
         address: str,
         client: Client,
         recorder: EventRecorder,
-        port: int = KUBELET_PORT,
-        ipv6: str = "",
+        port: int,
+        ipv6: str,
+        isolate: IsolatePod | None,
     ) -> KubeletFactory:
-        """The factory of the kubelet of ``name``. ``port`` is the kubelet port that its Node object reports."""
+        """The factory of the kubelet of ``name``. ``port`` is the kubelet port that its Node object reports.
+
+        ``isolate`` is None if NetworkPolicies are not enforced.
+        """
         config = msgspec.structs.replace(
             self._shared_config,
             name=intern(name),
@@ -170,7 +164,7 @@ class NodeFactory:
         if self.runtime == "simulated":
             return self.simulation.create_kubelet_factory(config, client, services)
         assert self._host is not None, "prepare comes first"
-        return self._host.create_kubelet_factory(config, client, services, self.isolate)
+        return self._host.create_kubelet_factory(config, client, services, isolate)
 
     @property
     def _has_real_nodes(self) -> bool:

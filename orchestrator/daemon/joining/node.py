@@ -15,20 +15,19 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from actors import Actor, ChildSpec, Ref, Supervisor, System, child, one_for_one
+from actors import Actor, ChildSpec, Ref, Supervisor, System, one_for_one
 from orchestrator.client.client import Client
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.messages import InformerRequest
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
-from orchestrator.client.recorder import WARNING, EventWriter, InvolvedObject
+from orchestrator.client.recorder import WARNING, InvolvedObject
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network.machine_ranges import build_reached_networks_annotation
 from orchestrator.cluster.network.routes import build_router_specs, release_routes
-from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
 from orchestrator.cluster.placement import KUBELET_PREFIX
-from orchestrator.cluster.runtime import EVENTS_MAILBOX
-from orchestrator.cluster.specs import RESTART_BACKOFF, RESTARTS, build_component_spec, build_supervisor
+from orchestrator.cluster.specs import RESTARTS, build_component_spec, build_supervisor, run_stop_steps
+from orchestrator.cluster.tree.branches import build_events_supervisor
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.membership_check import MembershipWatcher, update_membership_state
@@ -69,7 +68,6 @@ class JoinedNode:
         )
         self._client = Client(self._transport)
         self.system = System("podium", intensity=RESTARTS, given_up=lambda ref, exit: None)
-        self._ports = KubeletPorts()
         self.components: ComponentFactory
 
     async def __aenter__(self) -> JoinedNode:
@@ -109,33 +107,25 @@ class JoinedNode:
             client_for=lambda identity: self._client,
             spawn_informer=spawn_informer,
             founding_authority=self._membership.cluster.founding_authority or self._membership.cluster.authority,
-        )
-        nodes, network = self.components.nodes, self.components.network
-        nodes.update_shared_config(
-            labels=self._membership.labels,
-            taints=tuple(self._membership.taints),
-            annotations=annotations,
-            pod_cidr=self._membership.pod_cidr,
-            version=self._membership.cluster.kubernetes_version,
+            is_daemon=True,
+            node_overrides={
+                "labels": self._membership.labels,
+                "taints": tuple(self._membership.taints),
+                "annotations": annotations,
+                "pod_cidr": self._membership.pod_cidr,
+                "version": self._membership.cluster.kubernetes_version,
+            },
         )
         await system.spawn(
             build_supervisor(one_for_one, build_component_spec(lambda: ApiRelay(self._client), "apiserver")),
             name="server",
         )
-        await system.spawn(
-            build_supervisor(one_for_one, *map(self._build_event_writer_spec, ("kubelets", "proxy"))), name="events"
-        )
+        await system.spawn(build_events_supervisor(self.components, ("kubelets", "proxy")), name="events")
         if "," in self._membership.cluster.service_cidr and config.service_ipv6 is None:
             text = "Pods have IPv4 addresses only: the node joined before the cluster had IPv6, or its machine has none"
             involved = InvolvedObject("v1", "Node", "", name, uid=name)
             self.components.get_recorder("kubelets").event(involved, WARNING, "NoIPv6Address", text)
-        await network.prepare(system)
-        await nodes.prepare()
-        self._ports.prepare({name: self._membership.address}, system)
-        self.components.kubelet_ports = self._ports.ports_by_node
-        network.check_pod_access(nodes.runtime)
-        network.pod_interfaces = nodes.has_pod_interfaces
-        network.pod_ranges = nodes.pod_ranges
+        await self.components.prepare_machine(opens_ports=True)
         parts = [part for part in NETWORK_COMPONENTS if self.components.get_factory(part) is not None]
         await system.spawn(build_supervisor(one_for_one, *map(self._build_component_spec, parts)), name="network")
         await system.spawn(
@@ -176,26 +166,22 @@ class JoinedNode:
 
     async def _stop_components(self, *, has_start_failed: bool = False) -> None:
         components = getattr(self, "components", None)
-        if components is not None:
-            components.nodes.keep_containers |= has_start_failed
-            await components.nodes.stop_pods([self.system.ref(f"nodes/{self._membership.name}")])
-        await self.system.stop()
-        self._ports.release()
-        if components is not None:
-            await release_routes(components, self._config)
-            await components.network.release(keep=components.nodes.keep_containers)
-            await components.nodes.release()
-        await self._transport.close()
+        if components is None:
+            await run_stop_steps(self.system.stop, self._transport.close)
+            return
+        components.nodes.keep_containers |= has_start_failed
+        await run_stop_steps(
+            partial(components.nodes.stop_pods, [self.system.ref(f"nodes/{self._membership.name}")]),
+            self.system.stop,
+            partial(release_routes, components, self._config),
+            *components.list_release_steps(),
+            self._transport.close,
+        )
 
     def _build_component_spec(self, component: str, name: str = "") -> ChildSpec:
         make = self.components.get_factory(component)
         assert make is not None, "only what the machine has is started"
         return build_component_spec(make, name or component)
-
-    def _build_event_writer_spec(self, name: str) -> ChildSpec:
-        source = {"kubelets": "kubelet", "proxy": "kube-proxy"}[name]
-        make = partial(EventWriter, self._client, source)
-        return child(make, name=name, mailbox=EVENTS_MAILBOX, backoff=RESTART_BACKOFF)
 
     def _load_or_create_ca(self) -> certificates.CertKeyPair:
         """Load or create the CA that signs the kubelet's serving certificate. The Node object publishes this CA."""
@@ -219,4 +205,7 @@ class JoinedNode:
             return build_renewing_context(TransientCertificate(spec, lambda: issuer), credentials.get_authorities)
 
         clients, api = {name: self._client}, self.system.ref("server/apiserver")
-        return list(self._ports.build_specs(api, lambda node: self.system.ref(f"nodes/{node}"), clients, make_tls))
+        assert self.components.ports is not None
+        return list(
+            self.components.ports.build_specs(api, lambda node: self.system.ref(f"nodes/{node}"), clients, make_tls)
+        )

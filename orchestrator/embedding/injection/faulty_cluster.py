@@ -26,6 +26,8 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY, build_node_identity
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.membership import PeerTransportConfig
 from orchestrator.cluster.runtime import ClusterRuntime
+from orchestrator.cluster.specs import run_stop_steps
+from orchestrator.cluster.tree.server import DaemonSetup
 from orchestrator.embedding.errors import NoSuchNode, NotSimulated
 from orchestrator.embedding.faults import (
     ClockSkew,
@@ -126,8 +128,20 @@ class FaultyCluster(ClusterRuntime):
         disk: SimulatedDisk | None = None,
         listener: socket.socket | None = None,
         opening: Callable[[], object] = lambda: None,
+        daemon: DaemonSetup | None = None,
     ) -> None:
-        super().__init__(config, clock=clock, seed=seed, tap=tap, pki=pki, peering=peering, opening=opening)
+        self._disk = disk or (SimulatedDisk() if config.data_dir is None else None)
+        super().__init__(
+            config,
+            clock=clock,
+            seed=seed,
+            tap=tap,
+            pki=pki,
+            peering=peering,
+            opening=opening,
+            memory=self._disk,
+            daemon=daemon,
+        )
         self.request_log = RequestLog()
         self.http_server: EmbeddedServer | None = None
         """The HTTPS port, if the cluster has one."""
@@ -156,9 +170,6 @@ class FaultyCluster(ClusterRuntime):
         """How containers behave, as ``behave`` has set it."""
         self._pull_errors: dict[str, str] = {}
         """The message of the failing pulls, by pattern of images."""
-        self._disk = disk or (SimulatedDisk() if config.data_dir is None else None)
-        if self._disk is not None:
-            self.memory = self._disk
 
     async def _start_components(self) -> None:
         system = self.system
@@ -187,14 +198,15 @@ class FaultyCluster(ClusterRuntime):
         await super()._start_components()
 
     async def _stop_components(self) -> None:
-        self.links.clients.release()
-        self._end_pod_faults()
-        self._usage.report_lasting_faults(self.links, self.node_factory.simulation.failed_pulls)
-        await super()._stop_components()
-        if self._listener is not None:
-            self._listener.close()
-        self.links.heal()
-        await self.node_factory.simulation.world.cancel_coroutines()
+        await run_stop_steps(
+            self.links.clients.release,
+            self._end_pod_faults,
+            partial(self._usage.report_lasting_faults, self.links, self.node_factory.simulation.failed_pulls),
+            super()._stop_components,
+            *([] if self._listener is None else [self._listener.close]),
+            self.links.heal,
+            self.node_factory.simulation.world.cancel_coroutines,
+        )
 
     def client_for(self, identity: Identity) -> Client:
         """A client whose requests pass a link that can fail."""
@@ -299,7 +311,7 @@ class FaultyCluster(ClusterRuntime):
         return path in self.system.cells or (parent == "informers" and self.informers.has_informer(name))
 
     def node_names(self) -> list[str]:
-        return self._list_node_names()
+        return list(self.nodes.local)
 
     def behave(self, *rules: Rule) -> None:
         """Set how containers behave from now on; the first matching rule applies."""
@@ -321,8 +333,8 @@ class FaultyCluster(ClusterRuntime):
             raise NotSimulated(describe(fault), "a simulated disk, found a data directory")
         for name in _affected_nodes(fault):
             deleted = isinstance(fault, PowerOn) and self.node_factory.is_configured_node(name)
-            if name not in self._local_nodes and not deleted:
-                raise NoSuchNode(name, self._list_node_names())
+            if name not in self.nodes.local and not deleted:
+                raise NoSuchNode(name, list(self.nodes.local))
         if self._idle is not None:
             await self._idle.wake(RECOVERY_SECONDS)
         earlier_cuts = self.links.cut_client_watches
@@ -435,7 +447,7 @@ class FaultyCluster(ClusterRuntime):
 
     async def _power_on(self, name: str) -> bool:
         self.off.discard(name)
-        if name in self._local_nodes:
+        if name in self.nodes.local:
             self.system.kill(f"nodes/{name}")
         else:
             await self.begin_node(name)
@@ -478,7 +490,7 @@ class FaultyCluster(ClusterRuntime):
         self._failing_starts.clear()
         self._set_disk_delay(0.0)
         self._fail_pull("", "")
-        for name in self._list_node_names():
+        for name in list(self.nodes.local):
             self.node_factory.simulation.set_clock_skew(name, 0.0)
 
 

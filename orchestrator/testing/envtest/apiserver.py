@@ -28,7 +28,6 @@ from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import Pki
-from orchestrator.cluster.placement import format_controller_part
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_supervisor
 from orchestrator.controllers.registry import CONTROLLERS
@@ -85,10 +84,9 @@ class EnvtestApiServer(ClusterRuntime):
         controllers: str = "none",
     ) -> None:
         if flags is None:
-            super().__init__(ClusterConfig(nodes=0, runtime="simulated"))
+            super().__init__(ClusterConfig(nodes=0, runtime="simulated"), memory=memory)
         else:
-            super().__init__(flags.cluster, pki=load_pki(flags))
-        self.memory = memory
+            super().__init__(flags.cluster, pki=load_pki(flags), memory=memory)
         self._listener = listener
         self._controller_names = CONTROLLER_SETS[controllers]
         if self.pki is not None and not _is_authority(self.pki.ca_certificate):
@@ -100,16 +98,14 @@ class EnvtestApiServer(ClusterRuntime):
         components = self.components
         components.server_config = replace(components.server_config, **self._server_fields)
         await self._start_api()
+        await components.prepare_machine()
         await self.system.spawn(self._build_control_plane_supervisor(), name="control-plane")
 
     def make_http_server(self, *args: Any, **options: Any) -> HttpServer:
         return super().make_http_server(*args, listener=self._listener, **options)
 
     def _build_control_plane_supervisor(self) -> Supervisor:
-        return build_supervisor(
-            one_for_one,
-            *(self._build_component_spec(format_controller_part(name), name) for name in self._controller_names),
-        )
+        return build_supervisor(one_for_one, *map(self._build_controller_spec, self._controller_names))
 
 
 def _create_serving_certificate(folder: Path, host: str) -> None:

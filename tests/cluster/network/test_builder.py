@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ipaddress
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -11,15 +10,17 @@ import pytest
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host import addresses
-from orchestrator.cluster.network.builder import ClusterNetwork, get_advertise_address
+from orchestrator.cluster.network.builder import NetworkBuilder, get_advertise_address
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, derive_ipv6_subnet
+from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout, NetworkLayout, PodLayout
 from orchestrator.cluster.network.node_addresses import NodeAddresses
 
 
-def make_network(folder: Path, **settings: Any) -> ClusterNetwork:
-    network = ClusterNetwork(ClusterConfig(data_dir=folder, runtime="docker", kernel=True, **settings))
-    network.adopt_settings(True, "10.112.16.0/20")
-    return network
+def make_network(folder: Path, ranges: tuple[str, ...] = ("10.112.16.0/20",), **settings: Any) -> NetworkBuilder:
+    config = ClusterConfig(data_dir=folder, runtime="docker", kernel=bool(ranges), **settings)
+    return NetworkBuilder(
+        config, ClusterNetwork(config), MachineLayout(NetworkLayout(True, *ranges), PodLayout("docker"))
+    )
 
 
 def test_each_node_of_a_machine_has_an_address(tmp_path: Path) -> None:
@@ -33,7 +34,7 @@ def test_nodes_of_a_member_are_counted_from_its_own_first(tmp_path: Path) -> Non
 
 
 def test_without_a_network_all_nodes_have_the_loopback_address(tmp_path: Path) -> None:
-    network = ClusterNetwork(ClusterConfig(data_dir=tmp_path, runtime="docker", nodes=2))
+    network = make_network(tmp_path, (), nodes=2)
     assert network.get_node_address("node-2") == "127.0.0.1"
 
 
@@ -55,8 +56,9 @@ def test_node_ports_answer_by_ipv6_too(
 ) -> None:
     monkeypatch.setattr(addresses, "find_external_ipv6_address", lambda: "2001:db8::9")
     assert make_network(tmp_path, listen=(host, 6443)).list_external_ipv6() == ()
-    network = make_network(tmp_path, listen=(host, 6443), service_cidr="10.96.0.0/12,fd00:10:96::/112")
-    network.node_ipv6_network = ipaddress.IPv6Network("fd00::/64")
+    network = make_network(
+        tmp_path, ("10.112.16.0/20", "fd00::/64"), listen=(host, 6443), service_cidr="10.96.0.0/12,fd00:10:96::/112"
+    )
     assert network.list_external_ipv6() == ("::1", *others, "fd00::1")
 
 

@@ -9,12 +9,12 @@ import pytest
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.network.builder import ClusterNetwork
 from orchestrator.cluster.network.dual_stack import (
     check_dual_stack_support,
     enable_ipv6_forwarding,
     get_pod_ipv6_range,
 )
+from orchestrator.cluster.network.machine import ClusterNetwork
 from orchestrator.cluster.network.node_addresses import NodeAddresses
 
 DUAL_STACK_CIDR = "10.96.0.0/12,fd00:10:96::/112"

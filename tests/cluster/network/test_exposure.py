@@ -1,12 +1,13 @@
 from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.network.builder import ClusterNetwork
+from orchestrator.cluster.network.builder import NetworkBuilder, list_exposed_addresses
 from orchestrator.cluster.network.exposure import resolve_host_port_exposure
+from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout, NetworkLayout, PodLayout
 from orchestrator.network.ingress import router
 
 
 def list_exposed(folder, host="192.0.2.7", **settings):
     config = ClusterConfig(folder, (host, 6443), runtime="process", **settings)
-    return ClusterNetwork(resolve_host_port_exposure(config)).list_exposed_addresses()
+    return list_exposed_addresses(resolve_host_port_exposure(config))
 
 
 def test_a_new_cluster_exposes_host_ports_whenever_it_listens_on_the_network(tmp_path):
@@ -26,5 +27,8 @@ def test_an_ingress_shows_the_address_of_the_network_also_without_exposed_host_p
     monkeypatch.setattr(router, "IngressRouter", lambda client, informers, recorder, addresses, *_, **__: addresses)
     for host in ("192.0.2.7", "127.0.0.1"):
         config = ClusterConfig(tmp_path, (host, 6443), runtime="process", expose_host_ports=False)
-        addresses = ClusterNetwork(config).create_ingress_factory(None, None, None, None)()
+        layout = MachineLayout(NetworkLayout(True), PodLayout("process"))
+        addresses = NetworkBuilder(config, ClusterNetwork(config), layout).create_ingress_factory(
+            None, None, None, None
+        )()
         assert router.choose_published_addresses(addresses) == [host]

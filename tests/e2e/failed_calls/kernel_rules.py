@@ -26,7 +26,8 @@ from orchestrator.client.kinds import ENDPOINTSLICES, NETWORKPOLICIES, NODES, PO
 from orchestrator.client.nodes.joining import MACHINE_ADDRESS_ANNOTATION, NETWORKS_ANNOTATION
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.network import pod_rules
-from orchestrator.cluster.network.builder import ClusterNetwork
+from orchestrator.cluster.network.builder import NetworkBuilder
+from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout, PodLayout
 from orchestrator.cluster.network.routes import build_router_specs
 from orchestrator.cluster.network.unassigned_addresses import build_refusal_step
 from orchestrator.health import list_lasting_failures
@@ -58,8 +59,8 @@ class Site(InformerHarness):
         self._injector, self._states = injector, states
         self.config = ClusterConfig(data_dir=folder, runtime="process", kernel=True)
         self.network, self.bridge = ClusterNetwork(self.config), BridgeNetwork("owner", IPv4Network(removals.PODS))
-        self.network.pod_ranges, self._flows = [removals.PODS], []
-        await self.network.prepare(self.system)
+        layout = MachineLayout(await self.network.prepare(self.system), PodLayout("process", ranges=(removals.PODS,)))
+        self.builder, self._flows = NetworkBuilder(self.config, self.network, layout), []
         await self.bridge.prepare()
         os.environ["BRIDGE"] = self.bridge.name
         run_script("ip link add veth0 up master $BRIDGE type veth peer name inner; ip link set inner up")
@@ -105,9 +106,9 @@ class Site(InformerHarness):
 async def change_services(site):
     """A UDP Service and a NetworkPolicy come, follow their pod, and go."""
     refusals = build_refusal_step(site.config.data_dir, site.bridge.name, site.config.service_cidr)
-    await site.system.spawn(site.network.create_proxy_factory(site.informers, site.recorder))
-    await site.system.spawn(site.network.create_enforcer_factory(site.informers, site.recorder))
-    await site.system.spawn(site.network.create_restorer_factory(lambda: [refusals]))
+    await site.system.spawn(site.builder.create_proxy_factory(site.informers, site.recorder))
+    await site.system.spawn(site.builder.create_enforcer_factory(site.informers, site.recorder))
+    await site.system.spawn(site.builder.create_restorer_factory(lambda: [refusals]))
     ports, labels = [{"name": "dns", "port": 53, "protocol": "UDP"}], {"kubernetes.io/service-name": "app"}
 
     def build_endpoints(address):
@@ -145,7 +146,7 @@ async def change_machines(site):
     nodes = SimpleNamespace(pod_bridge=SimpleNamespace(ipv4=removals.PODS, ipv6=None, name=site.bridge.name))
     components = SimpleNamespace(nodes=nodes, network=site.network, informers=site.informers, founding_authority="")
     await site.system.spawn(*build_router_specs(components, site.config, [], ""))
-    await site.system.spawn(site.network.create_restorer_factory(lambda: steps))
+    await site.system.spawn(site.builder.create_restorer_factory(lambda: steps))
     async with site.run_step("join"):
         for machine in removals.MACHINES:
             annotations = {MACHINE_ADDRESS_ANNOTATION: machine.address, NETWORKS_ANNOTATION: machine.pod_cidr}
