@@ -235,6 +235,8 @@ class HttpTransport:
     async def replace_credentials(self, authority: bytes, certificate: bytes, key: bytes) -> None:
         """Use other certificates from now on. Open connections are closed, which ends their watches."""
         self._access = msgspec.structs.replace(self._access, authority=authority, certificate=certificate, key=key)
+        for response in list(self._streams):
+            response.close()  # Closing the session does not wake the readers of its responses.
         session, self._session = self._session, None
         if session is not None:
             await session.close()

@@ -239,3 +239,30 @@ async def test_a_name_addresses_only_the_object_of_that_name() -> None:
 def test_a_watch_that_is_refused_as_too_new_ends_like_an_expired_watch(error: StatusError, reason: Refusal) -> None:
     line = orjson.dumps({"type": "ERROR", "object": error.status})
     assert _parse_watch_frame([line], CONFIGMAPS.target(""), 1, "tag")[1] == (reason, error.message)
+
+
+@pytest.mark.real_loop
+async def test_new_credentials_end_the_open_watches() -> None:
+    has_finished = asyncio.Event()
+
+    async def keep_open(request: web.Request) -> web.StreamResponse:
+        response = web.StreamResponse()
+        await response.prepare(request)
+        await has_finished.wait()
+        return response
+
+    app = web.Application()
+    app.router.add_get("/api/v1/nodes", keep_open)
+    runner, url = await serve(app)
+    transport, subscriber = HttpTransport(ClusterAccess(url)), Subscriber()
+    async with System() as system:
+        try:
+            await transport.watch(requests.watch(NODES), await system.spawn(lambda: subscriber), "open")
+            await asyncio.sleep(0)  # The watch begins to wait for events.
+            await transport.replace_credentials(b"", b"", b"")
+            await wait_until(lambda: subscriber.messages, timeout_seconds=10)
+            assert isinstance(subscriber.messages[0], WatchEnded)
+        finally:
+            has_finished.set()
+            await transport.close()
+            await runner.cleanup()
