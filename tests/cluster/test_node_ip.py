@@ -7,7 +7,7 @@ import pytest
 from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host import addresses
-from orchestrator.cluster.network.builder import ClusterNetwork
+from orchestrator.cluster.network.machine import ClusterNetwork
 
 
 @pytest.mark.parametrize(

@@ -169,3 +169,26 @@ def test_an_upgrade_revives_no_retired_key(daemons, rotation, key, order):
         keyring = json.loads((daemons.folder / name / "pki" / "keyring.json").read_text())
         assert [entry["key"] for entry in keyring["entries"][key]] == [current_key]
     assert len(daemons.list_members("second")) == 2
+
+
+def test_a_running_member_stops_when_it_learns_that_its_authority_is_retired(daemons):
+    daemons.follow_old_guide()
+    daemons.upgrade("second")
+    daemons.manage_old("first", "certificate", "rotate", "authority")
+    daemons.manage_old("first", "certificate", "rotate", "authority", "--finish", "--force")
+    daemons.upgrade("first")
+    daemons.wait_until_stopped("second")
+    with pytest.raises(CommandFailed, match=OUTDATED):
+        daemons.manage("second", "status")
+    daemons.join("second", daemons.create_join_command("first", "--control-plane"))
+    assert daemons.read_key("second", "ca") == daemons.read_key("first", "ca")
+
+
+def test_members_that_start_together_found_one_cluster(daemons):
+    try:
+        daemons.manage("trio", *daemons.start, "--members=3", "--nodes=3")
+        assert daemons.list_members("trio") == ["1", "2", "3"]
+        daemons.check_rollout("trio", "web")
+    finally:
+        for number in (1, 2, 3):
+            daemons.kill(f"trio/member-{number}")

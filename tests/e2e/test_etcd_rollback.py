@@ -181,3 +181,23 @@ def test_a_restore_with_a_bumped_revision_begins_one_incarnation(etcd: Replaceab
             daemons.manage("data", "down")
     finally:
         daemons.kill("data")
+
+
+def test_members_stay_together_when_etcd_goes_back_to_before_their_join(etcd: ReplaceableEtcd, tmp_path: Path) -> None:
+    daemons, copy = Members(tmp_path), tmp_path / "copy" / "etcd"
+    try:
+        store = etcd.url.replace("http", "etcd")
+        daemons.manage("first", "up", "--detach", "--runtime=simulated", "--listen=127.0.0.1:0", "--store", store)
+        command = daemons.create_join_command("first", "--control-plane")
+        etcd.restart_from(copy)
+        wait_for_output(lambda: daemons.ask("first", "get", "nodes"), "node-1", 60)
+        daemons.join("second", command)
+        daemons.manage("second", "down")
+        etcd.restart_from(copy)
+        wait_for_output(lambda: daemons.manage("first", "status", "-o", "json"), '"incarnation": 2', 60)
+        daemons.manage("second", "up", "--detach")
+        assert daemons.list_members("first") == ["1", "2"]
+        wait_for_output(lambda: daemons.manage("second", "status"), "member 1       ●", 60)
+    finally:
+        daemons.kill("first")
+        daemons.kill("second")
