@@ -9,10 +9,12 @@ validation:
 
 theme:
   font: false
-  features: [navigation.tabs, navigation.sections, navigation.footer, content.code.copy, search.highlight]
+  features: [navigation.tabs, navigation.sections, navigation.footer, toc.integrate, content.code.copy, search.highlight]
   palette:
     - {media: "(prefers-color-scheme: light)", scheme: default}
     - {media: "(prefers-color-scheme: dark)", scheme: slate}
+
+extra_css: [stylesheets/manual.css]
 
 plugins:
   - search
@@ -38,7 +40,7 @@ plugins:
 
 markdown_extensions:
   - tables
-  - pymdownx.highlight
+  - pymdownx.highlight: {line_spans: __span}
   - pymdownx.superfences
   - toc: {permalink: true}
 
@@ -104,14 +106,13 @@ nav:
       - concepts/virtual-time.md
       - concepts/security.md
   - Reference:
+      - reference/setups.md
       - reference/commands.md
       - reference/command-behaviour.md
       - reference/settings.md
-      - reference/python-api.md
       - reference/pytest-plugin.md
       - reference/faults.md
       - reference/explore.md
-      - reference/actors-api.md
       - reference/actor-semantics.md
       - reference/supported-systems.md
       - reference/networking.md
@@ -131,6 +132,27 @@ nav:
       - reference/store-maintenance.md
       - reference/store-formats.md
       - reference/glossary.md
+  - Python API:
+      - reference/python-api.md
+      - reference/python/cluster.md
+      - reference/python/blocking-cluster.md
+      - reference/python/results.md
+      - reference/python/behaviours.md
+      - reference/python/controllers.md
+      - reference/python/faults.md
+      - reference/python/testing.md
+      - reference/python/scheduler.md
+      - reference/python/config.md
+      - Actor library:
+          - reference/actors-api.md
+          - reference/actors/actors.md
+          - reference/actors/systems.md
+          - reference/actors/supervision.md
+          - reference/actors/durability.md
+          - reference/actors/patterns.md
+          - reference/actors/monitoring.md
+          - reference/actors/errors.md
+          - reference/actors/testing.md
   - Troubleshooting: troubleshooting.md
   - Examples: examples/index.md
   - Comparison: comparison.md

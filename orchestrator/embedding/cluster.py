@@ -75,7 +75,7 @@ class Cluster(ClusterVerbs):
     | ``memory`` | The memory of each simulated node, such as "4Gi". |
     | ``namespace`` | The namespace for calls that name none. |
     | ``scheduler`` | A KubeSchedulerConfiguration: a dict, a path, or the result of ``scheduler.configuration.read``. |
-    | ``tap`` | A function that observes the messages between the cluster's actors. |
+    | ``tap`` | Called as ``tap(header, frame)`` for every message that enters the mailbox of an actor. |
     | ``seat`` | Makes this cluster one member of a replicated control plane. |
     | ``history`` | Records every change in ``data_dir`` for a day. |
     | ``system_pods`` | Creates the usual pods of kube-system. |

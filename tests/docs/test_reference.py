@@ -1,10 +1,12 @@
 """The generated reference covers the released API and is current, and the site has every page."""
 
+import inspect
 import re
 
 import griffe
 import pytest
 
+import actors
 import podium
 from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig, load
 from tests.docs.pages import ROOT
@@ -58,15 +60,25 @@ def packages():
     return loader.modules_collection
 
 
-def test_the_python_reference_has_each_released_module_of_podium():
-    page = (committed.REFERENCE / "python-api.md").read_text()
+def test_the_python_reference_has_each_export_and_released_module_of_podium():
+    pages = "".join(page.read_text() for page in committed.REFERENCE.glob("python/*.md"))
     modules = {path.rpartition(".")[0] for (path,) in list_released("name") if path.startswith("podium.")}
-    assert [module for module in modules if f"::: {module}\n" not in page] == []
+    paths = (modules - {"podium"}) | {f"podium.{name}" for name in podium.__all__}
+    assert [path for path in paths if f"::: {path}\n" not in pages] == []
+
+
+def test_the_actor_reference_has_each_export():
+    pages = "".join(page.read_text() for page in committed.REFERENCE.glob("actors/*.md"))
+    assert [name for name in actors.__all__ if f"::: actors.{name}\n" not in pages] == []
+
+
+def test_the_table_of_cluster_has_each_argument_in_order():
+    rows = re.findall(r"^\| ``(\w+)`` \|", inspect.getdoc(podium.Cluster), re.MULTILINE)
+    assert rows == list(inspect.signature(podium.Cluster).parameters)
 
 
 @pytest.mark.nightly
-def test_the_python_reference_has_exports_inherited_methods_and_descriptions_of_fields(packages):
-    assert set(packages["podium"].exports) == set(podium.__all__)
+def test_the_python_reference_has_inherited_methods_and_descriptions_of_fields(packages):
     assert {"apply", "advance"} <= packages["podium.Cluster"].all_members.keys()
     assert "pulling the image fails" in packages["podium.Behaviour.pull_error"].docstring.value
 

@@ -1,11 +1,10 @@
 """Tells mkdocstrings which names are public. ``mkdocs.yml`` loads this module as an extension of Griffe.
 
-Griffe reads only the source, where it cannot see exports that are computed or members that are deprecated.
+Griffe reads only the source, where it cannot see which members are deprecated.
 """
 
 from __future__ import annotations
 
-import importlib
 from typing import Any
 
 import griffe
@@ -17,10 +16,6 @@ INTERNAL_CONSTRUCTORS = frozenset(
 
 
 class PublicNames(griffe.Extension):
-    def on_module_members(self, *, mod: griffe.Module, **_: Any) -> None:
-        if mod.path == "podium":
-            mod.exports = list(importlib.import_module("podium").__all__)
-
     def on_class_members(self, *, cls: griffe.Class, **_: Any) -> None:
         for name, member in list(cls.members.items()):
             if isinstance(member, griffe.Object) and _is_hidden(cls, member):
