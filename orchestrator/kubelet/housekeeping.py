@@ -121,7 +121,7 @@ class Housekeeping:
     async def _refresh_volumes(self, pod_state: PodState) -> None:
         """Update the files of volumes from their ConfigMaps and Secrets, renew tokens, and enforce limits of disk."""
         pod = pod_state.pod()
-        if is_terminal(pod):
+        if is_terminal(pod) or pod_state.observed.is_ending(pod):
             return
         try:
             await self._volume_manager.prepare_volumes(pod, pod_state.object())
@@ -130,6 +130,8 @@ class Housekeeping:
                 pod, pod_state.observed, self._runtime, self._volume_manager
             )
         except RuntimeFailure as failure:
+            if pod_state.observed.is_ending(pod_state.pod()):  # Its ConfigMaps may have been deleted with it.
+                return
             log.warning("volumes were not refreshed", pod=pod_state.title, reason=failure.message)
             VOLUME_REFRESH.report_failure(failure.message, subject=pod_state.title)
             return

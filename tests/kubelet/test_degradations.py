@@ -14,6 +14,7 @@ from tests.degradations import read_causes, run_in_actor
 from tests.kubelet.eviction.test_pressure import RefreshingVolumeManager
 from tests.kubelet.garbage.test_collector import engine, make_collector, use_images  # noqa: F401 - a fixture
 from tests.kubelet.harness import KubeletHarness
+from tests.kubelet.holding_node import Node
 from tests.kubelet.pod_builders import container, manifest
 
 CAUSE = "the cause of the test"
@@ -101,3 +102,15 @@ async def test_an_image_that_stays_is_reported_unless_it_is_in_use(engine, tmp_p
         monkeypatch.undo()
         await run_in_actor(system, images.collect())
         assert (read_causes(system), engine.names) == ({}, {})
+
+
+async def test_the_volumes_of_a_deleted_pod_are_not_refreshed_while_its_start_hangs(monkeypatch):
+    async with Node.start() as harness:
+        await harness.start_kubelet(volume_manager=RefreshingVolumeManager())
+        harness.runtime.held = "create_sandbox"
+        await harness.create("deleted")
+        await asyncio.sleep(5)
+        await harness.begin_deletion("deleted")
+        monkeypatch.setattr(RefreshingVolumeManager, "prepare_volumes", fail)
+        await asyncio.sleep(50)
+        assert read_causes(harness.system) == {}
