@@ -8,6 +8,7 @@ In reading order:
 
 - ``kubelet`` (the actor), ``dispatcher`` (inline work or tasks), ``messages``, ``settings``,
   ``kwok_kubelet`` (leaves pods to Stages of KWOK)
+- ``pod_manager`` (connects the parts that work on pods) with ``node_parts``, ``pod_intake`` (reads and admits pods)
 - ``admission``, ``node_fit``, ``support`` (whether the node can run a pod), ``refusals/``, ``behaviour_checks``
 - ``pods/`` (observe, plan, execute), ``status/`` (the status of pods), ``probes/``, ``static/`` (pods from files)
 - ``runtime/`` (runs the containers), ``container_config/``, ``images/``, ``volumes/``, ``csi/``, ``devices/``,

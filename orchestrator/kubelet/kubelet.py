@@ -48,8 +48,9 @@ from orchestrator.kubelet.node.objects import STATUS_HEARTBEATS, NodeConfig
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
+from orchestrator.kubelet.node_parts import NodeParts
+from orchestrator.kubelet.pod_manager import PodManager
 from orchestrator.kubelet.pods.archive import ContainerArchive
-from orchestrator.kubelet.pods.manager import NodeParts, PodManager
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.probes.prober import Prober
 from orchestrator.kubelet.runtime.errors import RuntimeFailure

@@ -15,11 +15,12 @@ from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirec
 from orchestrator.kubelet.images.manager import list_images, load_images, remove_image
 from orchestrator.kubelet.node.configuration import build_kubelet_configuration
 from orchestrator.kubelet.node.usage import collect_node_usage, collect_pod_usages
+from orchestrator.kubelet.node_parts import NodeParts
 from orchestrator.kubelet.streaming.session_opener import open_session
 from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager
 
 if TYPE_CHECKING:
-    from orchestrator.kubelet.pods.manager import NodeParts, PodManager
+    from orchestrator.kubelet.pod_manager import PodManager
     from orchestrator.kubelet.static.mirrors import MirrorPodManager
 
 replace = msgspec.structs.replace

@@ -10,8 +10,8 @@ from actors import Actor, Exit, Tell
 from orchestrator.health import BackgroundWork
 from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
-from orchestrator.network.proxy.tcp import TcpForwarder
-from orchestrator.network.proxy.udp import UdpForwarder
+from orchestrator.network.proxy.userspace.tcp import TcpForwarder
+from orchestrator.network.proxy.userspace.udp import UdpForwarder
 
 if TYPE_CHECKING:
     from orchestrator.network.routes.sockets import ContainerSockets

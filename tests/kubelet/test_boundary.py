@@ -11,9 +11,9 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.nodes.runtimes.simulated import SimulatedNodeFactory
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding.verbs import get_runtime
-from orchestrator.kubelet import kubelet, node_fit
+from orchestrator.kubelet import kubelet, node_fit, pod_intake
 from orchestrator.kubelet.eviction.evictor import Evictor
-from orchestrator.kubelet.pods import boundary, intake, state, worker
+from orchestrator.kubelet.pods import boundary, state, worker
 from orchestrator.kubelet.pods.hook import HookRunner
 from orchestrator.kubelet.probes.manager import ProbeManager
 from orchestrator.kubelet.runtime.runtime import RunState
@@ -44,7 +44,7 @@ def is_bad(*arguments):
 
 STEPS = {
     "reading": (state, "decode_pod"),
-    "admission": (intake, "check_admission"),
+    "admission": (pod_intake, "check_admission"),
     "fit check": (node_fit, "check_fit"),
     "plan": (worker, "plan_pod"),
     "volumes": (MinimalVolumeManager, "build_sandbox_config"),
@@ -224,7 +224,7 @@ async def test_an_orphan_that_cannot_be_removed_does_not_keep_the_others(cluster
     ("owner", "function", "work"),
     [
         (manifests, "_bind_to_node", "static-pods"),
-        (intake, "check_admission", "suspended-objects"),
+        (pod_intake, "check_admission", "suspended-objects"),
         (MirrorPodManager, "_create_mirror", "suspended-objects"),
     ],
 )

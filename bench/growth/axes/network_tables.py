@@ -36,7 +36,7 @@ from orchestrator.network.proxy.plan import DataplanePlan
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
 from orchestrator.network.proxy.service_ports import ProxyLocation
-from orchestrator.network.proxy.userspace import UserspaceDataplane
+from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
 from podium import Cluster
 
 

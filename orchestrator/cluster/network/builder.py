@@ -109,7 +109,7 @@ class NetworkBuilder:
         )
         from orchestrator.network.proxy.service_ports import ProxyLocation
         from orchestrator.network.proxy.status import StatusPorts
-        from orchestrator.network.proxy.userspace import UserspaceDataplane
+        from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
 
         names = list_node_names(self._config)
         nodes = [(name, self.get_node_address(name)) for name in names]

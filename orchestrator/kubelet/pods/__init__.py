@@ -4,7 +4,6 @@ In reading order:
 
 - ``pod`` (a typed view of the object), ``qos``, ``observed`` (what runs), ``state`` (all that the kubelet knows of a
   pod), ``archive`` (what has run, on the node's disk), ``pruned`` (containers that the runtime no longer has)
-- ``manager`` (connects the parts), ``intake`` (reads and admits pods)
 - ``worker`` (the loop), ``task_worker`` (the loop in a task for each pod), ``wake_queue`` (when the loop runs next),
   ``clock_shift`` (follows jumps of the clock)
 - ``plan``, ``termination_plan``, ``restart``, ``backoff``, ``retries`` (pure: decide what to do), ``action``

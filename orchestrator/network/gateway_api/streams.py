@@ -13,7 +13,7 @@ from orchestrator.http.limits.listener import Listener, bind_sockets, make_strea
 from orchestrator.network.ingress.certificates import get_sni_host, record_sni_host
 from orchestrator.network.proxy.listening import build_listen_arguments
 from orchestrator.network.proxy.service_ports import Endpoint
-from orchestrator.network.proxy.tcp import CONNECT_SECONDS, copy_both_directions, reset_connection
+from orchestrator.network.proxy.userspace.tcp import CONNECT_SECONDS, copy_both_directions, reset_connection
 
 HELLO_SECONDS = 10.0
 """How long a client may take to send the TLS ClientHello that names its host."""

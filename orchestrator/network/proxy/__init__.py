@@ -16,7 +16,7 @@ kernel forwards the traffic, and otherwise the listeners do. ``orchestrator/clus
 | ``plan`` | pure: which service ports to open, close and update |
 | ``balancer`` | chooses the endpoint for a new connection |
 | ``dataplane`` | the interface that executes a plan, with a simulated implementation |
-| ``userspace``, ``tcp``, ``udp``, ``listening`` | the implementation with asyncio forwarders |
+| ``userspace/``, ``listening`` | the implementation with asyncio forwarders |
 | ``listen_failures`` | reports the ports that cannot be opened |
 | ``dnat_rules`` | pure: the kernel's rules that forward from a Service address to an endpoint |
 | ``entry_rules`` | pure: the rules that decide whether a connection belongs to a Service or to the machine |

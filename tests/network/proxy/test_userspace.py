@@ -13,7 +13,7 @@ import pytest
 
 from orchestrator.network.proxy.plan import plan_dataplane
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
-from orchestrator.network.proxy.userspace import UserspaceDataplane
+from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
 
 pytestmark = pytest.mark.real_loop
 

@@ -5,43 +5,35 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
-from actors import Clock, Context
+from actors import Clock
 from actors.clock_jumps import ClockJumpMonitor
 from actors.log import Log
-from orchestrator.client.client import Client, Listing
-from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
-from orchestrator.kubelet.dispatcher import Dispatcher
-from orchestrator.kubelet.garbage.collector import ImageCollector, create_image_provider
-from orchestrator.kubelet.garbage.orphans import OrphanRemover
+from orchestrator.client.client import Listing
+from orchestrator.client.recorder import WARNING, InvolvedObject
+from orchestrator.kubelet.garbage.collector import create_image_provider
 from orchestrator.kubelet.messages import (
     DisruptPod,
     Wake,
 )
-from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
-from orchestrator.kubelet.node.objects import NodeConfig
-from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.node.shutdown import NodeShutdown
-from orchestrator.kubelet.pods.archive import ContainerArchive
+from orchestrator.kubelet.node_parts import NodeParts
+from orchestrator.kubelet.pod_intake import PodIntake
 from orchestrator.kubelet.pods.boundary import PodBoundary
 from orchestrator.kubelet.pods.clock_shift import shift_deadlines
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.executor import ActionExecutor
 from orchestrator.kubelet.pods.hook import HookRunner
-from orchestrator.kubelet.pods.intake import PodIntake
 from orchestrator.kubelet.pods.observed import TerminationVerdict
 from orchestrator.kubelet.pods.resizer import Resizer
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.wake_queue import WakeQueue
 from orchestrator.kubelet.probes.manager import ProbeManager
-from orchestrator.kubelet.probes.prober import Prober
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.status.pod_status import HostInfo
 from orchestrator.kubelet.status.writer import StatusWriter
-from orchestrator.kubelet.volumes.volume_manager import VolumeManager
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.housekeeping import Housekeeping
@@ -56,28 +48,6 @@ log = Log(name="orchestrator.kubelet")
 
 StorePod = Callable[[bytes, bytes, bytes, int], PodState | None]
 """Takes the metadata, the status, the rest and the revision of a pod. See ``PodIntake.store_pod``."""
-
-
-class NodeParts(NamedTuple):
-    """The parts that a kubelet has even without pods."""
-
-    context: Context
-    client: Client
-    config: NodeConfig
-    runtime: Runtime
-    prober: Prober
-    volume_manager: VolumeManager
-    recorder: EventRecorder
-    heartbeats: HeartbeatScheduler
-    node: NodeReporter
-    dispatcher: Dispatcher
-    orphans: OrphanRemover
-    images: ImageCollector | None
-    archive: ContainerArchive | None
-    pod_states: dict[str, PodState]
-    request_sync: Callable[[str], None]
-    clock: Clock | None
-    """None if the node uses the clock of the actor system."""
 
 
 class PodManager:

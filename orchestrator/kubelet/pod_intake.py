@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from actors import Clock
 from orchestrator.apimachinery.interned import intern_revision
@@ -11,6 +10,7 @@ from orchestrator.kubelet.admission import check_admission
 from orchestrator.kubelet.eviction.pressure import find_pressure_rejection
 from orchestrator.kubelet.node.shutdown import SHUTDOWN_REJECTION
 from orchestrator.kubelet.node_fit import NodeFitChecker, is_new, needs_fit_check
+from orchestrator.kubelet.node_parts import NodeParts
 from orchestrator.kubelet.pods.boundary import ADMISSION, FIT_CHECK, READING, PodBoundary
 from orchestrator.kubelet.pods.events import PodEventReporter
 from orchestrator.kubelet.pods.observed import TerminationVerdict
@@ -20,9 +20,6 @@ from orchestrator.kubelet.pods.resizer import Resizer
 from orchestrator.kubelet.pods.restart import reset_backoffs_of_changed_images
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.pods.unreadable import UnreadPod
-
-if TYPE_CHECKING:
-    from orchestrator.kubelet.pods.manager import NodeParts
 
 
 class PodIntake:

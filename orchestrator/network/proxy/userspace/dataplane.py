@@ -11,8 +11,8 @@ from orchestrator.network.proxy.balancer import EndpointBalancer
 from orchestrator.network.proxy.dataplane import DataplaneStatistics, ListenFailure
 from orchestrator.network.proxy.plan import DataplanePlan
 from orchestrator.network.proxy.service_ports import Frontend, ServicePort
-from orchestrator.network.proxy.tcp import TcpForwarder
-from orchestrator.network.proxy.udp import UdpForwarder
+from orchestrator.network.proxy.userspace.tcp import TcpForwarder
+from orchestrator.network.proxy.userspace.udp import UdpForwarder
 
 if TYPE_CHECKING:
     from orchestrator.network.routes.sockets import ContainerSockets
