@@ -14,18 +14,13 @@ from __future__ import annotations
 import argparse
 import asyncio
 
-from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.last_start import parse_path_argument
 from orchestrator.cli.store.gateway import is_store_running
+from orchestrator.cli.store.move.errors import MoveError
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.daemon import datadir
 from orchestrator.store.errors import LogError
-
-
-class MoveError(CommandError):
-    def __init__(self, reason: object, code: int = 1) -> None:
-        super().__init__(f"podium store move: {reason}", code=code)
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 
 from orchestrator.cli import last_start
-from orchestrator.cli.store.move import MoveError
+from orchestrator.cli.store.move.errors import MoveError
 from orchestrator.cli.up import build_cluster_config
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.incarnation.record import IncarnationRecord, read_incarnation_record

@@ -9,7 +9,7 @@ import msgspec
 
 from orchestrator.cli import last_start
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.store.move import MoveError
+from orchestrator.cli.store.move.errors import MoveError
 from orchestrator.cli.store.move.files import MOVED_LOG_FILE, MoveMarker, read_marker, resolve_settings, set_log_aside
 from orchestrator.cluster.config import ClusterConfig, read_yaml_mapping
 from orchestrator.cluster.incarnation.gate import ID_KEY

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import MASTER_LEASES, TTL_SECONDS
 from orchestrator.cli import last_start
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cli.store.move import MoveError
+from orchestrator.cli.store.move.errors import MoveError
 from orchestrator.cli.store.move.files import MoveMarker, put_log_back, read_marker, resolve_settings
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.incarnation.record import read_incarnation_record, write_incarnation_record
