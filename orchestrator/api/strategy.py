@@ -13,9 +13,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from orchestrator.api.codec.zeros import build_zero_status, fill_object_zero_values, fill_status_zero_values
-from orchestrator.api.table_cells import NAME_AND_AGE, build_name_created_row
+from orchestrator.api.table_cells import NAME_AND_AGE, build_name_created_row, decode_without_managed_fields
 from orchestrator.apimachinery.display.tables import Column
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.field import FieldError
 from orchestrator.apimachinery.managed_fields.apply import RESET_MAIN, RESET_STATUS
 from orchestrator.apimachinery.managed_fields.field_sets import MEMBER, FieldSet
@@ -177,6 +177,8 @@ class Rules:
     """The cells of a table row at the time ``now`` (Unix seconds)."""
     row_conditions: Callable[[Object], list[Object]] | None = None
     """The conditions of a table row."""
+    decode_for_row: Callable[[EncodedObject], Object] = decode_without_managed_fields
+    """Decodes at least the fields that ``row`` and ``row_conditions`` read."""
     grace_seconds: Callable[[Object, int | None], int] | None = None
     """Seconds before a deleted object may be removed, given the requested seconds. None: it is removed at once."""
 

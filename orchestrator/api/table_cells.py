@@ -6,7 +6,8 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from orchestrator.apimachinery.display.tables import Column
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.apimachinery.timestamps import format_age
 
@@ -32,6 +33,15 @@ def _parse_column(spec: str) -> Column:
         return AGE
     name, _, kind = spec.rstrip("*").partition(":")
     return Column(name, _TYPES.get(kind, "string"), "", "", int(spec.endswith("*")))
+
+
+def decode_without_managed_fields(encoded: EncodedObject) -> Object:
+    """Decode an object, but leave ``managedFields`` encoded: they are up to half of an object."""
+    obj = encoded.decode_rest()
+    obj["metadata"] = decode_metadata_shallow(encoded.metadata, encoded.revision)
+    if encoded.status:
+        obj["status"] = encoded.decode_status()
+    return obj
 
 
 def name_of(obj: Object) -> str:

@@ -49,6 +49,7 @@ class CustomResource(Resource):
     """The definition is being deleted, so no new objects are accepted."""
     definition_changed: bool = False
     """The definition was changed, so that stored objects can be older than the schema."""
+    definition_revision: int = 0
     deprecation_warning: str = ""
     """The warning in each response to a request for this version; "" if it is not deprecated."""
     webhook: ConversionWebhook | None = None
@@ -157,6 +158,7 @@ def _build_resource(
         selectable=selectable,
         scale=_read_scale_paths(subresources.get("scale")),
         terminating=bool(definition["metadata"].get("deletionTimestamp")),
+        definition_revision=int(definition["metadata"].get("resourceVersion") or 0),
         definition_changed=definition["metadata"].get("generation", 1) > 1,
         deprecation_warning=_build_deprecation_warning(spec, version),
         webhook=_read_conversion_webhook(definition),

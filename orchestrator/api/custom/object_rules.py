@@ -7,7 +7,7 @@ from typing import Any
 
 from orchestrator.api.custom.expressions import CelValidator
 from orchestrator.api.custom.normalizing import build_normalizer, limit_defaults
-from orchestrator.api.custom.printing import build_printer_columns
+from orchestrator.api.custom.printing import build_printer_columns, select_row_decoder
 from orchestrator.api.custom.rule_fields import has_rules
 from orchestrator.api.custom.scaling import validate_scale_fields
 from orchestrator.api.custom.validity import compile_validity_test
@@ -108,6 +108,7 @@ def build_custom_rules(definition: Object, version: Object, schema: Object, sele
         selectable_fields=get_selectable_fields,
         columns=columns,
         row=row,
+        decode_for_row=select_row_decoder(version),
         unconditional_update=False,
     )
 

@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from typing import Any
 
-from orchestrator.api.table_cells import AGE, NAME, build_name_age_row, name_of
+from orchestrator.api.table_cells import AGE, NAME, build_name_age_row, decode_without_managed_fields, name_of
 from orchestrator.apimachinery.display.tables import Column
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apimachinery.jsonpath import PathError, find, format_value
 from orchestrator.apimachinery.timestamps import format_age
 
 AGE_AS_DATE = Column("Age", "date", "", AGE.description)
 
 RowBuilder = Callable[[Object, float], list[Any]]
+
+_avoids_managed_fields = re.compile(r"\.(spec|status|metadata\.(creationTimestamp|labels|annotations))[^$]*").fullmatch
+
+
+def select_row_decoder(version: Object) -> Callable[[EncodedObject], Object]:
+    paths = (column["jsonPath"] for column in version.get("additionalPrinterColumns") or ())
+    return decode_without_managed_fields if all(map(_avoids_managed_fields, paths)) else EncodedObject.decode
 
 
 def build_printer_columns(version: Object) -> tuple[tuple[Column, ...], RowBuilder]:

@@ -36,9 +36,10 @@ from orchestrator.apiserver.http.encoding.bodies import (
     parse_patch_type,
     patch_to_msgpack,
 )
-from orchestrator.apiserver.http.encoding.json_cache import JsonCache
+from orchestrator.apiserver.http.encoding.forms import select_form, select_json_form
 from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
+from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response, select_shard
 from orchestrator.apiserver.http.history import AT, find_revision, require_historical_read, serve_historical_read
@@ -92,6 +93,7 @@ from orchestrator.apiserver.http.session_requests import SessionRequests
 from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
+from orchestrator.apiserver.http.websocket_streams import is_websocket
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.apiserver.reads.local import LocalReader
@@ -161,7 +163,7 @@ class HttpServer(Actor):
         self._port = port
         self._tls = tls
         self._started_at = 0.0
-        self._cache = JsonCache()
+        self._cache = ObjectCache()
         self._lists = ListCache()
         self._request_metrics = RequestMetrics()
         self._documents = ApiDocuments(lambda: f"{self._host}:{self._port}")
@@ -338,15 +340,21 @@ class HttpServer(Actor):
             api_request = with_past_revision(api_request, past.revision)
         seconds = 0.0 if verb is Verb.WATCH else parse_timeout(request.query.get("timeout", ""))
         audit_state, entry = CURRENT.get(), None
-        # The list cache is bypassed when auditing, because the audit log may record the items.
-        if verb is Verb.LIST and audit_state is None and not view.media.as_kind and view.shard is None:
-            entry = self._lists.get_entry(api_request, resource)
-            api_request = api_request if entry is None else entry.make_conditional(api_request)
+        if verb in (Verb.LIST, Verb.WATCH):
+            form = select_form(resource, view.media, view.minor)
+            if verb is Verb.WATCH and is_websocket(request.headers):
+                form = select_json_form(resource, view.media)
+            # The list cache is bypassed when auditing, because the audit log may record the items.
+            if audit_state is None and past is None and view.media.as_kind != "Table" and view.shard is None:
+                entry = self._lists.get_entry(api_request, form)
+                api_request = entry.make_conditional(api_request)
         message = (
             ApiRequest(who, api_request) if audit_state is None else audit_state.build_api_request(who, api_request)
         )
         if verb == Verb.WATCH:
-            encoder = WatchEventEncoder(resource, view, self._cache, self.context.clock.time, self._offloader)
+            encoder = WatchEventEncoder(
+                resource, view, form, self._cache, self.context.clock.time, self._offloader, entry
+            )
             audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
             sink = self.get_sink_factory(resource)
             result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)

@@ -14,7 +14,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.encoding.gzip_stream import GzipStream
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF
-from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, ProtobufFrameWriter, encode_watch_frame
+from orchestrator.apiserver.http.encoding.protobuf import WATCH_TYPE, encode_watch_frame
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, GZIP_HEADERS, ResponseFormat
 from orchestrator.apiserver.http.limits.slow_readers import MonitoredStream, SlicingStream, SlowReaderMonitor, Stream
 from orchestrator.apiserver.http.routing import Exchange
@@ -93,7 +93,7 @@ async def stream_watch(
             is_compressed = writer.sends_initial_events and _may_compress(exchange, encoder.view)
             stream = await open_event_stream(request, encoder.view, audit_id, response.flow, gzip=is_compressed)
             gzip_stream = GzipStream(stream) if is_compressed else None
-            await write_events(_wrap_for_format(gzip_stream or stream, encoder))
+            await write_events(SlicingStream(gzip_stream or stream))
             if gzip_stream is not None:
                 await gzip_stream.finish()
             await stream.write_eof()
@@ -139,10 +139,3 @@ async def send_watch_error(
     await stream.write(encode_watch_frame(line) if view.media.type == PROTOBUF else line)
     await stream.write_eof()
     return stream
-
-
-def _wrap_for_format(stream: Stream, encoder: WatchEventEncoder) -> Stream:
-    """Returns a stream that takes lines of JSON and writes them in the response format of ``encoder``."""
-    if encoder.view.media.type == PROTOBUF:
-        return ProtobufFrameWriter(stream, encoder.offloader, encoder.view.minor)
-    return SlicingStream(stream)

@@ -1,4 +1,4 @@
-"""Watches over HTTP: converts the store's watch events to lines of JSON.
+"""Watches over HTTP: converts the store's watch events to lines of JSON or to protobuf frames.
 
 Each watch has its own actor, which receives the events under credit-based flow control. A client that does not read
 therefore delays only its own watch.
@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any
 
@@ -18,11 +18,16 @@ import orjson
 from actors import Actor, Ref
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.display.tables import partial_object_metadata
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.frontend_messages import ServerRequest
-from orchestrator.apiserver.http.encoding.json_cache import JsonCache
+from orchestrator.apiserver.http.encoding.forms import Form
+from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
+from orchestrator.apiserver.http.encoding.lists import encode_items
+from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
+from orchestrator.apiserver.http.encoding.protobuf import encode_watch_frame, frame_message
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat
-from orchestrator.apiserver.http.encoding.tables import build_partial_metadata, build_table
+from orchestrator.apiserver.http.encoding.tables import TableEncoder
 from orchestrator.apiserver.http.limits.slow_readers import WRITE_BYTES, MonitoredStream
 from orchestrator.apiserver.http.limits.watch_credit import WatchCreditControl
 from orchestrator.apiserver.http.pending_writes import PendingWrites
@@ -92,68 +97,71 @@ class WatchEventEncoder:
 
     resource: Resource
     view: ResponseFormat
-    cache: JsonCache
+    form: Form
+    cache: ObjectCache
     now: Any
     offloader: Offloader
+    entry: ListCacheEntry | None
+    """The list cache's entry for the initial objects."""
     first: bool = True
 
-    def selects(self, encoded: EncodedObject) -> bool:
-        return self.view.shard is None or self.view.shard.matches(encoded)
+    async def encode_initial_events(self, response: Response) -> AsyncIterator[bytes]:
+        if response.items is None:
+            return
+        if self.view.shard is None and self.view.media.as_kind != "Table":
+            async for texts in encode_items(response, self.form, self.cache, self.entry, self.offloader):
+                yield b"".join([self._frame_event(b"ADDED", text) for text in texts])
+            return
+        async for batch in iter_slices(response.items, EncodedObject.count_bytes):
+            async for data in self.encode_events((b"ADDED", item) for item in batch):
+                yield data
 
-    async def encode_event(self, kind: bytes, encoded: EncodedObject) -> bytes:
-        text = await self.offloader.run(self.encode_object, encoded)
-        self.first = False
-        return b"".join((b'{"type":"', kind, b'","object":', text, b"}\n"))
+    async def encode_events(self, events: Iterable[tuple[bytes, EncodedObject]]) -> AsyncIterator[bytes]:
+        """Encode pairs of an event's type and object, as writes of a bounded size."""
+        if (shard := self.view.shard) is not None:
+            events = (event for event in events if shard.matches(event[1]))
+        for batch in _split_into_writes(events):
+            types, items = zip(*batch, strict=True)
+            yield b"".join(map(self._frame_event, types, await self.offloader.run(self._encode_objects, items)))
+            self.first = False
 
-    def encode_object(self, encoded: EncodedObject) -> bytes:
-        version = self.view.media.parameters.get("v", "v1")
-        match self.view.media.as_kind:
-            case "Table":
-                table = build_table(
-                    self.resource,
-                    [encoded],
-                    self.now(),
-                    include=self.view.include,
-                    version=version,
-                    columns=self.first,
-                )
-                if not self.first:
-                    table["columnDefinitions"] = None
-                table["metadata"] = {"resourceVersion": str(encoded.revision)}
-                return orjson.dumps(table)
-            case "PartialObjectMetadata" | "PartialObjectMetadataList":
-                return orjson.dumps(build_partial_metadata(encoded, version))
-        return self.cache.get(encoded, self.resource.api_version)
+    def _encode_objects(self, items: Sequence[EncodedObject]) -> list[bytes]:
+        if self.view.media.as_kind != "Table":
+            return self.cache.encode_objects(self.form, items)
+        table, now = TableEncoder(self.resource, self.form, self.view.include, self.cache.encode_objects), self.now()
+        return [table.encode_table(item, now, columns=self.first and not index) for index, item in enumerate(items)]
+
+    def _frame_event(self, event_type: bytes, text: bytes) -> bytes:
+        if self.form.message is not None:
+            return frame_message(event_type, text, self.form.api_version, self.form.kind)
+        return b"".join((b'{"type":"', event_type, b'","object":', text, b"}\n"))
 
     def encode_bookmark(self, revision: int, *, initial_end: bool = False) -> bytes:
         metadata: Object = {"resourceVersion": str(revision)}
         if initial_end:
             metadata["annotations"] = {INITIAL_END: "true"}
-        version = self.view.media.parameters.get("v", "v1")
-        match self.view.media.as_kind:
-            case "Table":
-                obj: Object = {"kind": "Table", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-                marked = build_partial_metadata(EncodedObject(b"\x80", b"", b"\x80")) | {"metadata": metadata}
-                obj |= {"columnDefinitions": [], "rows": [{"cells": [], "object": marked}]}
-            case "PartialObjectMetadata" | "PartialObjectMetadataList":
-                obj = {"kind": "PartialObjectMetadata", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-            case _:
-                obj = {"kind": self.resource.kind, "apiVersion": self.resource.api_version, "metadata": metadata}
-        return orjson.dumps({"type": "BOOKMARK", "object": obj}) + b"\n"
+        obj: Object = {"kind": self.form.kind, "apiVersion": self.form.api_version, "metadata": metadata}
+        if self.view.media.as_kind == "Table":
+            rows = [{"cells": [], "object": partial_object_metadata(obj)}]
+            obj |= {"kind": "Table", "columnDefinitions": [], "rows": rows}
+        return self.convert_line(orjson.dumps({"type": "BOOKMARK", "object": obj}) + b"\n")
 
-    async def encode_events(self, events: list[Event]) -> AsyncIterator[bytes]:
-        """The lines of the events, joined to writes of at most ``EVENTS_PER_WRITE`` and about ``WRITE_BYTES``."""
-        lines, size = [], 0
-        for event in events:
-            if not self.selects(encoded := _get_event_object(event)):
-                continue
-            lines.append(await self.encode_event(_get_event_type(event), encoded))
-            size += len(lines[-1])
-            if size >= WRITE_BYTES or len(lines) == EVENTS_PER_WRITE:
-                yield b"".join(lines)
-                lines, size = [], 0
-        if lines:
-            yield b"".join(lines)
+    def convert_line(self, line: bytes) -> bytes:
+        """Convert an event from JSON to the format of the watch."""
+        return line if self.form.message is None else encode_watch_frame(line, self.view.minor)
+
+
+def _split_into_writes(events: Iterable[tuple[bytes, EncodedObject]]) -> Iterator[list[tuple[bytes, EncodedObject]]]:
+    """Batches of at most ``EVENTS_PER_WRITE`` events and about ``WRITE_BYTES``."""
+    batch, size = [], 0
+    for event in events:
+        batch.append(event)
+        size += event[1].count_bytes()
+        if size >= WRITE_BYTES or len(batch) == EVENTS_PER_WRITE:
+            yield batch
+            batch, size = [], 0
+    if batch:
+        yield batch
 
 
 def _get_event_type(event: Event) -> bytes:
@@ -203,6 +211,7 @@ class WatchWriter:
         """The memory that the watch holds for its client."""
         if self._current_bytes is None:
             self._current_bytes = sum(len(part) for item in self.response.items or () for part in item.parts())
+            self._current_bytes += self.encoder.entry.count_bytes() if self.encoder.entry else 0
         return self._current_bytes + self.frames.queued_bytes
 
     async def run(self, stream: MonitoredStream) -> None:
@@ -210,6 +219,8 @@ class WatchWriter:
         await self._write_initial_events(stream)
         if self.response.items:
             self.response.items.clear()  # The response stays referenced until the watch ends.
+        if self.encoder.entry is not None:
+            self.encoder.entry.cached = None
         self._current_bytes = 0
         self.on_initial_events_sent()
         revision = self.response.revision
@@ -226,9 +237,8 @@ class WatchWriter:
             self.api.tell_nowait(Unwatch(self.response.watch))
 
     async def _write_initial_events(self, stream: MonitoredStream) -> None:
-        async for batch in iter_slices(self.response.items or (), EncodedObject.count_bytes):
-            for item in filter(self.encoder.selects, batch):
-                await stream.write(await self.encoder.encode_event(b"ADDED", item))
+        async for data in self.encoder.encode_initial_events(self.response):
+            await stream.write(data)
 
     async def _write_live_events(self, stream: MonitoredStream, credit: WatchCreditControl, revision: int) -> None:
         """``revision`` is the revision up to which the client has all events; 0 if only a frame can tell."""
@@ -245,7 +255,7 @@ class WatchWriter:
             if isinstance(frame, FinishWatch):
                 break
             if isinstance(frame, WatchEnded):
-                await stream.write(encode_watch_ended_event(frame))
+                await stream.write(self.encoder.convert_line(encode_watch_ended_event(frame)))
                 return
             revision = frame.revision
             await self._write_frame(stream, credit, frame)
@@ -260,6 +270,7 @@ class WatchWriter:
         self._current_bytes = 2 * len(frame.encoded)  # The decoded events are a copy.
         await credit.begin_frame(len(frame.encoded), self.frames.qsize())
         await self.pending_writes.wait_for_responses(self.encoder.resource.plural, frame, self.frames.arrived_at)
-        async for data in self.encoder.encode_events(frame.events):
+        events = ((_get_event_type(event), _get_event_object(event)) for event in frame.events)
+        async for data in self.encoder.encode_events(events):
             await stream.write(data)
         credit.end_turn()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.api.custom.definition import CustomResource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.limits import is_decimal
@@ -94,11 +95,9 @@ def _get_start_page(call: Call) -> PagePosition:
 
 async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelectors, page: PagePosition) -> Response:
     from_now = not page.revision and not page.after
-    if from_now and call.options.unless is not None:
-        current = await storage.read_range_stamp(call.prefix, selectors.indexed)
-        if current.stamp == call.options.unless:
-            _require_not_older(call, current.revision)
-            return Response(200, current.revision, items=[], stamp=current.stamp)
+    if from_now and (unchanged := await confirm_unchanged(storage, call, selectors)) is not None:
+        _require_not_older(call, unchanged.revision)
+        return unchanged
     reply = await storage.range(
         call.prefix,
         after=page.after,
@@ -109,10 +108,34 @@ async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelecto
     _require_not_older(call, reply.revision)
     items = await selectors.select_objects(reply.values)
     if not reply.more:
-        return Response(200, reply.revision, items=items, stamp=fingerprint_values(reply.values) if from_now else None)
+        stamp = stamp_list(call, fingerprint_values(reply.values)) if from_now else None
+        return Response(200, reply.revision, items=items, stamp=stamp)
     token = encode_continue_token(reply.revision, reply.values[-1].key, call.prefix)
     remaining = None if selectors.indexed or not reply.count else reply.count - len(reply.values)
     return Response(200, reply.revision, items=items, continue_token=token, remaining=remaining)
+
+
+async def confirm_unchanged(storage: StoreClient, call: Call, selectors: RequestSelectors) -> Response | None:
+    """A response without items if the caller's copy of the list is current; else None."""
+    if call.options.unless is None:
+        return None
+    current = await storage.read_range_stamp(call.prefix, selectors.indexed)
+    if stamp_list(call, current.stamp) != call.options.unless:
+        return None
+    return Response(200, current.revision, items=[], stamp=call.options.unless)
+
+
+def stamp_list(call: Call, stored: tuple[int, int] | None) -> tuple[int, int] | None:
+    """The stamp of a list whose stored values have the stamp ``stored``. None if a webhook converts the objects.
+
+    Custom objects also change with their definition. At an equal count, both revisions can only have risen, so their
+    sum shows a change of either.
+    """
+    resource = call.resource
+    if stored is None or not isinstance(resource, CustomResource):
+        return stored
+    count, revision = stored
+    return (count, revision + resource.definition_revision) if resource.webhook is None else None
 
 
 def _require_not_older(call: Call, revision: int) -> None:

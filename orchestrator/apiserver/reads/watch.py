@@ -9,18 +9,26 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 
+import msgspec
+
 from actors import Ref, temporary
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.reads.filtering import FilteredWatch
-from orchestrator.apiserver.reads.list import format_unparsable_version, invalid_options_error, list_by_name
+from orchestrator.apiserver.reads.list import (
+    confirm_unchanged,
+    format_unparsable_version,
+    invalid_options_error,
+    list_by_name,
+    stamp_list,
+)
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.versions import get_conversion
 from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame, fingerprint_values
 
 Spawn = Callable[..., Awaitable[Ref[WatchFrame]]]
 """The type of the server's ``context.spawn``, which starts a child actor."""
@@ -62,17 +70,23 @@ async def _watch_with_initial_state(
     storage: StoreClient, spawn: Spawn, call: Call, selectors: RequestSelectors
 ) -> Response:
     """The current objects, and a watch from their revision."""
-    if selectors.name:
-        named_response = await list_by_name(storage, call, selectors)
-        revision, items = named_response.revision, named_response.items or []
-    else:
-        reply = await storage.range(call.prefix, fields=selectors.indexed)
-        revision, items = reply.revision, await selectors.select_objects(reply.values)
+    state = await _read_initial_state(storage, call, selectors)
+    revision = state.revision
     requested = int(call.options.resource_version or 0)
     if requested > revision:
         raise errors.too_large_resource_version(requested, revision)
     granted, _ = await _start_store_watch(storage, spawn, call, selectors, revision)
-    return Response(200, revision, items=items, watch=granted)
+    return msgspec.structs.replace(state, watch=granted)
+
+
+async def _read_initial_state(storage: StoreClient, call: Call, selectors: RequestSelectors) -> Response:
+    if selectors.name:
+        return await list_by_name(storage, call, selectors)
+    if (unchanged := await confirm_unchanged(storage, call, selectors)) is not None:
+        return unchanged
+    reply = await storage.range(call.prefix, fields=selectors.indexed)
+    items = await selectors.select_objects(reply.values)
+    return Response(200, reply.revision, items=items, stamp=stamp_list(call, fingerprint_values(reply.values)))
 
 
 def _build_object_key(call: Call, selectors: RequestSelectors) -> str:

@@ -8,7 +8,7 @@ import pytest
 import yaml
 
 from orchestrator.apiserver import storage
-from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_protobuf, json_to_yaml
+from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_yaml
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.apiserver.reads.item_slices import LONG_LIST_BYTES, ItemCollector
 from orchestrator.store.protocol import VALUE_OVERHEAD_BYTES
@@ -92,7 +92,9 @@ async def test_a_long_list_reaches_an_http_client_in_several_messages(monkeypatc
         _, listed = await server.call(token, CONFIG_MAPS)
         _, text = await server.call(token, CONFIG_MAPS, headers={"Accept": "application/yaml"})
         headers = {"Authorization": f"Bearer {token}"}
-        async with server.session.get(f"{CONFIG_MAPS}?watch=true", headers=headers, read_bufsize=1 << 20) as watch:
+        async with server.session.get(
+            f"{CONFIG_MAPS}?watch=true&labelSelector=!cached", headers=headers, read_bufsize=1 << 20
+        ) as watch:
             watched = [json.loads(await watch.content.readline())["object"] for _ in ALL_NAMES]
         _, deleted = await server.call(token, CONFIG_MAPS, "DELETE")
     for items in (listed["items"], yaml.load(text, yaml.CSafeLoader)["items"], watched, deleted["items"]):
@@ -107,7 +109,5 @@ def test_a_sliced_list_is_encoded_like_the_whole_list(slice_sizes):
     batches = [[{"metadata": {"name": f"c{size}"}, "data": {"a": "]\n}"}}] * size for size in slice_sizes]
     sliced = SlicedList(head, "items", [orjson.dumps(batch)[1:-1] for batch in batches])
     whole = orjson.dumps(head | {"items": [item for batch in batches for item in batch]})
-    assert sliced.encode_json() == whole + b"\n"
     assert indent_json(sliced) == msgspec.json.format(whole, indent=2)
     assert json_to_yaml(sliced) == json_to_yaml(whole)
-    assert json_to_protobuf(sliced) == json_to_protobuf(whole)

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from typing import Any
+from typing import Any, TypedDict
 
 import msgspec
 
 from orchestrator.api.table_cells import AGE, NAME, format_object_age
 from orchestrator.apimachinery.display.tables import Column
-from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
 from orchestrator.apimachinery.timestamps import format_age
 
 POD_COLUMNS = (
@@ -40,6 +41,26 @@ class _PodRowSummary(msgspec.Struct):
     sidecar_restarts: int = 0
     last_sidecar_restart: str = ""
     initializing: bool = False
+
+
+class _RowSpec(TypedDict, total=False):
+    containers: list[msgspec.Raw] | None
+    initContainers: Any
+    nodeName: Any
+    readinessGates: Any
+
+
+class _RowPod(msgspec.Struct):
+    spec: _RowSpec | None = None
+
+
+_decode_row_pod = msgspec.msgpack.Decoder(_RowPod).decode
+
+
+def decode_pod_for_row(pod: EncodedObject) -> Object:
+    """Skips the managed fields and most of the spec."""
+    spec = _decode_row_pod(pod.rest).spec
+    return {"metadata": decode_metadata_shallow(pod.metadata), "spec": spec, "status": pod.decode_status()}
 
 
 def build_pod_row(pod: Object, now: float) -> list[Any]:
@@ -76,12 +97,11 @@ def _is_sidecar(container: Object | None) -> bool:
 def _summarize_pod(spec: Object, status: Object) -> _PodRowSummary:
     summary = _PodRowSummary(status.get("reason") or status.get("phase") or "")
     conditions = status.get("conditions") or ()
-    if any(
-        condition.get("type") == "PodScheduled" and condition.get("reason") == "SchedulingGated"
-        for condition in conditions
-    ):
-        summary.reason = "SchedulingGated"
-    _summarize_init_containers(spec, status, summary)
+    for condition in conditions:
+        if condition.get("reason") == "SchedulingGated" and condition.get("type") == "PodScheduled":
+            summary.reason = "SchedulingGated"
+    if "initContainerStatuses" in status:
+        _summarize_init_containers(spec, status, summary)
     if not summary.initializing or _is_condition_true(conditions, "Initialized"):
         summary.restarts, summary.last_restart = summary.sidecar_restarts, summary.last_sidecar_restart
         _summarize_containers(status, conditions, summary)

@@ -7,7 +7,7 @@ from typing import Any
 
 import msgspec
 
-from orchestrator.api.groups.core.pod_table import POD_COLUMNS, build_pod_row, pod_row_conditions
+from orchestrator.api.groups.core.pod_table import POD_COLUMNS, build_pod_row, decode_pod_for_row, pod_row_conditions
 from orchestrator.api.groups.core.warnings import make_template_warning_collector, pod_warnings
 from orchestrator.api.groups.workload_rules import WorkloadRules
 from orchestrator.api.kind_warnings import warn_noncanonical_address
@@ -187,6 +187,7 @@ RULES = (
         selectable_fields=pod_selectable_fields,
         columns=POD_COLUMNS,
         row=build_pod_row,
+        decode_for_row=decode_pod_for_row,
         row_conditions=pod_row_conditions,
         grace_seconds=grace_seconds,
     ),

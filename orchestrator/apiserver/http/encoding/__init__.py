@@ -6,10 +6,11 @@
 | ``bodies`` | converts request bodies from JSON, YAML or protobuf |
 | ``responses`` | encodes a response in the requested format |
 | ``shards`` | limits a list or a watch to the shard that the client asks for |
-| ``sliced_list`` | the JSON of a list, in slices |
-| ``tables`` | responses as ``Table`` or ``PartialObjectMetadata`` |
-| ``conversion``, ``protobuf`` | responses in YAML and protobuf; watches in protobuf |
+| ``lists``, ``sliced_list`` | encode a list in slices |
+| ``tables`` | responses as ``Table`` |
+| ``list_cache``, ``object_cache`` | cache the encoded items of unchanged lists, and encoded objects |
+| ``forms``, ``json_cache``, ``protobuf`` | encode a stored object or its metadata as JSON or protobuf |
+| ``conversion`` | converts other responses from JSON to YAML and protobuf |
 | ``metrics_protobuf`` | ``/metrics`` in the protobuf format of Prometheus |
-| ``gzip_stream`` | compresses the initial objects of a watch |
-| ``json_cache``, ``list_cache`` | cache the JSON of objects and of long lists |
+| ``gzip_stream`` | compresses large responses and the initial objects of a watch |
 """

@@ -15,7 +15,7 @@ from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
 from orchestrator.version import DEFAULT_MINOR
 
 YAML_MICROSECONDS_PER_BYTE = 2.0
-PROTOBUF_MICROSECONDS_PER_BYTE = 1.0
+PROTOBUF_MICROSECONDS_PER_BYTE = 0.3
 INDENT_MICROSECONDS_PER_BYTE = 0.01
 
 _split_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
@@ -34,7 +34,7 @@ def json_to_yaml(body: bytes | SlicedList) -> bytes:
     return b"".join(pieces) or b"{}\n"
 
 
-def json_to_protobuf(body: bytes | SlicedList, minor: int = DEFAULT_MINOR) -> bytes:
+def json_to_protobuf(body: bytes, minor: int = DEFAULT_MINOR) -> bytes:
     charge_work(_count_bytes(body) * PROTOBUF_MICROSECONDS_PER_BYTE)
     return protobuf_writer.encode(_decode_lazily(body), minor)
 

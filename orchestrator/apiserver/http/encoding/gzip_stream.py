@@ -1,12 +1,21 @@
-"""Compresses the initial objects of a watch with gzip."""
+"""Compresses large responses, and the initial objects of a watch, with gzip."""
 
 from __future__ import annotations
 
 import struct
 import zlib
+from collections.abc import AsyncIterator
+from functools import cache
+from importlib import import_module
+from types import ModuleType
 
+from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.limits.slow_readers import Stream
 
+GZIP_FROM_BYTES = 128 * 1024
+"""Smaller responses are not compressed (upstream's limit)."""
+GZIP_MICROSECONDS_PER_BYTE = 0.03
+GZIP_WBITS = 16 + zlib.MAX_WBITS
 GZIP_HEADER = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
 """Deflate, without a file name or a timestamp (RFC 1952)."""
 MAX_STORED_BLOCK_BYTES = 0xFFFF
@@ -14,6 +23,32 @@ FLUSH_BLOCK = b"\x00\x00\x00\xff\xff"
 """An empty uncompressed block. Go's decompressor holds data back until it reads such a block."""
 LAST_BLOCK = b"\x01\x00\x00\xff\xff"
 """An empty uncompressed block that ends the data (RFC 1951)."""
+
+
+@cache
+def _load_zlib() -> ModuleType:
+    """ISA-L compresses objects six times as fast as zlib, but has no wheels for some platforms."""
+    try:
+        return import_module("isal.isal_zlib")
+    except ImportError:
+        return zlib
+
+
+def compress_body(body: bytes) -> bytes:
+    charge_work(len(body) * GZIP_MICROSECONDS_PER_BYTE)
+    return bytes(_load_zlib().compress(body, 1, GZIP_WBITS))
+
+
+async def compress_if_large(pieces: AsyncIterator[bytes]) -> tuple[list[bytes], bool]:
+    """The pieces of a body, and whether they are compressed. A large body never exists uncompressed as a whole."""
+    start = b""
+    async for piece in pieces:
+        start += piece
+        if len(start) > GZIP_FROM_BYTES:
+            compressor = _load_zlib().compressobj(1, wbits=GZIP_WBITS)
+            first = compressor.compress(start)
+            return [first, *[compressor.compress(later) async for later in pieces], compressor.flush()], True
+    return [start], False
 
 
 class GzipStream:
@@ -25,13 +60,13 @@ class GzipStream:
 
     def __init__(self, stream: Stream) -> None:
         self._stream = stream
-        self._compressor: zlib._Compress | None = zlib.compressobj(1, wbits=-zlib.MAX_WBITS)
+        self._compressor: zlib._Compress | None = _load_zlib().compressobj(1, wbits=-zlib.MAX_WBITS)
         self._unsent = GZIP_HEADER
         self._checksum = 0
         self._size = 0
 
     async def write(self, data: bytes, /) -> None:
-        self._checksum, self._size = zlib.crc32(data, self._checksum), self._size + len(data)
+        self._checksum, self._size = _load_zlib().crc32(data, self._checksum), self._size + len(data)
         await self._send(_encode_stored_blocks(data) if self._compressor is None else self._compressor.compress(data))
 
     def end_compression(self) -> None:

@@ -1,4 +1,4 @@
-"""A bounded cache of stored objects encoded as JSON."""
+"""Encodes stored objects as JSON, with bounded caches of the parts that objects and their revisions share."""
 
 from __future__ import annotations
 
@@ -14,9 +14,6 @@ from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
 from orchestrator.apimachinery.work_budget import charge_work
-
-MAX_BYTES = 8 * 1024 * 1024
-"""Maximum size of the cached JSON. A full cache drops its older half."""
 
 MAX_RESTS = 512
 """The maximum number of cached texts of the fields other than metadata and status, about 2 KB each."""
@@ -36,12 +33,14 @@ MAX_PART_BYTES = 16 * 1024
 EMPTY_BYTES = 2
 """The length of ``{}``."""
 
-_decode_raw_entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
-_PLAIN_KEYS = re.compile(rb'k:\{(?:"[^"\\ !]*":"[^"\\ !]*",?)+\}').findall
-"""Finds the ``k:{...}`` keys of managed fields that sort the same as text and by value. Such keys have no numbers,
+split_managed_entries = msgspec.msgpack.Decoder(list[msgspec.Raw] | None).decode
+_PLAIN_KEY = rb'(?:"[^"\\ !]*":"[^"\\ !]*",?)+\}'
+"""Matches the ``k:{...}`` keys of managed fields that sort the same as text and by value. Such keys have no numbers,
 escapes or characters below ``"``."""
-_PORT_NUMBERS = re.compile(rb'k:\{"(?:containerPort|port)":([0-9]+),"protocol":"[A-Z]+"\}').findall
-"""Finds the numbers in the keys of ports, which sort correctly as text if they have the same length."""
+_PORT_KEY = rb'"(?:containerPort|port)":([0-9]+),"protocol":"[A-Z]+"\}'
+"""Matches the keys of ports, which sort correctly as text if their numbers have the same length."""
+_find_ports = re.compile(rb"k:\{(?!%b)(?:%b)?" % (_PLAIN_KEY, _PORT_KEY)).findall
+"""Returns the port number of each key that is not plain, or empty bytes if the key is no port."""
 
 ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
 GO_ESCAPES = (
@@ -51,50 +50,15 @@ GO_ESCAPES = (
 )
 """The characters that Go's JSON encoder escapes. They occur only within strings, so a plain replacement is safe."""
 
-Key = tuple[int, str, bytes, bytes, bytes]
-"""Revision, served API version, and the encoded parts of the object.
-
-The parts are in the key because the revision does not identify the content of a dry run's response, or of a custom
-object read with a new schema.
-"""
-
-
 T = TypeVar("T")
 
 
-def _cache_small_parts(entries: int) -> Callable[[Callable[[bytes], T]], Callable[[bytes], T]]:
+def cache_small_parts(entries: int) -> Callable[[Callable[[bytes], T]], Callable[[bytes], T]]:
     def decorate(encode: Callable[[bytes], T]) -> Callable[[bytes], T]:
         encode_cached = lru_cache(entries)(encode)
         return lambda part: encode_cached(part) if len(part) <= MAX_PART_BYTES else encode(part)
 
     return decorate
-
-
-class JsonCache:
-    """Cached JSON in two generations. A full young generation becomes the old one; unused old entries are dropped.
-
-    Worker threads use the cache without a lock. A race can only drop entries early or miscount one entry's bytes.
-    """
-
-    def __init__(self, limit: int = MAX_BYTES) -> None:
-        self._limit = limit // 2
-        self._young: dict[Key, bytes] = {}
-        self._old: dict[Key, bytes] = {}
-        self._bytes = 0
-
-    def get(self, encoded: EncodedObject, version: str) -> bytes:
-        if not encoded.revision:
-            return to_json(encoded)
-        key = (encoded.revision, version, encoded.metadata, encoded.status, encoded.rest)
-        text = self._young.get(key)
-        if text is not None:
-            return text
-        text = self._old.get(key) or to_json(encoded)
-        if self._bytes + len(text) > self._limit:
-            self._old, self._young, self._bytes = self._young, {}, 0
-        self._young[key] = text
-        self._bytes += len(text)
-        return text
 
 
 def to_json(encoded: EncodedObject) -> bytes:
@@ -107,6 +71,12 @@ def to_json(encoded: EncodedObject) -> bytes:
     return b"".join((head, metadata, tail, b"}"))
 
 
+def partial_metadata_json(encoded: EncodedObject, api_version: str) -> bytes:
+    charge_work(len(encoded.metadata) * MICROSECONDS_PER_BYTE)
+    template = b'{"kind":"PartialObjectMetadata","apiVersion":"%b","metadata":%b}'
+    return template % (api_version.encode(), metadata_json(encoded))
+
+
 def metadata_json(encoded: EncodedObject) -> bytes:
     """The metadata as JSON, with ``resourceVersion``. Clients compare these bytes across forms of the object."""
     metadata = _encode_metadata(encoded.metadata)
@@ -116,13 +86,13 @@ def metadata_json(encoded: EncodedObject) -> bytes:
     return metadata[:-1] + (b"," if len(metadata) > EMPTY_BYTES else b"") + revision
 
 
-@_cache_small_parts(MAX_METADATA)
+@cache_small_parts(MAX_METADATA)
 def _encode_metadata(part: bytes) -> bytes:
     """Metadata as JSON. Caches each ``managedFields`` entry: they take most of the bytes and are equal for replicas."""
     metadata = decode_metadata_shallow(part)
     managed = metadata.get("managedFields")
     if isinstance(managed, msgspec.Raw):
-        entries = _decode_raw_entries(managed)
+        entries = split_managed_entries(managed)
         metadata["managedFields"] = (
             None if entries is None else _join_json_array([_encode_managed_entry(bytes(entry)) for entry in entries])
         )
@@ -138,8 +108,13 @@ def _join_json_array(texts: list[bytes]) -> orjson.Fragment:
     return orjson.Fragment(b"[" + b",".join(texts) + b"]")
 
 
-@_cache_small_parts(MAX_ENTRIES)
+@cache_small_parts(MAX_ENTRIES)
 def _encode_managed_entry(entry: bytes) -> bytes:
+    return _copy_without_spare_capacity(orjson.dumps(decode_managed_entry(entry)))
+
+
+def decode_managed_entry(entry: bytes) -> Object:
+    """An entry of ``managedFields``, whose fields ``orjson`` writes in the order of Kubernetes."""
     decoded = decode_part(entry)
     fields = decoded.get("fieldsV1")
     if fields and _sorts_as_text(entry):
@@ -147,20 +122,20 @@ def _encode_managed_entry(entry: bytes) -> bytes:
     elif fields:
         charge_work(len(entry) * SORT_MICROSECONDS_PER_BYTE)
         decoded["fieldsV1"] = sort_field_set(fields)
-    return _copy_without_spare_capacity(orjson.dumps(decoded))
+    return decoded
 
 
 def _sorts_as_text(entry: bytes) -> bool:
-    ports = _PORT_NUMBERS(entry)
-    return len(_PLAIN_KEYS(entry)) + len(ports) == entry.count(b"k:{") and len(set(map(len, ports))) <= 1
+    ports = _find_ports(entry)
+    return not ports or (all(ports) and len(set(map(len, ports))) == 1)
 
 
-@_cache_small_parts(MAX_STATUSES)
+@cache_small_parts(MAX_STATUSES)
 def _encode_status(status: bytes) -> bytes:
     return _copy_without_spare_capacity(escape_like_go(orjson.dumps(decode_part(status))))
 
 
-@_cache_small_parts(MAX_RESTS)
+@cache_small_parts(MAX_RESTS)
 def _encode_non_metadata_fields(rest: bytes) -> tuple[bytes, bytes]:
     """The JSON before the metadata (kind and apiVersion) and after it (all other fields)."""
     obj = decode_part(rest)

@@ -1,4 +1,4 @@
-"""Caches the JSON of long lists that clients ask for again, as pollers do, or many informers after a restart.
+"""Caches the items of long lists that clients ask for again, as pollers do, or many informers after a restart.
 
 It works like a conditional request in HTTP. Each request is still authorized and reads the store, but sends the stamp
 of the cached list: its number of objects and their highest revision. While the objects have that stamp, they are not
@@ -7,26 +7,28 @@ copied from the store to the front end.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import msgspec
 
-from orchestrator.api.custom.definition import CustomResource
-from orchestrator.api.schema import Resource
-from orchestrator.client.protocol import Options, Request, Target
+from orchestrator.apiserver.http.encoding.forms import Form
+from orchestrator.client.protocol import Request, Verb
 
-MIN_BYTES = 64 * 1024
-"""Shorter lists are not cached, because reading them again costs no more."""
+MIN_BYTES = 4 * 1024
+"""Lists that compress to less are not cached, because reading them again costs no more."""
 MAX_BYTES = 16 * 1024 * 1024
-"""The maximum total size of the cached lists. The least recently used lists are dropped first."""
+"""The maximum size of the cached lists, which share their bytes with the ``ObjectCache``. The least recently used
+lists are dropped first."""
 
-Key = tuple[Target, Options]
+Key = tuple[Form, bytes]
+"""The form, and the encoded target and options that select the objects."""
 
 
 class CachedList(NamedTuple):
     stamp: tuple[int, int]
-    items: bytes
-    """The JSON of the items, separated by commas."""
+    slices: list[list[bytes]]
+    """The compressed runs of each slice."""
 
 
 class ListCache:
@@ -35,17 +37,16 @@ class ListCache:
         self._lists: dict[Key, CachedList] = {}
         self._bytes = 0
 
-    def get_entry(self, request: Request, resource: Resource) -> ListCacheEntry | None:
-        """The cache entry for a list request. None for a list at an earlier revision, and for custom objects, whose
-        JSON changes with their definition."""
-        if request.options.at or isinstance(resource, CustomResource):
-            return None
-        key = request.target, request.options
+    def get_entry(self, request: Request, form: Form) -> ListCacheEntry:
+        """The cache entry for a list, or for the initial objects of a watch."""
+        options = request.options
+        page = (options.limit, options.continue_token) if request.verb is Verb.LIST else (0, "")
+        key = form, msgspec.msgpack.encode((request.target, options.label_selector, options.field_selector, page))
         return ListCacheEntry(self, key, self._lists.get(key))
 
     def put(self, key: Key, cached: CachedList | None) -> None:
         self._evict_list(key)
-        if cached is None or not MIN_BYTES <= len(cached.items) <= self._limit:
+        if cached is None or not MIN_BYTES <= _measure_entry(key, cached) <= self._limit:
             return
         self._lists[key] = cached
         self._bytes += _measure_entry(key, cached)
@@ -59,15 +60,19 @@ class ListCache:
 
 def _measure_entry(key: Key, cached: CachedList) -> int:
     """The size of a cache entry in bytes. It includes the key, because clients can send long selectors."""
-    return len(cached.items) + len(msgspec.msgpack.encode(key))
+    return sum(sum(map(len, runs)) for runs in cached.slices) + len(key[1])
 
 
-class ListCacheEntry(NamedTuple):
+@dataclass(slots=True)
+class ListCacheEntry:
     """The cache's entry for one request. ``cached`` is its content when the request began."""
 
     cache: ListCache
     key: Key
     cached: CachedList | None
+
+    def count_bytes(self) -> int:
+        return 0 if self.cached is None else _measure_entry(self.key, self.cached)
 
     def make_conditional(self, request: Request) -> Request:
         if self.cached is None:
@@ -76,13 +81,9 @@ class ListCacheEntry(NamedTuple):
             request, options=msgspec.structs.replace(request.options, unless=self.cached.stamp)
         )
 
-    def get_items_if_current(self, stamp: tuple[int, int] | None) -> bytes | None:
+    def get_items_if_current(self, stamp: tuple[int, int] | None) -> list[list[bytes]] | None:
         """The cached items if their stamp equals ``stamp``, else None."""
-        return self.cached.items if self.cached is not None and self.cached.stamp == stamp else None
+        return self.cached.slices if self.cached is not None and self.cached.stamp == stamp else None
 
-    def store(self, stamp: tuple[int, int] | None, *slices: bytes) -> None:
-        """Cache the JSON of a list's items. A list that is too long for the cache is not even joined."""
-        if stamp is None or sum(map(len, slices)) > MAX_BYTES:
-            self.cache.put(self.key, None)
-        else:
-            self.cache.put(self.key, CachedList(stamp, b",".join(slices)))
+    def store(self, stamp: tuple[int, int] | None, slices: list[list[bytes]]) -> None:
+        self.cache.put(self.key, None if stamp is None else CachedList(stamp, slices))

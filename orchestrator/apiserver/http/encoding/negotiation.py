@@ -85,7 +85,7 @@ def negotiate_media_type(header: str, *, views: bool = True) -> MediaType:
 def _is_served(clause: MediaType, views: bool) -> bool:
     if not clause.as_kind:
         return True
-    if clause.type == PROTOBUF and clause.as_kind == "Table":
-        return False  # a Table has no protobuf message
+    if clause.type == PROTOBUF and (clause.as_kind == "Table" or clause.parameters.get("v") != "v1"):
+        return False  # the schema has no protobuf message for these
     wanted = (clause.parameters.get("g", ""), clause.parameters.get("v", ""))
     return views and wanted in VIEWS.get(clause.as_kind, ())

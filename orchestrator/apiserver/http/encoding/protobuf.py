@@ -1,19 +1,25 @@
-"""Encodes responses in protobuf, for metadata and for clients that accept nothing else. JSON is cached and faster."""
+"""Encodes stored objects and watch events in protobuf."""
 
 from __future__ import annotations
 
 import struct
+from functools import cache, lru_cache
 
+import msgspec
 import orjson
 
 from orchestrator.api.codec import protobuf_writer
-from orchestrator.api.codec.wire import encode_delimited_field, encode_string_field
-from orchestrator.api.schema import Resource, load_schema
-from orchestrator.apimachinery.work_budget import charge_work
-from orchestrator.apiserver.http.encoding.conversion import PROTOBUF_MICROSECONDS_PER_BYTE
+from orchestrator.api.codec.wire import encode_delimited_field, encode_field_header
+from orchestrator.api.schema import Resource, Type, load_schema
+from orchestrator.apimachinery.encoded import EncodedObject, decode_part
+from orchestrator.apimachinery.metadata import decode_metadata_shallow
+from orchestrator.apiserver.http.encoding.json_cache import (
+    MAX_ENTRIES,
+    cache_small_parts,
+    decode_managed_entry,
+    split_managed_entries,
+)
 from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, MediaType
-from orchestrator.apiserver.http.limits.slow_readers import Stream
-from orchestrator.apiserver.offloading import Offloader
 from orchestrator.version import DEFAULT_MINOR
 
 WATCH_TYPE = f"{PROTOBUF};stream=watch"
@@ -27,27 +33,48 @@ def has_protobuf(resource: Resource, media: MediaType) -> bool:
     return all(load_schema(resource.minor).has_type(resource.group, resource.version, kind) for kind in kinds)
 
 
+def to_protobuf(encoded: EncodedObject, message: Type) -> bytes:
+    """The message of a stored object, without an envelope."""
+    obj = decode_part(encoded.rest)
+    metadata = obj["metadata"] = decode_metadata_shallow(encoded.metadata, encoded.revision)
+    if isinstance(managed := metadata.get("managedFields"), msgspec.Raw):
+        metadata["managedFields"] = map(_encode_managed_entry, map(bytes, split_managed_entries(managed) or ()))
+    if encoded.status:
+        obj["status"] = encoded.decode_status()
+    return protobuf_writer.encode_message(obj, message)
+
+
+@cache_small_parts(MAX_ENTRIES)
+def _encode_managed_entry(entry: bytes) -> bytes:
+    return protobuf_writer.encode_message(decode_managed_entry(entry), _find_managed_entry_type())
+
+
+@cache
+def _find_managed_entry_type() -> Type:
+    return load_schema().get_named_type("io.k8s.apimachinery.pkg.apis.meta.v1.ManagedFieldsEntry")
+
+
 def encode_watch_frame(line: bytes, minor: int = DEFAULT_MINOR) -> bytes:
-    """The frame of a watch event: its size in four bytes, then a ``WatchEvent`` with the object in an envelope."""
+    """Convert a watch event from JSON."""
     event = orjson.loads(line)
-    message = encode_string_field(1, event["type"]) + encode_delimited_field(
-        2, encode_delimited_field(1, protobuf_writer.encode(event["object"], minor))
-    )
-    return struct.pack(">I", len(message)) + message
+    envelope = protobuf_writer.encode(event["object"], minor)
+    return _encode_frame_start(event["type"].encode(), len(envelope)) + envelope
 
 
-def _encode_watch_frames(lines: bytes, minor: int) -> bytes:
-    charge_work(len(lines) * PROTOBUF_MICROSECONDS_PER_BYTE)
-    return b"".join(encode_watch_frame(line, minor) for line in lines.splitlines())
+def frame_message(event_type: bytes, message: bytes, api_version: str, kind: str) -> bytes:
+    """The watch event for an encoded message."""
+    start, end = _encode_frame_ends(event_type, len(message), api_version, kind)
+    return b"".join((start, message, end))
 
 
-class ProtobufFrameWriter:
-    """Wraps a streaming response: ``write`` takes lines of JSON and sends them as protobuf frames."""
+@lru_cache(MAX_ENTRIES)
+def _encode_frame_ends(event_type: bytes, size: int, api_version: str, kind: str) -> tuple[bytes, bytes]:
+    start, end = protobuf_writer.encode_envelope(api_version, kind, size)
+    return _encode_frame_start(event_type, len(start) + size + len(end)) + start, end
 
-    def __init__(self, stream: Stream, offloader: Offloader, minor: int) -> None:
-        self._minor = minor
-        self._offloader = offloader
-        self._stream = stream
 
-    async def write(self, lines: bytes, /) -> None:
-        await self._stream.write(await self._offloader.run(_encode_watch_frames, lines, self._minor))
+def _encode_frame_start(event_type: bytes, envelope_size: int) -> bytes:
+    """The frame's size in four bytes, and a ``WatchEvent`` up to the envelope in its field ``object.raw``."""
+    raw = encode_field_header(1, envelope_size)
+    event = encode_delimited_field(1, event_type) + encode_field_header(2, len(raw) + envelope_size) + raw
+    return struct.pack(">I", len(event) + envelope_size) + event

@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import gzip
-from collections.abc import Callable, Sequence
-from functools import partial
+from collections.abc import Sequence
 
 import msgspec
 import orjson
@@ -14,25 +12,25 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
-from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_protobuf, json_to_yaml
-from orchestrator.apiserver.http.encoding.json_cache import JsonCache, escape_like_go, put_type_meta_first
+from orchestrator.apiserver.http.encoding.forms import select_form, select_json_form
+from orchestrator.apiserver.http.encoding.gzip_stream import GZIP_FROM_BYTES, compress_body, compress_if_large
+from orchestrator.apiserver.http.encoding.json_cache import escape_like_go, put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
+from orchestrator.apiserver.http.encoding.lists import ListStream, encode_items, join_items
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
+from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
 from orchestrator.apiserver.http.encoding.shards import ShardSelector, parse_shard_selector
-from orchestrator.apiserver.http.encoding.sliced_list import SlicedList
+from orchestrator.apiserver.http.encoding.sliced_list import SlicedList, join_pieces
 from orchestrator.apiserver.http.encoding.tables import (
+    TableEncoder,
     build_list_metadata,
-    build_partial_metadata,
-    build_table,
     convert_scale,
 )
 from orchestrator.apiserver.offloading import Offloader, iter_slices
 from orchestrator.client.protocol import Response, Verb
 from orchestrator.version import DEFAULT_MINOR
 
-GZIP_FROM_BYTES = 128 * 1024
-"""Smaller responses are not compressed (upstream's limit)."""
 GZIP_HEADERS = {"Content-Encoding": "gzip", "Vary": "Accept-Encoding"}
 
 FLOW_HEADERS = ("X-Kubernetes-PF-FlowSchema-UID", "X-Kubernetes-PF-PriorityLevel-UID")
@@ -40,7 +38,6 @@ FLOW_HEADERS = ("X-Kubernetes-PF-FlowSchema-UID", "X-Kubernetes-PF-PriorityLevel
 MAX_WARNING_CHARACTERS = 4096
 """The total length of a response's warnings. Beyond it, each is cut to ``CUT_WARNING_CHARACTERS``, as upstream."""
 CUT_WARNING_CHARACTERS = 256
-GZIP_MICROSECONDS_PER_BYTE = 0.03
 
 _decode = msgspec.msgpack.Decoder().decode
 
@@ -70,14 +67,14 @@ async def build_http_response(
     response: Response,
     view: ResponseFormat,
     resource: Resource,
-    cache: JsonCache,
+    cache: ObjectCache,
     now: float,
     offloader: Offloader,
     entry: ListCacheEntry | None = None,
 ) -> web.Response:
     """The HTTP response to a resource request."""
     headers = {}
-    body: bytes | SlicedList
+    body: bytes | ListStream
     if response.code >= 400 or response.body:
         document: Object = _decode(response.body)
         retry = (document.get("details") or {}).get("retryAfterSeconds") if response.code >= 400 else None
@@ -95,7 +92,10 @@ async def build_http_response(
         body = await offloader.run(_encode_object, response.object, view, resource, cache, now)
     else:
         body = b"{}"
-    http_response = await offloader.run(build_document_response, response.code, body, view, headers)
+    if isinstance(body, ListStream):
+        http_response = await _build_list_response(response.code, body, view, offloader)
+    else:
+        http_response = await offloader.run(build_document_response, response.code, body, view, headers)
     if response.flow is not None:
         http_response.headers.update(zip(FLOW_HEADERS, response.flow, strict=True))
     if response.warnings:
@@ -126,8 +126,8 @@ def build_document_response(
 ) -> web.Response:
     """An HTTP response from JSON bytes; depending on ``view`` indented, converted to YAML or compressed."""
     content_type, body = _convert_body_format(body, view)
-    if _should_compress(body, view):
-        body = _compress_body(body)
+    if view.gzip and len(body) > GZIP_FROM_BYTES:
+        body = compress_body(body)
         headers = headers | GZIP_HEADERS
     return web.Response(status=code, body=body, content_type=content_type, headers=headers)
 
@@ -136,20 +136,22 @@ def _convert_body_format(body: bytes | SlicedList, view: ResponseFormat) -> tupl
     """The content type, and the JSON body converted to it."""
     if view.media.type == YAML:
         return YAML, json_to_yaml(body)
+    if isinstance(body, SlicedList) or (view.pretty and view.media.type != PROTOBUF):
+        return JSON, indent_json(body)
     if view.media.type == PROTOBUF:
         return PROTOBUF, json_to_protobuf(body, view.minor)
-    if view.pretty:
-        return JSON, indent_json(body)
-    return JSON, body.encode_json() if isinstance(body, SlicedList) else body + b"\n"
+    return JSON, body + b"\n"
 
 
-def _should_compress(body: bytes, view: ResponseFormat) -> bool:
-    return view.gzip and len(body) > GZIP_FROM_BYTES
-
-
-def _compress_body(body: bytes) -> bytes:
-    charge_work(len(body) * GZIP_MICROSECONDS_PER_BYTE)
-    return gzip.compress(body, 1, mtime=0)
+async def _build_list_response(
+    code: int, stream: ListStream, view: ResponseFormat, offloader: Offloader
+) -> web.Response:
+    if view.media.type == YAML or (view.pretty and view.media.type == JSON):
+        return await offloader.run(build_document_response, code, await stream.collect(), view, {})
+    source = stream.iter_protobuf(view.minor) if view.media.type == PROTOBUF else stream.iter_json()
+    pieces, is_compressed = await compress_if_large(source) if view.gzip else ([piece async for piece in source], False)
+    body, headers = await offloader.run(join_pieces, pieces), GZIP_HEADERS if is_compressed else {}
+    return web.Response(status=code, body=body, content_type=view.media.type, headers=headers)
 
 
 def escape_header_text(text: str) -> str:
@@ -158,76 +160,46 @@ def escape_header_text(text: str) -> str:
 
 
 def _encode_object(
-    encoded: EncodedObject, view: ResponseFormat, resource: Resource, cache: JsonCache, now: float
+    encoded: EncodedObject, view: ResponseFormat, resource: Resource, cache: ObjectCache, now: float
 ) -> bytes:
-    version = view.media.parameters.get("v", "v1")
-    match view.media.as_kind:
-        case "Table":
-            table = build_table(resource, [encoded], now, include=view.include, version=version)
-            table["metadata"] = {"resourceVersion": str(encoded.revision)}
-            return escape_like_go(orjson.dumps(table))
-        case "PartialObjectMetadata":
-            return escape_like_go(orjson.dumps(build_partial_metadata(encoded, version)))
-    return cache.get(encoded, resource.api_version)
+    form = select_json_form(resource, view.media)
+    if view.media.as_kind == "Table":
+        return TableEncoder(resource, form, view.include, cache.encode_objects).encode_table(encoded, now)
+    if view.media.as_kind == "PartialObjectMetadataList":
+        form = select_json_form(resource, MediaType(JSON))
+    return cache.encode_objects(form, [encoded])[0]
 
 
 async def _encode_list(
     response: Response,
     view: ResponseFormat,
     resource: Resource,
-    cache: JsonCache,
+    cache: ObjectCache,
     now: float,
     entry: ListCacheEntry | None,
     offloader: Offloader,
-) -> SlicedList:
+) -> ListStream:
     items = response.items or []
-    version = view.media.parameters.get("v", "v1")
+    form = select_form(resource, view.media, view.minor)
     metadata = build_list_metadata(response)
     if view.shard is not None:
         batches = iter_slices(items, EncodedObject.count_bytes)
         items = [item async for batch in batches for item in await offloader.run(view.shard.select, batch)]
+        response = msgspec.structs.replace(response, items=items)
         metadata.pop("remainingItemCount", None)
         metadata["shardInfo"] = {"selector": str(view.shard)}
     if view.media.as_kind == "Table":
-        build = partial(build_table, resource, now=now, include=view.include, version=version)
-        head = await offloader.run(build, []) | {"metadata": metadata}
-        del head["rows"]
-        rows = await _encode_slices(
-            items, lambda batch: escape_like_go(orjson.dumps(build(batch)["rows"])[1:-1]), offloader
-        )
-        return SlicedList(head, "rows", rows)
-    if view.media.as_kind.startswith("PartialObjectMetadata"):
-        head = {"kind": "PartialObjectMetadataList", "apiVersion": f"meta.k8s.io/{version}", "metadata": metadata}
-        return SlicedList(
-            head, "items", await _encode_slices(items, partial(_encode_metadata_items, version), offloader)
-        )
-    head = {"kind": resource.list_kind, "apiVersion": resource.api_version, "metadata": metadata}
-    if isinstance(resource, CustomResource):
+        table = TableEncoder(resource, form, view.include, cache.encode_slice)
+        batches = iter_slices(items, EncodedObject.count_bytes)
+        rows = (await offloader.run(table.encode_rows, batch, now) async for batch in batches)
+        return ListStream(await offloader.run(table.build_head, metadata), "rows", rows)
+    if isinstance(resource, CustomResource) and not form.is_partial:
         metadata.setdefault("continue", "")
-    cached_items = entry and entry.get_items_if_current(response.stamp)
-    encode = partial(_encode_list_items, resource, cache)
-    slices = [cached_items] if cached_items else await _encode_slices(items, encode, offloader)
-    if entry is not None:
-        entry.store(response.stamp, *slices)
-    return SlicedList(head, "items", slices)
-
-
-async def _encode_slices(
-    items: list[EncodedObject], encode: Callable[[Sequence[EncodedObject]], bytes], offloader: Offloader
-) -> list[bytes]:
-    """The JSON of the items in slices. ``encode`` returns the JSON of one slice's items, separated by commas."""
-    return [await offloader.run(encode, batch) async for batch in iter_slices(items, EncodedObject.count_bytes)]
-
-
-def _encode_metadata_items(version: str, items: Sequence[EncodedObject]) -> bytes:
-    return orjson.dumps([build_partial_metadata(item, version) for item in items])[1:-1]
-
-
-def _encode_list_items(resource: Resource, cache: JsonCache, items: Sequence[EncodedObject]) -> bytes:
-    custom = isinstance(resource, CustomResource)
-    # Items of a typed list have no kind and apiVersion: the first two keys of the cached JSON, cut off here.
-    skipped = 1 if custom else len(orjson.dumps({"kind": resource.kind, "apiVersion": resource.api_version}))
-    return b",".join([b"{" + cache.get(item, resource.api_version)[skipped:] for item in items])
+    kind = "PartialObjectMetadataList" if form.is_partial else resource.list_kind
+    slices = (
+        join_items(resource, form, texts) async for texts in encode_items(response, form, cache, entry, offloader)
+    )
+    return ListStream({"kind": kind, "apiVersion": form.api_version, "metadata": metadata}, "items", slices)
 
 
 def build_status_response(status: Object, view: ResponseFormat) -> web.Response:

@@ -29,10 +29,6 @@ class SlicedList(NamedTuple):
     def count_bytes(self) -> int:
         return sum(map(len, self.slices))
 
-    def encode_json(self) -> bytes:
-        start = self._encode_without_items().removesuffix(b"]}")
-        return self._join(start, self.slices, b",", b"]}\n")
-
     def encode_indented_json(self) -> bytes:
         empty = msgspec.json.format(self._encode_without_items(), indent=2)
         if not self.slices:
@@ -41,7 +37,8 @@ class SlicedList(NamedTuple):
             msgspec.json.format(b"[[%b]]" % text, indent=2)[len(INDENTED_START) : -len(INDENTED_END)]
             for text in self.slices
         ]
-        return self._join(empty.removesuffix(b"]\n}") + b"\n", slices, b",\n", b"\n  ]\n}")
+        separated = [piece for text in slices for piece in (b",\n", text)][1:]
+        return join_pieces([empty.removesuffix(b"]\n}") + b"\n", *separated, b"\n  ]\n}"])
 
     def decode_lazily(self) -> Object:
         """The object, in which the items are an iterator unless there are none."""
@@ -55,7 +52,7 @@ class SlicedList(NamedTuple):
     def _encode_without_items(self) -> bytes:
         return orjson.dumps(self.head | {self.key: []})
 
-    def _join(self, start: bytes, slices: Sequence[bytes], separator: bytes, end: bytes) -> bytes:
-        charge_work(self.count_bytes() * JOIN_MICROSECONDS_PER_BYTE)
-        separated = [piece for text in slices for piece in (separator, text)][1:]
-        return b"".join((start, *separated, end))  # A large join releases the interpreter lock.
+
+def join_pieces(pieces: Sequence[bytes]) -> bytes:
+    charge_work(sum(map(len, pieces)) * JOIN_MICROSECONDS_PER_BYTE)
+    return b"".join(pieces)  # A large join releases the interpreter lock.

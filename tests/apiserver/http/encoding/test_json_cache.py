@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
-from orchestrator.apiserver.http.encoding.json_cache import JsonCache, _encode_status, put_type_meta_first, to_json
+from orchestrator.apiserver.http.encoding.json_cache import _encode_status, put_type_meta_first, to_json
 
 META: dict[str, Any] = {"name": "web", "labels": {"a": "ü"}}
 MANAGED = [{"manager": "ü", "fieldsV1": {"f:a": {}}}, {"manager": "b", "subresource": "status"}]
@@ -56,13 +56,6 @@ def test_managed_fields_are_in_the_order_of_kubernetes(fields: dict[str, Any]) -
     obj = {"metadata": {"name": "a", "managedFields": [entry]}}
     encoded_fields = orjson.loads(to_json(encode(obj)))["metadata"]["managedFields"][0]["fieldsV1"]
     assert orjson.dumps(encoded_fields) == orjson.dumps(sort_field_set(fields))
-
-
-def test_the_answer_of_a_dry_run_is_not_that_of_the_stored_object_of_its_revision() -> None:
-    cache = JsonCache()
-    stored, tried = (encode({"metadata": {"name": "a"}, "data": {"x": value}}, 7) for value in "12")
-    assert cache.get(stored, "v1") == to_json(stored)
-    assert cache.get(tried, "v1") == to_json(tried)
 
 
 def test_cached_text_takes_no_more_memory_than_its_length() -> None:

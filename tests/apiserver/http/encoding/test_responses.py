@@ -13,15 +13,15 @@ import pytest
 from actors import LoopClock
 from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import encode
-from orchestrator.apiserver.http.encoding.json_cache import JsonCache, to_json
+from orchestrator.apiserver.http.encoding.json_cache import partial_metadata_json, to_json
 from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
+from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
 from orchestrator.apiserver.http.encoding.responses import (
     GZIP_FROM_BYTES,
     MAX_WARNING_CHARACTERS,
     ResponseFormat,
     build_http_response,
 )
-from orchestrator.apiserver.http.encoding.tables import build_partial_metadata
 from orchestrator.apiserver.offloading import SLICE_ITEMS, Offloader
 from orchestrator.client.protocol import Response
 
@@ -60,7 +60,7 @@ async def encode_list(view: ResponseFormat, counter: BlockingCallCounter) -> tup
     resource = load_schema().resource("", "v1", "configmaps")
     assert resource is not None
     task = asyncio.create_task(count_turns())
-    response = await build_http_response(make_list_response(), view, resource, JsonCache(), 0.0, counter)
+    response = await build_http_response(make_list_response(), view, resource, ObjectCache(), 0.0, counter)
     task.cancel()
     assert isinstance(response.body, bytes)
     packed = response.headers.get("Content-Encoding") == "gzip"
@@ -77,12 +77,12 @@ async def test_a_list_is_written_in_chunks_and_is_complete(form: str) -> None:
     assert counter.blocked == 0
 
 
-async def test_a_large_answer_is_compressed_beside_the_loop() -> None:
+async def test_a_large_answer_is_compressed_in_slices() -> None:
     counter = BlockingCallCounter()
-    body, _ = await encode_list(ResponseFormat(MediaType(JSON, {}), gzip=True), counter)
+    body, turns = await encode_list(ResponseFormat(MediaType(JSON, {}), gzip=True), counter)
     assert len(orjson.dumps(body)) > GZIP_FROM_BYTES
     assert len(body["items"]) == ITEMS
-    assert counter.blocked == 1
+    assert turns >= ITEMS // SLICE_ITEMS
 
 
 def test_the_metadata_alone_has_the_same_bytes_as_in_the_object() -> None:
@@ -90,7 +90,7 @@ def test_the_metadata_alone_has_the_same_bytes_as_in_the_object() -> None:
     fields = {"f:spec": {"f:replicas": {}, "f:paused": {}}, "f:metadata": {}}
     metadata = {"name": "web", "managedFields": [{"manager": "me", "fieldsV1": fields}]}
     encoded = encode({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": {}}, 7)
-    alone = orjson.dumps(build_partial_metadata(encoded))
+    alone = partial_metadata_json(encoded, "meta.k8s.io/v1")
     shared = alone[alone.index(b'"metadata":') : -1]
     assert b'"resourceVersion":"7"' in shared
     assert shared in to_json(encoded)
@@ -100,7 +100,7 @@ async def test_warnings_beyond_a_total_length_are_cut_and_dropped() -> None:
     async def send(*warnings: str) -> list[int]:
         response, view = Response(200, warnings=warnings), ResponseFormat(MediaType(JSON, {}))
         resource = load_schema().resource("", "v1", "configmaps")
-        sent = await build_http_response(response, view, resource, JsonCache(), 0.0, BlockingCallCounter())
+        sent = await build_http_response(response, view, resource, ObjectCache(), 0.0, BlockingCallCounter())
         return [header.count("x") for header in sent.headers.getall("Warning")]
 
     assert await send("x" * MAX_WARNING_CHARACTERS) == [MAX_WARNING_CHARACTERS]
