@@ -19,7 +19,7 @@ from zoneinfo import ZoneInfo
 
 Measured = Callable[[], AbstractContextManager[object]]
 WEB = Path(__file__).parents[2] / "examples/web.yaml"
-WORKLOAD_COUNT, WRITE_COUNT, TRACE_PODS, ASK_COUNT = 20, 200, 300, 500
+WORKLOAD_COUNT, WRITE_COUNT, TRACE_PODS, ASK_COUNT, LISTED_PODS = 20, 200, 300, 500, 100
 DEFINITION = """
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -130,6 +130,36 @@ def write_custom_objects(verb: str, measured: Measured, *, is_repeated: bool = F
     run_deterministically(run_cluster())
 
 
+def encode_pod_list(accept: str, measured: Measured) -> None:
+    """The first and the second response to a list of different pods."""
+    from actors import LoopClock
+    from bench.kubernetes.objects import build_pod
+    from orchestrator.api.schema import load_schema
+    from orchestrator.apimachinery.encoded import encode
+    from orchestrator.apiserver.http.encoding.negotiation import negotiate_media_type
+    from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
+    from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response
+    from orchestrator.apiserver.offloading import Offloader
+    from orchestrator.client.protocol import Response
+    from podium import Cluster
+
+    async def run_cluster() -> None:
+        pods = [build_pod(number) for number in range(LISTED_PODS + 1)]
+        async with Cluster(nodes=1) as cluster:
+            await cluster.apply(pods)
+            stored = enumerate(zip(await cluster.list("pods"), pods, strict=True), 1)
+            first, *items = (encode({**obj, "status": pod["status"]}, revision) for revision, (obj, pod) in stored)
+        view = ResponseFormat(negotiate_media_type(f"{accept};g=meta.k8s.io;v=v1"))
+        resource, cache, offloader = load_schema().resource("", "v1", "pods"), ObjectCache(), Offloader(LoopClock())
+        assert resource is not None
+        for context, lists in ((nullcontext, [[first]]), (measured, [items, items])):
+            with context():
+                for listed in lists:
+                    await build_http_response(Response(200, items=listed), view, resource, cache, 2e9, offloader)
+
+    run_deterministically(run_cluster())
+
+
 def play_trace(measured: Measured) -> None:
     from orchestrator.cli.main import main
 
@@ -186,6 +216,8 @@ WORKLOADS: dict[str, Callable[[Measured], None]] = {
     "apply": partial(write_custom_objects, "apply"),
     "unchanged-apply": partial(write_custom_objects, "apply", is_repeated=True),
     "create": partial(write_custom_objects, "create"),
+    "table": partial(encode_pod_list, "application/json;as=Table"),
+    "metadata": partial(encode_pod_list, "application/vnd.kubernetes.protobuf;as=PartialObjectMetadataList"),
     "trace": play_trace,
     "ask-with-model": ask_with_model,
     "ask-with-zone": partial(ask_with_value, datetime(2026, 1, 1, tzinfo=ZoneInfo("Europe/Paris"))),

@@ -1,4 +1,4 @@
-"""``make bench-kubernetes``: the same workloads against Kubernetes with KWOK and against Podium, as one table.
+"""``make bench-kubernetes``: the same workloads against Kubernetes with KWOK and against Podium.
 
 Every measurement gets a new cluster with 100 nodes, and only one system runs at a time. Podium has its default
 settings, so its kubelets record all Events, although KWOK records none. The system ``baseline`` is the Podium of
@@ -8,6 +8,7 @@ another checkout.
 from __future__ import annotations
 
 import argparse
+import asyncio
 import json
 import statistics
 import sys
@@ -20,6 +21,7 @@ from functools import partial
 from pathlib import Path
 
 from bench.api.servers import ApiServerUnderLoad
+from bench.kubernetes.reads import CASES, measure_reads
 from bench.kubernetes.systems import NODES, find_peers, run_kubernetes, run_podium
 from bench.kubernetes.workloads import WORKLOADS, Sample
 from orchestrator.bench.burner.report import describe_processes
@@ -30,6 +32,8 @@ from orchestrator.cli.bench.options import parse_count, parse_positive_number
 SYSTEM_TITLES = {"kubernetes": "Kubernetes", "podium": "Podium", "baseline": "Baseline"}
 Samples = dict[str, dict[str, list[Sample]]]
 """The samples by row and system."""
+ReadSamples = dict[str, dict[str, list[dict[str, float]]]]
+"""The milliseconds of each case of a read, by row and system."""
 
 
 def parse_options() -> argparse.Namespace:
@@ -38,7 +42,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--stages", type=Path, help="the folder kustomize/stage of KWOK (default: Go's module cache)")
     parser.add_argument("--scale", type=parse_positive_number, default=1.0, help="the factor for all counts")
     parser.add_argument("--rounds", type=parse_count, default=1, help="the table shows the medians of these rounds")
-    parser.add_argument("--workloads", nargs="+", choices=WORKLOADS, default=list(WORKLOADS))
+    parser.add_argument("--workloads", nargs="+", choices=[*WORKLOADS, "reads"], default=[*WORKLOADS, "reads"])
     parser.add_argument("--systems", nargs="+", choices=("kubernetes", "podium"), default=["kubernetes", "podium"])
     parser.add_argument("--baseline", type=Path, help="also measure the Podium of this checkout")
     parser.add_argument("--place", default="", help="Podium's components in worker processes, as for `podium up`")
@@ -53,7 +57,7 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def measure_workloads(options: argparse.Namespace, samples: Samples) -> None:
+def measure_workloads(options: argparse.Namespace, samples: Samples, reads: ReadSamples) -> None:
     starters: dict[str, Callable[[Path], AbstractContextManager[ApiServerUnderLoad]]] = {
         "podium": partial(run_podium, place=options.place),
         "baseline": partial(run_podium, checkout=options.baseline),
@@ -62,6 +66,12 @@ def measure_workloads(options: argparse.Namespace, samples: Samples) -> None:
         starters["kubernetes"] = partial(run_kubernetes, peers=find_peers(Path(options.peers), options.stages))
     for workload in options.workloads:
         for system in options.systems * options.rounds:
+            if workload == "reads":
+                with tempfile.TemporaryDirectory(prefix="podium-bench-") as folder:
+                    run = measure_reads(starters[system], Path(folder), options.scale, restarts=system != "kubernetes")
+                    for title, cases in asyncio.run(run).items():
+                        reads[title][system].append(cases)
+                continue
             with (
                 tempfile.TemporaryDirectory(prefix="podium-bench-") as folder,
                 starters[system](Path(folder)) as server,
@@ -94,15 +104,31 @@ def format_table(samples: Samples, systems: list[str]) -> str:
     return "\n".join(f"| {' | '.join(row)} |" for row in rows)
 
 
+def format_reads(reads: ReadSamples, systems: list[str]) -> str:
+    """Markdown with the milliseconds of all systems in each cell, and in parentheses Podium's share of Kubernetes'."""
+    rows = [[f"ms: {' / '.join(SYSTEM_TITLES[system] for system in systems)}", *CASES], ["---"] * (1 + len(CASES))]
+    for title, samples in reads.items():
+        rows.append([title])
+        for case in CASES:
+            times = {system: statistics.median(sample[case] for sample in samples[system]) for system in samples}
+            ratio = f" ({times['podium'] / times['kubernetes']:.2f})" if {"kubernetes", "podium"} <= set(times) else ""
+            rows[-1].append(" / ".join(f"{time:,.0f}" for time in times.values()) + ratio)
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+
+
 def main() -> int:
     options, machine = parse_options(), describe_machine()
     samples: Samples = defaultdict(lambda: defaultdict(list))
+    reads: ReadSamples = defaultdict(lambda: defaultdict(list))
     try:
-        measure_workloads(options, samples)
+        measure_workloads(options, samples, reads)
     except BenchmarkError as error:
         sys.exit(f"bench.kubernetes: {error}")
     finally:
-        print(format_table(samples, options.systems))
+        if samples:
+            print(format_table(samples, options.systems), end="\n\n")
+        if reads:
+            print(format_reads(reads, options.systems))
         if options.json:
             report = {
                 "machine": machine,
@@ -110,6 +136,7 @@ def main() -> int:
                 "scale": options.scale,
                 "place": options.place,
                 "rows": samples,
+                "reads": reads,
             }
             options.json.write_text(json.dumps(report, default=asdict, indent=1) + "\n")
     return 0

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from bench.api.servers import ApiServerUnderLoad
+from bench.kubernetes.watches import WATCHES, roll_out_under_watches
 from bench.wrk import run_wrk
 from orchestrator.bench.burner.job import LoadOptions
 from orchestrator.bench.burner.processes import read_process_tree
@@ -21,6 +23,7 @@ CONNECTIONS = 16
 WARM_UP_COUNT = 5
 SETTLE_SECONDS = 2.0
 WRK_SECONDS = 8
+WATCHED_PODS = 500
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
 
 
@@ -97,11 +100,20 @@ class RequestWorkload:
         return samples
 
 
+class WatchWorkload:
+    def measure(self, server: ApiServerUnderLoad, folder: Path, scale: float) -> dict[str, Sample]:
+        pods = max(1, round(WATCHED_PODS * scale))
+        time.sleep(SETTLE_SECONDS)
+        seconds, cpu_seconds = asyncio.run(roll_out_under_watches(server, pods))
+        sample = Sample(pods / seconds, cpu_seconds * 1000 / pods, _count_processes(server))
+        return {f"one Deployment of {pods:,} pods under {WATCHES} watches": sample}
+
+
 def _count_processes(server: ApiServerUnderLoad) -> int:
     return sum(len(read_process_tree(pid)) for pid in server.pids)
 
 
-WORKLOADS: dict[str, JobWorkload | RequestWorkload] = {
+WORKLOADS: dict[str, JobWorkload | RequestWorkload | WatchWorkload] = {
     "identical-pods": JobWorkload(
         "identical-pods.yaml",
         1000,
@@ -122,4 +134,5 @@ WORKLOADS: dict[str, JobWorkload | RequestWorkload] = {
         ("jobs.1.jobIterations", "jobs.2.jobIterations"),
     ),
     "requests": RequestWorkload(),
+    "watches": WatchWorkload(),
 }
