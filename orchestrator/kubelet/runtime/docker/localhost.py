@@ -20,7 +20,7 @@ RELAY_SCRIPT = (
 """A script for bash that copies between its own streams and port $1."""
 
 
-async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -> DockerSession:
+async def open_localhost(docker: aiodocker.Docker, network_mode: str, port: int) -> DockerSession:
     """Connect to a port on the pod's localhost through a relay container in the pod's network.
 
     The session's stdin and stdout carry the connection. Raises ``RuntimeFailure``.
@@ -28,7 +28,7 @@ async def open_localhost(docker: aiodocker.Docker, sandbox_id: str, port: int) -
     host: dict[str, Any] = {
         "AutoRemove": True,
         "SecurityOpt": ["label=disable"],  # SELinux would keep the relay from the programs of the machine.
-        "NetworkMode": f"container:{sandbox_id}",
+        "NetworkMode": network_mode,
         "Mounts": [bind_mount(path) for path in SYSTEM_DIRECTORIES if os.path.exists(path)],  # noqa: ASYNC240
     }
     spec: dict[str, Any] = {

@@ -165,3 +165,8 @@ def _read_usage_details(stats: InspectResult, used: int) -> CgroupStats:
         read_bytes=moved["read"],
         written_bytes=moved["write"],
     )
+
+
+def choose_network_mode(sandbox: InspectResult) -> str:
+    """The mode that gives a container the sandbox's network. Without root, no process may enter the host's network."""
+    return "host" if sandbox["HostConfig"]["NetworkMode"] == "host" else f"container:{sandbox['Id']}"

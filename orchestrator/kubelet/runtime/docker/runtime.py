@@ -350,7 +350,8 @@ class DockerRuntime:
         return pid if is_local_container_process(inspected["Id"], pid) else None
 
     async def open_localhost(self, pod_uid: str, port: int) -> Session:
-        return await open_localhost(self._docker_client, (await self._inspect_sandbox(pod_uid))["Id"], port)
+        network_mode = parsing.choose_network_mode(await self._inspect_sandbox(pod_uid))
+        return await open_localhost(self._docker_client, network_mode, port)
 
     async def _inspect_sandbox(self, pod_uid: str) -> parsing.InspectResult:
         for inspected in reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}")):
@@ -412,10 +413,10 @@ class DockerRuntime:
         spec = specification.build_container_spec(self._owner, names, config, joined, str(file), image_user=user)
         repo_digest = await images.find_repo_digest(self._docker_client, config.image, config.image_id)
         spec["Labels"][specification.REPO_DIGEST] = repo_digest
+        sandbox = self._inspect_cache.get_cached(pod.sandbox.id) or await self._inspect_container(pod.sandbox.id)
         if self._is_podman:  # Docker shares the host name together with the network.
-            spec["HostConfig"]["UTSMode"] = f"container:{pod.sandbox.id}"
+            spec["HostConfig"] |= dict.fromkeys(("NetworkMode", "UTSMode"), parsing.choose_network_mode(sandbox))
         else:
-            sandbox = self._inspect_cache.get_cached(pod.sandbox.id) or await self._inspect_container(pod.sandbox.id)
             spec["HostConfig"]["Ulimits"] = await self._open_files.build_ulimits(self._docker_client, sandbox)
         if limits.is_rootless(self._info):
             spec["HostConfig"] = limits.restrict_to_rootless(spec["HostConfig"], self._missing_controllers)
