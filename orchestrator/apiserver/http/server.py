@@ -41,7 +41,12 @@ from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCache
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
-from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_http_response, select_shard
+from orchestrator.apiserver.http.encoding.responses import (
+    ResponseFormat,
+    build_http_response,
+    prefer_protobuf,
+    select_shard,
+)
 from orchestrator.apiserver.http.history import AT, find_revision, require_historical_read, serve_historical_read
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.limits.bodies import BodyGate, WriteRefused, read_body
@@ -308,6 +313,8 @@ class HttpServer(Actor):
             view = self._negotiate_format(exchange.request)
             if view.media.type == PROTOBUF and not has_protobuf(resource, view.media):
                 raise errors.not_acceptable((JSON, YAML))
+            if verb in (Verb.LIST, Verb.WATCH) and not is_websocket(exchange.request.headers):
+                view = prefer_protobuf(view, resource, exchange.request.headers.get("Accept", ""))
             if "ShardedListAndWatch" in self._config.features.gates:
                 view = select_shard(view, verb, exchange.request.query.get("shardSelector", ""))
             api_request = await self._decode_request(exchange, verb, path, resource)

@@ -66,8 +66,9 @@ VIEWS = {
 def negotiate_media_type(header: str, *, views: bool = True) -> MediaType:
     """The preferred media type that the server supports. Raises NotAcceptable.
 
-    Whole objects are sent in protobuf only if there is no other choice, because JSON is faster. Metadata is sent in
-    the preferred format, because client-go's metadata client decodes the two formats to different objects.
+    Whole objects are sent in protobuf only if there is no other choice, because one object is encoded faster in JSON.
+    ``prefer_protobuf`` changes that for lists and watches. Metadata is sent in the preferred format, because
+    client-go's metadata client decodes the two formats to different objects.
     """
     if not header:
         return MediaType(JSON)

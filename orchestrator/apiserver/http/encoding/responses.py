@@ -18,8 +18,9 @@ from orchestrator.apiserver.http.encoding.gzip_stream import GZIP_FROM_BYTES, co
 from orchestrator.apiserver.http.encoding.json_cache import escape_like_go, put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.lists import ListStream, encode_items, join_items
-from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType
+from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType, parse_accept
 from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
+from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
 from orchestrator.apiserver.http.encoding.shards import ShardSelector, parse_shard_selector
 from orchestrator.apiserver.http.encoding.sliced_list import SlicedList, join_pieces
 from orchestrator.apiserver.http.encoding.tables import (
@@ -61,6 +62,14 @@ def select_shard(view: ResponseFormat, verb: Verb, selector: str) -> ResponseFor
     if not selector or verb not in (Verb.LIST, Verb.WATCH):
         return view
     return msgspec.structs.replace(view, shard=parse_shard_selector(selector))
+
+
+def prefer_protobuf(view: ResponseFormat, resource: Resource, accept: str) -> ResponseFormat:
+    """Choose protobuf for a list or a watch if the client prefers it. client-go decodes JSON six times as slowly."""
+    media = next(iter(parse_accept(accept)), view.media)
+    if media.type == PROTOBUF and not media.as_kind and has_protobuf(resource, media):
+        return msgspec.structs.replace(view, media=media)
+    return view
 
 
 async def build_http_response(

@@ -1,8 +1,7 @@
-"""Responses for clients that accept only protobuf."""
+"""Responses for clients that ask for protobuf."""
 
 from __future__ import annotations
 
-import json
 import struct
 from typing import Any
 
@@ -12,8 +11,9 @@ from orchestrator.api.codec import protobuf
 from orchestrator.api.codec.protobuf import decode_message
 from orchestrator.api.custom.definition import build_served_resources
 from orchestrator.api.schema import load_schema
-from orchestrator.apiserver.http.encoding.negotiation import PROTOBUF, parse_media_type
+from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, parse_media_type
 from orchestrator.apiserver.http.encoding.protobuf import has_protobuf
+from orchestrator.apiserver.http.encoding.responses import ResponseFormat, prefer_protobuf
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import config_map
 from tests.apiserver.http.harness import open_http_session
@@ -51,10 +51,29 @@ async def read_next_event(content: Any) -> tuple[str, Any]:
     return event["type"], event["object"]
 
 
-async def test_json_is_preferred_and_tables_have_no_message() -> None:
+@pytest.mark.parametrize(
+    ("path", "accept", "expected"),
+    [
+        (MAPS, f"{PROTOBUF},{JSON}", PROTOBUF),
+        (MAPS, f"{PROTOBUF}, */*", PROTOBUF),
+        (f"{MAPS}?watch=1", f"{PROTOBUF},{JSON}", PROTOBUF),
+        (MAPS, f"{PROTOBUF};q=0.5,{JSON}", JSON),
+        (MAPS, f"{PROTOBUF};as=Table;g=meta.k8s.io;v=v1,{JSON}", JSON),
+        ("/api/v1/namespaces/default", f"{PROTOBUF},{JSON}", JSON),
+    ],
+)
+async def test_only_lists_and_watches_follow_a_preference_for_protobuf(path, accept, expected) -> None:
+    async with open_http_session() as session, session.get(path, headers={"Accept": accept}) as response:
+        assert (response.status, response.content_type) == (200, expected)
+
+
+def test_a_list_of_custom_objects_stays_in_json() -> None:
+    resource, view = build_served_resources(definition())[0], ResponseFormat(parse_media_type(JSON))
+    assert prefer_protobuf(view, resource, f"{PROTOBUF},{JSON}") == view
+
+
+async def test_tables_have_no_message() -> None:
     async with open_http_session() as session:
-        async with session.get(MAPS, headers={"Accept": f"{PROTOBUF},application/json"}) as response:
-            assert json.loads(await response.read())["kind"] == "ConfigMapList"
         table = {"Accept": f"{PROTOBUF};as=Table;g=meta.k8s.io;v=v1"}
         async with session.get(MAPS, headers=table) as response:
             assert response.status == 406
