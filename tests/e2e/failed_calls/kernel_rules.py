@@ -30,6 +30,7 @@ from orchestrator.cluster.network.builder import NetworkBuilder
 from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout, PodLayout
 from orchestrator.cluster.network.routes import build_router_specs
 from orchestrator.cluster.network.unassigned_addresses import build_refusal_step
+from orchestrator.cluster.nodes.runtimes.host import PodBridge
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
 from orchestrator.network import restorer
@@ -143,7 +144,7 @@ async def change_machines(site):
     """Machines join and leave, one of them behind a router."""
     input_step = pod_rules.build_service_input_step(site.bridge.name, [site.config.service_cidr])
     steps = [input_step, *pod_rules.list_bridge_steps(site.bridge)]
-    nodes = SimpleNamespace(pod_bridge=SimpleNamespace(ipv4=removals.PODS, ipv6=None, name=site.bridge.name))
+    nodes = SimpleNamespace(pod_bridge=PodBridge(site.bridge.name, IPv4Network(removals.PODS), None))
     components = SimpleNamespace(nodes=nodes, network=site.network, informers=site.informers, founding_authority="")
     await site.system.spawn(*build_router_specs(components, site.config, [], ""))
     await site.system.spawn(site.builder.create_restorer_factory(lambda: steps))
