@@ -22,6 +22,7 @@ BENCHMARKS = {
     "embedded_pod": ("--rounds 1", r"ratio \d", "docker"),
     "embedding": ("--rounds 1", r"\| *\d", ""),
     "endpoints": ("--services 3 --changes 3", r"median_ms \d", "nft"),
+    "etcd.grpc_clients": ("--nodes 2 --pods 10 --rounds 1", r"deleted pod.* \d\.\d\d", "etcd"),
     "etcd": ("--nodes 2 --pods 10 --rounds 1", r"3 on etcd +\d", "etcd"),
     "growth": ("deployments", r"deployments +\d", ""),
     "kubelet": ("--pods 2 --samples 1 --rounds 1", r"Job complete, s +\d", "containerd nft"),
