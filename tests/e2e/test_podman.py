@@ -61,14 +61,15 @@ def test_a_new_cluster_runs_on_podman_and_its_pods_outlive_the_service_and_the_d
         assert "system service" not in machine.run("ps ax")
 
 
-def test_a_pod_in_the_namespaces_of_the_host_serves_at_its_loopback_address():
-    script = "busybox hostname >/data/page; exec busybox httpd -f -p 8080 -h /data"
+def test_a_pod_runs_in_the_namespaces_of_the_host_and_its_log_keeps_an_unfinished_line():
+    script = "printf 'first\\nlast'; busybox hostname >/data/page; exec busybox httpd -f -p 8080 -h /data"
     shared = {"hostNetwork": True, "hostPID": True, "hostIPC": True}
     with start_podman_machine() as machine:
         (machine.user.home / "image.tar").write_bytes(build_busybox_archive())
         machine.run(f"podman import --change 'ENV PATH=/bin' image.tar {USERS}; podium up -d")
         machine.apply(CLAIM, build_pod("web", USERS, "sh", "-c", script, **shared))
         assert machine.wait("curl -fs http://127.0.0.1:8080/page") == machine.run("uname -n")
+        assert machine.wait("podium logs web --tail 1") == "last"
 
 
 @pytest.mark.nightly

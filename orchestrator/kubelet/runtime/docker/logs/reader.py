@@ -162,11 +162,13 @@ class _LogReader:
         """The log entries of the last ``lines`` lines. The engine counts entries, and a long line has several."""
         requested = lines + 1
         while lines:
-            entries = await self._fetch_entries(str(requested), msgspec.structs.replace(self._options, follow=False))
+            # With a number, Podman 4.3 loses an unfinished last line, or joins it to the previous line.
+            tail = "all" if self._is_podman else str(requested)
+            entries = await self._fetch_entries(tail, msgspec.structs.replace(self._options, follow=False))
             count = count_tail_entries(entries, lines)
             if count <= len(entries):
                 return entries[len(entries) - count :]
-            if len(entries) < requested:
+            if self._is_podman or len(entries) < requested:
                 return entries
             requested *= TAIL_GROWTH_FACTOR
         return []
