@@ -44,6 +44,7 @@ def format_usage(commands: dict[str, Command]) -> str:
 
 def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:
     """Parse options and positional arguments in any order. Arguments after ``--`` go to ``options.after`` unparsed."""
+    argv = (parser.get_default("reorder_arguments") or list)(argv)
     end = argv.index("--") if "--" in argv else len(argv)
     _keep_options_of_parent(parser)
     try:

@@ -67,6 +67,8 @@ kubectl wait -n kube-system --for=condition=Ready pods --all --timeout=5m | wc -
 kubectl -n kube-system rollout status deployment/coredns --timeout=5m >&2
 for port in $PORT {PRIVILEGED_PORT} 982; do fetch http://127.0.0.1:$port/; done
 kubectl exec web -- touch /www/new 2>&1 | grep -o 'Read-only file system'
+kubectl run agent --image={IMAGE} --dry-run=server --overrides='{{"spec": {{"hostNetwork": true}}}}' 2>&1 |
+    grep -o 'Warning: spec.hostNetwork'
 kind export logs logs --name shop && ls logs/pods/default
 kind delete cluster --name shop
 kind get clusters
@@ -83,6 +85,7 @@ from the mount
 from the mount
 from the mount
 Read-only file system
+Warning: spec.hostNetwork
 logs
 web
 """

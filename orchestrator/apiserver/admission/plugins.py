@@ -147,10 +147,15 @@ def build_builtin_plugins(
     plugins = (*internal, *external, *_build_topology_plugins(storage))
     warn = partial(warn_of_ignored_annotations, mirror)
     gaps = GapWarnings(config.features.gates, config.node_runtime)
-    always = (
+    always = [
         Plugin("IngressWarnings", warn, make_write_filter("Ingress"), repeatable=True, thread_safe=True),
         Plugin("GapWarnings", gaps.warn, gaps.handles, repeatable=True, thread_safe=True),
-    )
+    ]
+    if config.kind_mounts:
+        from orchestrator.apiserver.admission.shared_machine import may_reach_machine, warn_of_sharing
+
+        sharing = partial(warn_of_sharing, config.kind_mounts)
+        always.append(Plugin("SharingWarnings", sharing, may_reach_machine, repeatable=True, thread_safe=True))
     return (*(plugin for plugin in plugins if plugin.name in config.admission), *always)
 
 

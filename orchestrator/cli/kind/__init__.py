@@ -6,7 +6,8 @@ In reading order:
   like kind's), ``operations`` (the other commands), ``launcher`` (the program ``kind``), ``delegation`` (runs other
   commands of Podium)
 - ``schema`` (reads kind's configuration file), ``translation`` (turns the file into Podium's settings) with ``plan``
-  (the result), ``ports``, ``kubeadm`` and ``containerd`` (the patches)
+  (the result), ``ports``, ``kubeadm`` and ``containerd`` (the patches), and ``tuning`` (what gets only a note)
+- ``node/`` (the node image for the real kind, which shares the translation of kubeadm's settings)
 
 As with kind, standard output has only the data that scripts read. All other text goes to standard error.
 """
@@ -17,6 +18,7 @@ import argparse
 import os
 from collections.abc import Callable
 from contextlib import ExitStack, redirect_stderr
+from itertools import islice
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
@@ -24,12 +26,14 @@ from orchestrator.cli.kind import create, launcher, operations
 
 Operation = Callable[[argparse.Namespace], None]
 KUBECONFIG_HELP = "use this file instead of $KUBECONFIG or ~/.kube/config"
+GROUPS = ("create", "delete", "get", "export", "load")
+VALUE_FLAGS = ("-n", "--name", "--kubeconfig", "--config", "--image", "--wait", "--nodes", "-v", "--verbosity")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     _add_common_arguments(parser)
     parser.add_argument("--version", action="store_true", help="print the version")
-    parser.set_defaults(operation=None)
+    parser.set_defaults(operation=None, reorder_arguments=move_flags_behind_command)
     verbs = parser.add_subparsers(dest="verb", metavar="COMMAND")
 
     def add_group(verb: str, text: str) -> argparse._SubParsersAction[argparse.ArgumentParser]:
@@ -73,6 +77,23 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     command = _add_command(verbs, "install", launcher.install_launcher, "write a program `kind` that runs this command")
     command.add_argument("folder", type=Path, metavar="DIR")
     command.add_argument("--force", action="store_true", help="replace another program of that name in DIR")
+
+
+def move_flags_behind_command(words: list[str]) -> list[str]:
+    """kind takes the flags of a command before and between its words too, but argparse only behind them."""
+    command: list[str] = []
+    flags: list[str] = []
+    remaining = iter(words)
+    for word in remaining:
+        if word == "--version":
+            return words
+        if word.startswith("-"):
+            flags += [word, *islice(remaining, int(word in VALUE_FLAGS))]
+            continue
+        command.append(word)
+        if len(command) == 2 or word not in GROUPS:
+            break
+    return [*command, *flags, *remaining]
 
 
 def _add_command(

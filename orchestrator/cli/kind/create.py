@@ -20,6 +20,11 @@ from orchestrator.private_files import write_private_file
 if TYPE_CHECKING:
     from orchestrator.cli.kind.plan import ClusterPlan
 
+SHARING_NOTE = (
+    "the nodes share this machine's files, ports and images; "
+    "for separate nodes, build the node image with `podium node-image` and use the real kind"
+)
+
 
 def create_cluster(options: argparse.Namespace) -> None:
     from orchestrator.cli.kind import ports, schema, translation
@@ -43,7 +48,7 @@ def create_cluster(options: argparse.Namespace) -> None:
     ownership.check_context_is_free(cluster, kubeconfigs)
     ports.check_host_ports(plan)
     report(f'Creating cluster "{cluster.name}" with Podium ...')
-    for note in dict.fromkeys(plan.notes):
+    for note in dict.fromkeys((SHARING_NOTE, *plan.notes)):
         report(f" • {note}")
     ownership.claim_name(cluster)
     try:

@@ -9,6 +9,7 @@ from typing import Any
 from orchestrator.apiserver.flags import FLAGS
 from orchestrator.cli.kind.plan import ClusterPlan, NodePlan
 from orchestrator.cli.kind.schema import Configuration, JsonPatch, Node, format_scalar, load_first_document
+from orchestrator.cli.kind.tuning import add_feature_gates, explain_tuning
 from orchestrator.cluster.kubelet_settings import SETTING_PARSERS
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
@@ -16,27 +17,12 @@ from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_pat
 Document = dict[str, Any]
 SUBJECT = "kubeadmConfigPatches"
 OBSOLETE_VERSIONS = tuple(f"kubeadm.k8s.io/{version}" for version in ("v1alpha2", "v1alpha3", "v1beta1", "v1beta2"))
-LIST_FLAGS = ("feature-gates", "runtime-config", "enable-admission-plugins", "disable-admission-plugins")
+LIST_FLAGS = ("runtime-config", "enable-admission-plugins", "disable-admission-plugins")
 KUBELET_MAPPING_FLAGS = {
     "system-reserved": "systemReserved",
     "kube-reserved": "kubeReserved",
     "eviction-hard": "evictionHard",
 }
-NOTES = {
-    "Podium has one log, which `podium logs --daemon` prints": ("v", "vmodule", "logging", "logging-format"),
-    "Podium's API server serves the metrics of all components": (
-        *("bind-address", "listen-metrics-urls", "metricsBindAddress"),
-    ),
-    "Podium has a store of its own": ("unsafe-no-fsync", "dataDir", "quota-backend-bytes"),
-    "Docker manages the cgroups": ("cgroupDriver", "cgroup-driver", "cgroupRoot", "failCgroupV1"),
-    "Podium's nodes run on machines with swap": ("failSwapOn", "fail-swap-on"),
-    "Podium's components do not limit their own requests": (
-        *("kube-api-qps", "kube-api-burst", "kubeAPIQPS", "kubeAPIBurst"),
-    ),
-    "Podium leaves connection tracking to the machine": ("conntrack",),
-    "kubeadm does not run": ("ignorePreflightErrors", "timeoutForControlPlane", "timeouts", "imageRepository"),
-}
-"""The settings that cannot change what a cluster does, under the reason."""
 
 
 def translate_patches(plan: ClusterPlan, configuration: Configuration, nodes: Sequence[Node]) -> None:
@@ -49,16 +35,16 @@ def translate_patches(plan: ClusterPlan, configuration: Configuration, nodes: Se
         own_patches = list(_read_patches(plan, node))
         for kind, patch in (*common, *own_patches):
             if kind == own_kind:
-                _translate_registration(plan, node_plan, patch, is_alone=len(nodes) == 1)
+                translate_registration(plan, node_plan, patch, is_alone=len(nodes) == 1)
             elif kind == other_kind or (index and kind in ("ClusterConfiguration", "KubeletConfiguration")):
                 if (kind, patch) in own_patches:
                     plan.note(f"{SUBJECT} {kind}", f"as with kind, the patch has no effect on {node_plan.name}")
             elif kind == "ClusterConfiguration":
-                _translate_cluster(plan, patch)
+                translate_cluster(plan, patch)
             elif kind == "KubeletConfiguration":
-                _translate_kubelets(plan, patch)
+                translate_kubelets(plan, patch)
             else:
-                _dismiss(plan, kind, patch)
+                dismiss_settings(plan, kind, patch)
 
 
 def _read_patches(plan: ClusterPlan, owner: Configuration | Node) -> Iterator[tuple[str, Document]]:
@@ -94,19 +80,19 @@ def _convert_json_patch(patch: JsonPatch) -> Iterator[Document]:
         yield value | {"kind": patch.kind, "apiVersion": f"{patch.group}/{patch.version}"}
 
 
-def _dismiss(plan: ClusterPlan, subject: str, value: Any) -> None:
+def dismiss_settings(plan: ClusterPlan, subject: str, value: Any) -> None:
     """Note or refuse each setting in ``value``."""
     name = subject.rpartition(".")[2]
-    if reason := next((reason for reason, names in NOTES.items() if name in names), ""):
+    if reason := explain_tuning(subject):
         plan.note(f"{SUBJECT} {subject}", f"no effect, because {reason}")
     elif isinstance(value, dict) or name.endswith("xtraArgs"):
-        for key, item in _read_mapping(plan, subject, value).items():
-            _dismiss(plan, f"{subject}.{key}", item)
+        for key, item in read_mapping(plan, subject, value).items():
+            dismiss_settings(plan, f"{subject}.{key}", item)
     elif value is not None:
-        plan.refuse(f"{SUBJECT} {subject}", "Podium has no such setting", "remove it, or use the real kind")
+        plan.refuse(f"{SUBJECT} {subject}", "Podium has no such setting", "remove it, or use kind's own node image")
 
 
-def _read_mapping(plan: ClusterPlan, subject: str, value: Any) -> Document:
+def read_mapping(plan: ClusterPlan, subject: str, value: Any) -> Document:
     """A copy of a mapping. Since kubeadm's v1beta4, arguments are a list of names and values instead."""
     if isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
         return {str(item["name"]): item.get("value") for item in value}
@@ -121,15 +107,17 @@ def _split_pairs(text: Any, separator: str = "=") -> dict[str, str]:
     return {key: value for key, _, value in pairs}
 
 
-def _translate_registration(plan: ClusterPlan, node: NodePlan, patch: Document, *, is_alone: bool) -> None:
-    _dismiss(plan, "InitConfiguration", {key: value for key, value in patch.items() if key != "nodeRegistration"})
-    registration = _read_mapping(plan, "nodeRegistration", patch.get("nodeRegistration"))
+def translate_registration(plan: ClusterPlan, node: NodePlan, patch: Document, *, is_alone: bool) -> None:
+    dismiss_settings(
+        plan, "InitConfiguration", {key: value for key, value in patch.items() if key != "nodeRegistration"}
+    )
+    registration = read_mapping(plan, "nodeRegistration", patch.get("nodeRegistration"))
     if (taints := registration.pop("taints", None)) is not None:
         if is_alone and isinstance(taints, list):  # kind removes this taint from the only node.
             taints = [taint for taint in taints if "node-role.kubernetes.io/control-plane" not in str(taint)]
         node.kubelet["registerWithTaints"] = taints
     subject = "nodeRegistration.kubeletExtraArgs"
-    for flag, value in _read_mapping(plan, subject, registration.pop("kubeletExtraArgs", None)).items():
+    for flag, value in read_mapping(plan, subject, registration.pop("kubeletExtraArgs", None)).items():
         if flag == "node-labels":
             node.labels |= _split_pairs(value)
         elif flag == "register-with-taints":
@@ -139,12 +127,12 @@ def _translate_registration(plan: ClusterPlan, node: NodePlan, patch: Document, 
         elif flag == "allowed-unsafe-sysctls":
             node.kubelet["allowedUnsafeSysctls"] = list(_split_pairs(value))
         elif flag == "feature-gates":
-            plan.extend_flag(flag, format_scalar(value))
+            add_feature_gates(plan, format_scalar(value))
         elif flag in KUBELET_MAPPING_FLAGS:
             node.kubelet[KUBELET_MAPPING_FLAGS[flag]] = _split_pairs(value, "<" if flag == "eviction-hard" else "=")
         else:
-            _dismiss(plan, f"{subject}.{flag}", value)
-    _dismiss(plan, "nodeRegistration", registration)
+            dismiss_settings(plan, f"{subject}.{flag}", value)
+    dismiss_settings(plan, "nodeRegistration", registration)
 
 
 def _parse_taints(text: Any) -> Iterator[Document]:
@@ -154,33 +142,33 @@ def _parse_taints(text: Any) -> Iterator[Document]:
         yield {"key": key, "effect": effect} | ({"value": value} if value else {})
 
 
-def _translate_kubelets(plan: ClusterPlan, patch: Document) -> None:
+def translate_kubelets(plan: ClusterPlan, patch: Document) -> None:
     for key, value in patch.items():
         if key == "featureGates":
-            for gate, is_on in _read_mapping(plan, key, value).items():
-                plan.extend_flag("feature-gates", f"{gate}={format_scalar(is_on)}")
+            for gate, is_on in read_mapping(plan, key, value).items():
+                add_feature_gates(plan, f"{gate}={format_scalar(is_on)}")
         elif key in SETTING_PARSERS and key != "staticPodPath":
             for node in plan.nodes:
                 node.kubelet[key] = value
         else:
-            _dismiss(plan, f"KubeletConfiguration.{key}", value)
+            dismiss_settings(plan, f"KubeletConfiguration.{key}", value)
 
 
-def _translate_cluster(plan: ClusterPlan, patch: Document) -> None:
+def translate_cluster(plan: ClusterPlan, patch: Document) -> None:
     for key, value in patch.items():
         if key not in ("apiServer", "networking", "controllerManager", "scheduler"):
-            _dismiss(plan, key, value)
+            dismiss_settings(plan, key, value)
             continue
-        section = _read_mapping(plan, key, value)
+        section = read_mapping(plan, key, value)
         if key == "apiServer":
             _translate_api_server(plan, section)
         elif key == "networking" and "dnsDomain" in section:
             plan.settings["clusterDomain"] = section.pop("dnsDomain")
         elif "extraArgs" in section:
-            section["extraArgs"] = _read_mapping(plan, f"{key}.extraArgs", section["extraArgs"])
+            section["extraArgs"] = read_mapping(plan, f"{key}.extraArgs", section["extraArgs"])
             if gates := section["extraArgs"].pop("feature-gates", ""):
-                plan.extend_flag("feature-gates", format_scalar(gates))
-        _dismiss(plan, key, section)
+                add_feature_gates(plan, format_scalar(gates))
+        dismiss_settings(plan, key, section)
 
 
 def _translate_api_server(plan: ClusterPlan, section: Document) -> None:
@@ -193,14 +181,16 @@ def _translate_api_server(plan: ClusterPlan, section: Document) -> None:
         for volume in (volumes if isinstance(volumes, list) else ())
         if isinstance(volume, dict)
     ]
-    for flag, value in _read_mapping(plan, "apiServer.extraArgs", section.pop("extraArgs", None)).items():
+    for flag, value in read_mapping(plan, "apiServer.extraArgs", section.pop("extraArgs", None)).items():
         subject, text = f"apiServer.extraArgs.{flag}", format_scalar(value)
         if flag.startswith("oidc-"):
             plan.refuse(
                 f"{SUBJECT} apiServer.extraArgs.oidc-*", "Podium lacks these flags", "use authentication-config"
             )
         elif flag not in FLAGS:
-            _dismiss(plan, subject, text)
+            dismiss_settings(plan, subject, text)
+        elif flag == "feature-gates":
+            add_feature_gates(plan, text)
         elif flag in LIST_FLAGS:
             plan.extend_flag(flag, text)
         elif FLAGS[flag].path and text not in ("", "-"):

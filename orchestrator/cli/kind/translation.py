@@ -10,7 +10,7 @@ from pathlib import Path
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.names import check_label_key, check_label_value
 from orchestrator.cli.clusters.feature_options import list_feature_warnings
-from orchestrator.cli.kind import containerd, kubeadm, ports
+from orchestrator.cli.kind import containerd, kubeadm, ports, tuning
 from orchestrator.cli.kind.plan import VERSION_VARIABLE, ClusterPlan, NodePlan
 from orchestrator.cli.kind.schema import Configuration, Mount, Networking, Node, format_scalar
 from orchestrator.cluster.config import ClusterConfig, settings
@@ -46,12 +46,10 @@ def translate(configuration: Configuration, name: str, image: str, *, is_root: b
     else:
         _translate_version(plan, {image or node.image for node in nodes.values()})
     _translate_networking(plan, configuration.networking, is_root=is_root)
-    for flag, values in (
-        ("feature-gates", configuration.feature_gates),
-        ("runtime-config", configuration.runtime_config),
-    ):
-        for key, value in values.items():
-            plan.extend_flag(flag, f"{key}={format_scalar(value)}")
+    for gate, is_on in configuration.feature_gates.items():
+        tuning.add_feature_gates(plan, f"{gate}={format_scalar(is_on)}")
+    for api, value in configuration.runtime_config.items():
+        plan.extend_flag("runtime-config", f"{api}={format_scalar(value)}")
     for node_name, node in nodes.items():
         plan.nodes.append(_translate_node(plan, node_name, node, is_alone=len(nodes) == 1))
     if sum(node.role == "control-plane" for node in nodes.values()) > 1:
@@ -59,7 +57,7 @@ def translate(configuration: Configuration, name: str, image: str, *, is_root: b
     kubeadm.translate_patches(plan, configuration, list(nodes.values()))
     containerd.translate_patches(plan, configuration)
     ports.translate_port_mappings(plan, nodes)
-    _check_plan(plan)
+    check_plan(plan, plan.build_settings())
     return plan
 
 
@@ -155,14 +153,14 @@ def _translate_mount(plan: ClusterPlan, mount: Mount) -> PathMapping:
     return PathMapping(mount.container_path, os.path.abspath(mount.host_path), mount.read_only)
 
 
-def _check_plan(plan: ClusterPlan) -> None:
-    """Refuse what Podium's own validation rejects."""
+def check_plan(plan: ClusterPlan, document: kubeadm.Document) -> None:
+    """Refuse what Podium's own validation rejects in the plan and in its ``document`` of settings."""
     for node in plan.nodes:
         for key, value in node.labels.items():
             if errors := check_label_key(key) + check_label_value(value):
                 plan.refuse(f"label {key}={value}", errors[0], "correct the label")
     try:
-        ClusterConfig(**settings(plan.build_settings()))
+        ClusterConfig(**settings(document))
     except ConfigError as error:
         plan.refuse("Podium's settings for this cluster", str(error), "correct or remove the field")
     else:
