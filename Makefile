@@ -182,6 +182,7 @@ lock: $(DEV) ## lock the dependencies of pyproject.toml; ARGS=--upgrade chooses 
 	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header pyproject.toml -o requirements.lock
 	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header --group dev -c requirements.lock pyproject.toml -o requirements-dev.lock
 	@$(BIN)/uv pip compile $(ARGS) --quiet --universal --python-version 3.11 --no-header --no-annotate --group test -c requirements-dev.lock -o requirements-test.lock
+	@grep -E '^(grpclib|protobuf)==' requirements-test.lock > orchestrator/cli/kind/node/requirements.lock
 
 wheels: install ## build wheels of podium and podium-actors into dist/
 	@rm -f dist/podium-*.whl dist/podium_actors-*.whl

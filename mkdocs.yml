@@ -57,6 +57,7 @@ nav:
   - Guides:
       - Develop locally:
           - guides/clusters.md
+          - guides/node-image.md
           - guides/kind.md
           - guides/switch.md
           - guides/deploy.md

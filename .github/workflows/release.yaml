@@ -62,3 +62,37 @@ jobs:
           path: wheels
       - run: mkdir dist && mv wheels/${{ matrix.distribution }}-*.whl dist
       - uses: pypa/gh-action-pypi-publish@release/v1
+
+  # CONTRIBUTING.md says what the repository's owner must set up for this job.
+  node-image:
+    if: ${{ vars.PUBLISH_NODE_IMAGE == 'true' }}
+    needs: github
+    runs-on: ubuntu-24.04
+    timeout-minutes: 40
+    permissions:
+      packages: write
+    steps:
+      - uses: actions/download-artifact@v6
+        with:
+          name: wheels
+          path: dist
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.11"
+      - uses: helm/kind-action@v1
+        with:
+          install_only: true
+      - run: pip install dist/podium-*.whl
+      - env:
+          TOKEN: ${{ github.token }}
+        run: docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+      - run: |
+          for minor in $(python -c 'from orchestrator import version as v; print(*range(v.OLDEST_MINOR, v.NEWEST_MINOR + 1))'); do
+            image="ghcr.io/${GITHUB_REPOSITORY,,}/node:v1.$minor-${GITHUB_REF_NAME#v}"
+            podium node-image --kubernetes-version "1.$minor" --tag "$image"
+            kind create cluster --image "$image"
+            podium run web --image podium/web
+            podium wait pod/web --for condition=Ready --timeout 3m
+            kind delete cluster
+            docker push "$image"
+          done

@@ -50,6 +50,7 @@ COMMANDS: tuple[Command, ...] = (
     Command("down", "down", "stop a cluster, and keep its data", CLUSTER_GROUP),
     Command("list", "clusters.listing", "list the clusters of this machine", CLUSTER_GROUP),
     Command("kind", "kind", "take the commands and configuration files of kind", CLUSTER_GROUP),
+    Command("node-image", "kind.node.image", "build the node image with which kind runs Podium", CLUSTER_GROUP),
     Command("status", "status", "show the cluster's address, components and problems", CLUSTER_GROUP),
     Command("profile", "profile", "write a flame graph of the CPU time of each actor", CLUSTER_GROUP),
     Command("doctor", "doctor", "check this machine and a cluster, and suggest remedies", CLUSTER_GROUP),

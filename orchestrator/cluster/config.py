@@ -147,7 +147,11 @@ class ClusterConfig:
     ingress_allowed_networks: tuple[ipaddress.IPv4Network | ipaddress.IPv6Network, ...] = ()
     """The loopback and link-local networks that the backends of Ingresses and Gateways may be in."""
     ingress: IngressSettings = field(default_factory=IngressSettings, kw_only=True)
-    """Further classes that the built-in Ingress router serves, and its ports. ``enabled: false`` turns it off."""
+    """Further classes that the built-in Ingress router serves, and its ports. ``enabled: false`` turns it off.
+
+    With ``fallback: true``, the router has no IngressClass. It serves the Ingresses that name no class, ``nginx`` or
+    ``traefik``, and gives up those Ingresses and its ports while another controller has an IngressClass.
+    """
     name: str = field(default="", kw_only=True)
     """The name of the cluster, which ``podium up NAME`` sets. A named cluster gets addresses of its own."""
     manifests: tuple[Path, ...] = field(default=(), kw_only=True)

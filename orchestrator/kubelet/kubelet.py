@@ -159,6 +159,9 @@ class Kubelet(Reflector):
         match message:
             case Changes():
                 await self._dispatcher.run_in_turn(self._handle_watch_frame, message)
+            case PodChanged(uid=""):
+                if self._node.has_lease:
+                    await self._handle_heartbeat()
             case PodChanged(uid=uid):
                 if self._pods is not None:
                     await self._pods.sync_pod(uid)

@@ -10,17 +10,17 @@ import contextlib
 import hashlib
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from packaging.requirements import Requirement
 
+from orchestrator.cli.container.image import DAEMON, Recipe
 from tests.e2e.binaries import skip_unavailable
 from tests.polling import block_until
 
@@ -45,11 +45,11 @@ def list_locked_requirements(lock: Path, python_version: str) -> list[str]:
     ]
 
 
-def build_base_archive() -> Path:
+def build_base_archive(recipe: Recipe = DAEMON, programs: Sequence[Path] = ()) -> Path:
     """A Debian file system with the packages and the wheels that the Dockerfile installs. It is built only once."""
-    dockerfile, lock = (ROOT / "orchestrator/cli/container/Dockerfile").read_text(), ROOT / "requirements.lock"
-    packages = ",".join(re.search(r"--no-install-recommends \\\n(.*) \\", dockerfile)[1].split())
-    archive = CACHE / f"base-{hashlib.sha256(packages.encode() + lock.read_bytes()).hexdigest()[:12]}.tar"
+    packages = ",".join(recipe.packages)
+    requirements = [line for lock in recipe.locks for line in list_locked_requirements(lock, "3.11")]
+    archive = CACHE / f"base-{hashlib.sha256(' '.join([packages, *requirements]).encode()).hexdigest()[:12]}.tar"
     if archive.exists():
         return archive
     if shutil.which("mmdebstrap") is None:
@@ -57,10 +57,11 @@ def build_base_archive() -> Path:
     CACHE.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=CACHE) as folder:
         download = ["download", "--quiet", "--no-deps", "--only-binary=:all:", "--python-version=3.11"]
-        download += list_locked_requirements(lock, "3.11")
+        download += requirements
         subprocess.run([sys.executable, "-m", "pip", *download, "--dest", f"{folder}/wheels"], check=True)
         Path(folder, "pip.conf").write_text("[global]\nno-index = true\nfind-links = /opt/wheels\n")
         hooks = ["copy-in wheels /opt", "copy-in pip.conf /etc", 'rm "$1/etc/apt/sources.list"']
+        hooks += [f"copy-in {program} /usr/local/bin" for program in programs]
         options = ["--variant=apt", f"--include={packages}", *(f"--customize-hook={hook}" for hook in hooks)]
         options += ["--dpkgopt=force-unsafe-io", "--dpkgopt=path-exclude=/usr/share/doc/*"]
         mirror = "http://deb.debian.org/debian"

@@ -14,6 +14,7 @@ import tempfile
 from pathlib import Path
 
 from tests.e2e.binaries import require_binary
+from tests.engines.kind_tools import prepare_kind_tools
 from tests.engines.root import CACHE, STORE_DIRECTORY, build_root_command, ensure_root, find_missing_requirement
 from tests.engines.servers import SERVERS, set_up_network, start_engine
 
@@ -30,6 +31,7 @@ TESTS = {
     "docker-containerd-store": (*DOCKER_FILES, "tests/engines/test_containerd_store.py", "-k", "docker"),
     "containerd": ("tests/kubelet/runtime/test_cri.py", *COMMON_TESTS, "-k", "cri or containerd"),
     "podman": DOCKER_TESTS,
+    "docker-kind": ("tests/engines/test_kind.py",),
 }
 
 
@@ -63,6 +65,8 @@ def main() -> int:
         return CANNOT_RUN_STATUS
     ensure_root()
     require_binary("kubectl-1.37")  # The root has no access to the package index.
+    if "docker-kind" in (options.engine or TESTS):
+        prepare_kind_tools()
     failed_engines = [engine for engine in options.engine or TESTS if run_in_root(engine, pytest_arguments)]
     if failed_engines:
         print(f"Tests failed on {', '.join(failed_engines)}.")

@@ -19,6 +19,7 @@ SERVERS = {
     "docker": ["dockerd"],
     "docker-containerd-store": ["sh", "-ec", DOCKER_29_DEFAULTS],
     "podman": ["podman", "system", "service", "--time=0", "unix:///run/docker.sock"],
+    "docker-kind": ["sh", "-c", "while dockerd; do :; done"],  # A test restarts the engine.
 }
 """The tests start containerd themselves."""
 PODMAN_FILES = {

@@ -41,7 +41,7 @@ def list_warnings(mounts_by_node: Mapping[str, Sequence[str]], kind: str, obj: O
         spec = spec.get(key) or {}
     if spec.get("hostNetwork") and len(mounts_by_node) > 1:
         yield f"{field}.hostNetwork: all nodes share this machine's network, so only one pod can listen on each port"
-    node = spec.get("nodeName") or (spec.get("nodeSelector") or {}).get("kubernetes.io/hostname")
+    node: str = spec.get("nodeName") or (spec.get("nodeSelector") or {}).get("kubernetes.io/hostname", "")
     nodes = [node] if node in mounts_by_node else mounts_by_node
     for source_field, source in _iter_writable_sources(spec):
         path = PurePosixPath(posixpath.normpath(source.get("path") or "/"))

@@ -1,10 +1,10 @@
-# The image of Podium: the daemon, and a Docker engine for its pods. `make image` and `podium up` assemble the context.
+# The part that Podium's images share. image.py assembles the context, and appends the steps of one image.
 ARG BASE_IMAGE=debian:bookworm-slim
 FROM ${BASE_IMAGE}
 
+ARG PACKAGES
 RUN apt-get update \
-    && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
-        ca-certificates curl docker.io iproute2 iptables mount nftables python3 python3-venv tini \
+    && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends ${PACKAGES} \
     && rm -rf /var/lib/apt/lists/*
 
 COPY requirements.lock /opt/podium/
@@ -13,10 +13,6 @@ RUN python3 -m venv /opt/podium/venv \
 
 # The variable "container" tells the engine not to load AppArmor profiles into the machine's kernel.
 ENV PODIUM_DATA_DIR=/var/lib/podium/cluster container=docker
-VOLUME /var/lib/podium
-HEALTHCHECK --interval=10s --start-period=2m CMD test -e "$PODIUM_DATA_DIR/daemon.json"
-ENTRYPOINT ["tini", "--", "bash", "/opt/podium/source/orchestrator/cli/container/entrypoint.sh"]
-CMD ["up"]
 
 COPY source /opt/podium/source
 RUN cd /opt/podium \

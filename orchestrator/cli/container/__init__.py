@@ -8,5 +8,5 @@ In reading order:
 - ``detection`` (whether a new cluster needs a container), ``record``, ``engine`` (the ``docker`` command)
 - ``start`` (``podium up``) with ``image``, ``settings`` and ``ports``; ``daemon`` (the container and its volume)
 - ``commands`` (``down``, ``reset``, ``status``, ``list`` and ``logs``)
-- ``Dockerfile`` and ``entrypoint.sh`` define the image
+- ``daemon.Dockerfile`` and ``entrypoint.sh`` define the image; the node image shares ``Dockerfile`` and ``nesting.sh``
 """

@@ -10,29 +10,7 @@ rm -rf "$PODIUM_DATA_DIR"/{daemon,process}.json /run/docker /run/docker.pid /run
 ENGINE_DIR=/var/lib/podium/engine
 ENGINE_LOG=/var/log/dockerd.log
 
-fail() {
-    echo "podium up: $1" >&2
-    exit 1
-}
-
-# With cgroup v2, a group that has processes cannot pass its controllers on to child groups.
-delegate_cgroups() {
-    local root=/sys/fs/cgroup
-    [ -e $root/cgroup.controllers ] || return 0
-    [ -e $root/cgroup.type ] || fail "the container needs its own cgroup namespace; run it with --cgroupns private"
-    mkdir -p $root/init
-    for _ in {1..50}; do # A health check or `docker exec` can add a process at any time.
-        for pid in $(<$root/cgroup.procs); do
-            echo "$pid" 2>/dev/null >$root/init/cgroup.procs || true
-        done
-        sed -E 's/[a-z_]+/+&/g' $root/cgroup.controllers 2>/dev/null >$root/cgroup.subtree_control && return
-        sleep 0.1
-    done
-    fail "the container cannot enable the cgroup controllers for its pods"
-}
-
 start_engine() {
-    iptables --list --numeric &>/dev/null || update-alternatives --quiet --set iptables /usr/sbin/iptables-legacy
     dockerd --data-root $ENGINE_DIR --bridge none --log-level warn &>$ENGINE_LOG &
     engine=$!
     until curl --silent --fail --noproxy '*' --unix-socket /run/docker.sock http://localhost/_ping >/dev/null; do
@@ -41,13 +19,8 @@ start_engine() {
     done
 }
 
-# The volume of a pod can be mounted with propagation only below a shared mount.
-mount --make-rshared / 2>/dev/null || fail "the container must be privileged; run it with --privileged"
-# The engine mounts these read-only if it grants capabilities one by one.
-for path in $(findmnt --raw --noheadings --output TARGET --types sysfs,cgroup,cgroup2 --options ro); do
-    mount --options remount,bind,rw "$path"
-done
-delegate_cgroups
+source "$(dirname "$0")/nesting.sh"
+prepare_for_containers
 # Docker Desktop and Podman name the user's machine. With other engines, that machine is the gateway.
 PODIUM_OUTER_MACHINE=$(timeout 2 getent ahostsv4 host.docker.internal | awk 'NR == 1 {print $1}')
 export PODIUM_OUTER_MACHINE=${PODIUM_OUTER_MACHINE:-$(ip -4 route show default | awk '$2 == "via" {print $3; exit}')}

@@ -11,8 +11,9 @@ import os
 import re
 import sys
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
 
 from orchestrator.cli.container.engine import Engine, EngineError
 from orchestrator.cli.errors import CommandError, print_error
@@ -23,6 +24,11 @@ FOLDER = Path(__file__).parent
 PACKAGES = ("actors", "orchestrator", "podium", "pytest_podium")
 EXCLUDED_FOLDERS = ("__pycache__", "node_modules")
 DEFAULT_BASE_IMAGE = "debian:bookworm-slim"
+LOCK = FOLDER / "requirements.lock"
+COMMON_PACKAGES = (
+    *("ca-certificates", "curl", "iproute2", "iptables", "mount", "nftables"),
+    *("python3", "python3-venv", "tini"),
+)
 FAILURE_LINES = 15
 """How much of the output of a failed build is shown."""
 
@@ -30,36 +36,69 @@ BuildContext = dict[str, bytes]
 """The content of each file by its path."""
 
 
+class Recipe(NamedTuple):
+    """What an image adds to the shared ``Dockerfile``: its last steps, Debian packages, and Python packages."""
+
+    steps: Path
+    packages: tuple[str, ...]
+    locks: tuple[Path, ...] = (LOCK,)
+
+    def collect_context(self) -> BuildContext:
+        parts = {"Dockerfile": (FOLDER / "Dockerfile", self.steps), LOCK.name: self.locks}
+        return {name: b"".join(map(Path.read_bytes, files)) for name, files in parts.items()} | _collect_source()
+
+    def list_build_arguments(self, base: str) -> dict[str, str]:
+        base = base or os.environ.get("PODIUM_BASE_IMAGE") or DEFAULT_BASE_IMAGE
+        return {"BASE_IMAGE": base, "PACKAGES": " ".join(self.packages)}
+
+
+DAEMON = Recipe(FOLDER / "daemon.Dockerfile", (*COMMON_PACKAGES, "docker.io"))
+
+
 class DaemonImage:
     """The image in ``$PODIUM_IMAGE``, or else the image of this installation on the base ``$PODIUM_BASE_IMAGE``."""
 
     def __init__(self, base: str = "") -> None:
-        self._base = base or os.environ.get("PODIUM_BASE_IMAGE") or DEFAULT_BASE_IMAGE
-        self._context = {} if os.environ.get("PODIUM_IMAGE") else collect_build_context()
-        self.name = os.environ.get("PODIUM_IMAGE") or format_image_name(self._context, self._base)
+        self._arguments = DAEMON.list_build_arguments(base)
+        self._context = {} if os.environ.get("PODIUM_IMAGE") else DAEMON.collect_context()
+        self.name = os.environ.get("PODIUM_IMAGE") or format_image_name(self._context, self._arguments["BASE_IMAGE"])
 
     def provide(self, engine: Engine, report: Callable[[str], None]) -> None:
         """Build or pull the image unless the engine has it. Raises ``CommandError``."""
         if engine.query("images", "--quiet", self.name):
             return
-        verb = "building" if self._context else "pulling"
-        report(f"{verb} the image {self.name} on {engine.address.url}; the first time, this takes a few minutes")
-        output: list[str] = []
-        try:
-            with tempfile.TemporaryDirectory(prefix="podium-image-") as folder:
-                for name, content in self._context.items():
-                    Path(folder, name).parent.mkdir(parents=True, exist_ok=True)
-                    Path(folder, name).write_bytes(content)
-                build = ("build", "--force-rm", f"--tag={self.name}", f"--build-arg=BASE_IMAGE={self._base}", folder)
-                output.extend(engine.stream(*(build if self._context else ("pull", self.name))))
-        except EngineError as error:
-            for line in output[-FAILURE_LINES:-1]:
-                report(line)
-            raise CommandError(f"podium: {verb} the image {self.name} has failed: {error.reason}") from error
+        if self._context:
+            build_image(engine, self.name, self._context, self._arguments, report)
+        else:
+            _run_reported(engine, f"pulling the image {self.name}", ("pull", self.name), report)
 
 
-def collect_build_context() -> BuildContext:
-    context = {name: (FOLDER / name).read_bytes() for name in ("Dockerfile", "requirements.lock")}
+def build_image(
+    engine: Engine, name: str, context: BuildContext, arguments: Mapping[str, str], report: Callable[[str], None]
+) -> None:
+    """Raises ``CommandError``."""
+    with tempfile.TemporaryDirectory(prefix="podium-image-") as folder:
+        for path, content in context.items():
+            Path(folder, path).parent.mkdir(parents=True, exist_ok=True)
+            Path(folder, path).write_bytes(content)
+        options = [f"--build-arg={key}={value}" for key, value in arguments.items()]
+        command = ("build", "--force-rm", f"--tag={name}", *options, folder)
+        _run_reported(engine, f"building the image {name}", command, report)
+
+
+def _run_reported(engine: Engine, activity: str, command: Sequence[str], report: Callable[[str], None]) -> None:
+    report(f"{activity} on {engine.address.url}; the first time, this takes a few minutes")
+    output: list[str] = []
+    try:
+        output.extend(engine.stream(*command))
+    except EngineError as error:
+        for line in output[-FAILURE_LINES:-1]:
+            report(line)
+        raise CommandError(f"podium: {activity} has failed: {error.reason}") from error
+
+
+def _collect_source() -> BuildContext:
+    context = {}
     root = FOLDER.parents[2]
     for package in PACKAGES:
         for folder, subfolders, names in os.walk(root / package):

@@ -24,7 +24,7 @@ def prepare_cluster(data_dir: Path, nodes: Sequence[NodePlan], wait_seconds: flo
     """Returns False if the nodes were not ready within a ``wait_seconds`` above 0. Raises ``CommandError``."""
     with closing(ApiConnection(load_access(str(find_admin_kubeconfig(data_dir)), None, {}, data_dir))) as api:
         _delay_volume_binding(api)
-        if not _poll(lambda: len(api.get(NODES)["items"]) >= len(nodes), REGISTRATION_SECONDS):
+        if not poll(lambda: len(api.get(NODES)["items"]) >= len(nodes), REGISTRATION_SECONDS):
             raise CommandError(f"the nodes have not registered within {REGISTRATION_SECONDS:g} s")
         for node in nodes:
             if node.labels:  # A node may not give itself a role, so the administrator does.
@@ -32,9 +32,9 @@ def prepare_cluster(data_dir: Path, nodes: Sequence[NodePlan], wait_seconds: flo
         # `kubectl wait` fails at once if no pod matches.
         for label in ("kube-dns", "kube-proxy"):
             query = {"labelSelector": f"k8s-app={label}"}
-            if not _poll(lambda: bool(api.get(SYSTEM_PODS, query)["items"]), REGISTRATION_SECONDS):  # noqa: B023
+            if not poll(lambda: bool(api.get(SYSTEM_PODS, query)["items"]), REGISTRATION_SECONDS):  # noqa: B023
                 raise CommandError(f"the pods of {label} were not created within {REGISTRATION_SECONDS:g} s")
-        return not wait_seconds or _poll(lambda: _are_nodes_ready(api), wait_seconds)
+        return not wait_seconds or poll(lambda: _are_nodes_ready(api), wait_seconds)
 
 
 def _delay_volume_binding(api: ApiConnection) -> None:
@@ -53,7 +53,7 @@ def _are_nodes_ready(api: ApiConnection) -> bool:
     )
 
 
-def _poll(check: Callable[[], bool], seconds: float) -> bool:
+def poll(check: Callable[[], bool], seconds: float) -> bool:
     deadline = time.monotonic() + seconds
     while not check():
         if time.monotonic() > deadline:

@@ -57,7 +57,7 @@ def translate(configuration: Configuration, name: str, image: str, *, is_root: b
     kubeadm.translate_patches(plan, configuration, list(nodes.values()))
     containerd.translate_patches(plan, configuration)
     ports.translate_port_mappings(plan, nodes)
-    check_plan(plan, plan.build_settings())
+    check_plan(plan)
     return plan
 
 
@@ -111,11 +111,8 @@ def _translate_networking(plan: ClusterPlan, networking: Networking, *, is_root:
 
 def _translate_ranges(plan: ClusterPlan, networking: Networking, *, is_root: bool) -> None:
     family, pods, services = networking.ip_family, networking.pod_subnet, networking.service_subnet
-    if services == ClusterConfig().service_cidr:  # Podium's default, which stands for any free range.
-        services = services.replace("/12", "/13")
-        plan.note("networking.serviceSubnet", f"Services get their addresses from the first half, {services}")
     if services or family == "dual":
-        plan.settings["serviceCIDR"] = services or DEFAULT_SERVICE_RANGES[family]
+        set_service_range(plan, services or DEFAULT_SERVICE_RANGES[family])
     if pods and is_root:
         plan.settings["podCIDR"] = pods
     elif pods == DEFAULT_POD_RANGES[family]:
@@ -123,6 +120,13 @@ def _translate_ranges(plan: ClusterPlan, networking: Networking, *, is_root: boo
     elif pods:
         reason = "only root may choose the range of pods"
         plan.refuse("networking.podSubnet", reason, "remove the field, or run the command as root")
+
+
+def set_service_range(plan: ClusterPlan, services: str) -> None:
+    if services == ClusterConfig().service_cidr:  # Podium's default, which stands for any free range.
+        services = services.replace("/12", "/13")
+        plan.note("networking.serviceSubnet", f"Services get their addresses from the first half, {services}")
+    plan.settings["serviceCIDR"] = services
 
 
 def _translate_node(plan: ClusterPlan, name: str, node: Node, *, is_alone: bool) -> NodePlan:
@@ -153,14 +157,14 @@ def _translate_mount(plan: ClusterPlan, mount: Mount) -> PathMapping:
     return PathMapping(mount.container_path, os.path.abspath(mount.host_path), mount.read_only)
 
 
-def check_plan(plan: ClusterPlan, document: kubeadm.Document) -> None:
-    """Refuse what Podium's own validation rejects in the plan and in its ``document`` of settings."""
+def check_plan(plan: ClusterPlan) -> None:
+    """Refuse what Podium's own validation rejects."""
     for node in plan.nodes:
         for key, value in node.labels.items():
             if errors := check_label_key(key) + check_label_value(value):
                 plan.refuse(f"label {key}={value}", errors[0], "correct the label")
     try:
-        ClusterConfig(**settings(document))
+        ClusterConfig(**settings(plan.build_settings()))
     except ConfigError as error:
         plan.refuse("Podium's settings for this cluster", str(error), "correct or remove the field")
     else:

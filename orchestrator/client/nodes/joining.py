@@ -39,6 +39,8 @@ MACHINE_ADDRESS_ANNOTATION = "podium.dev/machine-address"
 """Annotation of a member's Node: the address of the machine behind which the networks are. Nodes cannot set it."""
 REACHED_NETWORKS_ANNOTATION = "podium.dev/reached-networks"
 """The networks in ``POD_POOL`` in which the machine of a node reaches other hosts, separated by commas."""
+SETUP_NOTES_ANNOTATION = "podium.dev/setup-notes"
+"""Annotation of a Node of kind: one line for each setting that has no effect, which ``podium why`` shows."""
 POD_POOL = "10.240.0.0/12"
 POD_PREFIX = 20
 """The prefix length of the pod network that each machine gets from the pod address range."""

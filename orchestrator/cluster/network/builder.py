@@ -231,6 +231,7 @@ class NetworkBuilder:
                 config.ingress_allowed_networks,
                 keeps_ports=not config.member,
                 ports=config.ingress.ports,
+                is_fallback=config.ingress.fallback,
                 names=self._build_cluster_names(),
             )
 

@@ -54,6 +54,11 @@ def discover_cluster(url: str, ca_hash: str) -> ClusterInfo:
     return _fetch_cluster_info(url, pinned)[0]
 
 
+def fetch_unverified_authority(url: str) -> str:
+    """The authority that the server claims, for a caller that trusts the network. Raises ``JoinError``."""
+    return _fetch_cluster_info(url, None)[0].authority
+
+
 def refresh_cluster_info(urls: Sequence[str], authorities: str) -> tuple[ClusterInfo, float | None]:
     """The current description and time of the cluster that a node knows by ``authorities``. Raises ``JoinError``.
 

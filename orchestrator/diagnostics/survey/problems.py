@@ -11,6 +11,7 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client import kinds
 from orchestrator.client.kinds import Kind
+from orchestrator.client.nodes.joining import SETUP_NOTES_ANNOTATION
 from orchestrator.client.view import View
 from orchestrator.diagnostics.deletions.cascade import read_defined_kind
 from orchestrator.diagnostics.diagnosis import explain_object
@@ -174,8 +175,10 @@ def _lacks_probe(snapshot: Snapshot, service: View) -> bool:
 
 
 def _list_notes(snapshot: Snapshot, idle: list[Subject]) -> Iterator[str]:
-    """States that are usually intended, and Warning Events that no diagnosis has judged."""
+    """Settings without effect, states that are usually intended, and Warning Events that no diagnosis has judged."""
     nodes = _list_views(snapshot, kinds.NODES)
+    notes = (line for node in nodes for line in node.annotations.get(SETUP_NOTES_ANNOTATION, "").splitlines())
+    yield from islice(dict.fromkeys(notes), MAX_ENTRIES)
     reserved = {Subject(kinds.NODES, "", node.name) for node in nodes if has_only_control_plane_taint(node.object)}
     if titles := [subject.full_title for subject in idle if subject not in reserved]:
         yield f"held back by a setting, which may be intended: {format_names(titles)}"

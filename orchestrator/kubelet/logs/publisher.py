@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
@@ -14,7 +15,7 @@ from actors.patterns.tasks import BackgroundTasks
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.logs.copying import fetch_missing_lines
 from orchestrator.kubelet.logs.directory import CONTAINERS, LogDirectory, format_link_path, format_pod_path
-from orchestrator.kubelet.logs.host_paths import record_legacy_names
+from orchestrator.kubelet.logs.host_paths import MACHINE_LOGS, record_legacy_names
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, RuntimePod
@@ -120,7 +121,9 @@ class LogPublisher:
         return is_new
 
     def _has_readers(self) -> bool:
-        return any(self._pod_root.glob(f"*/{READER_MARK}"))
+        """In a node of kind, the machine's own directory is a link to the node's, so any program may be a reader."""
+        is_linked = os.path.realpath(MACHINE_LOGS / CONTAINERS) == str(self.root / CONTAINERS)
+        return is_linked or any(self._pod_root.glob(f"*/{READER_MARK}"))
 
     async def _publish_forever(self) -> None:
         while await self._is_wanted.wait():

@@ -306,7 +306,10 @@ class MachineInfo(msgspec.Struct, frozen=True):
 
 
 Notify = Callable[[str], None]
-"""A callback with the UID of a pod whose state changed. It is called on the event loop and must not block."""
+"""A callback with the UID of a pod whose state changed. It is called on the event loop and must not block.
+
+"" says that the runtime's ``problem`` has ended, so that the node need not wait for its next heartbeat.
+"""
 
 
 class Session(Protocol):

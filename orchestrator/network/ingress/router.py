@@ -17,6 +17,7 @@ from multidict import CIMultiDict
 
 from actors import Actor, Exit
 from orchestrator.api.ingress import (
+    BORROWED_CLASSES,
     CONTROLLER,
     INGRESS_CLASS,
     get_class_name,
@@ -96,7 +97,8 @@ class IngressRouter(Actor):
     It listens on ``addresses``; the status names the first of each IP family. ``default_pair`` returns the current
     certificate and key for hosts without a Secret. With ``keeps_ports`` the router first tries the ports in the
     status of the Ingresses, so that the clusters of one machine keep their ports in whatever order they start.
-    ``ports`` are the HTTP port and the HTTPS port that the user has chosen, or 0.
+    ``ports`` are the HTTP port and the HTTPS port that the user has chosen, or 0. ``is_fallback`` is the setting
+    ``ingress.fallback``.
     """
 
     def __init__(
@@ -111,7 +113,9 @@ class IngressRouter(Actor):
         keeps_ports: bool = False,
         ports: tuple[int, int] = (0, 0),
         names: ClusterNames | None = None,
+        is_fallback: bool = False,
     ) -> None:
+        self._is_fallback = is_fallback
         self._names = names
         self._ports = ports
         self._keeps_ports = keeps_ports
@@ -155,13 +159,18 @@ class IngressRouter(Actor):
         secret_keys = self._changes.follow_lookups(self._dependencies.values, SECRET_PREFIX, UPDATE_NOW)
         self._secrets = await subscribe(SECRETS, ref, secret_keys, "secrets")
         self._ingresses = await subscribe(INGRESSES, ref, wrap_keys(_choose_ingress_update_time), "ingresses")
-        self.context.task(self._create_ingress_class(), "ingress class")
+        if not self._is_fallback:
+            self.context.task(self._create_ingress_class(), "ingress class")
 
     async def stop(self, exit: Exit) -> None:
+        await self._close_listener()
+
+    async def _close_listener(self) -> None:
         if self._listener is not None:
             await self._listener.close()
         if self._forwarder is not None:
             await self._forwarder.close()
+        self._listener = self._forwarder = None
 
     async def receive(self, message: Enqueue) -> Any:
         if tuple(message.keys) == UPDATE_LATER:
@@ -191,6 +200,7 @@ class IngressRouter(Actor):
     async def _sync_ingresses(self, writes: Writes) -> None:
         """Update the routing table, certificates, listener and statuses to match the current objects."""
         keys = self._take_changed_keys()
+        owned = {key for key in keys if key in self._served}.union(self._writes.failed_keys)
         views = {key: view for key in keys if (view := self._read_ingress(key)) is not None}
         self._boundary.retain(
             {key for key in self._boundary.suspended if key in self._served or self._has_unknown_class(key)}
@@ -204,6 +214,12 @@ class IngressRouter(Actor):
         writes.update(dict.fromkeys(keys))
         for key, view in ingresses.items():
             writes[key] = guard_write(self._guard(view, "status"), partial(self._write_status, view))
+        if self._is_replaced():
+            await self._close_listener()
+            writes.update({key: partial(self._clear_status, key) for key in owned})
+
+    def _is_replaced(self) -> bool:
+        return self._is_fallback and any(view.spec.get("controller") != CONTROLLER for view in self._classes.list())
 
     def _take_changed_keys(self) -> Collection[str]:
         changed = self._changes.take_keys()
@@ -239,6 +255,10 @@ class IngressRouter(Actor):
     def _is_served(self, view: View) -> bool:
         with self._guard(view, "class"):
             name = get_class_name(view.object)
+            if self._is_replaced():
+                return False
+            if self._is_fallback and name in ("", *BORROWED_CLASSES):
+                return True
             ingress_class = self._classes.get_key(name)
             return is_built_in_class(name, None if ingress_class is None else ingress_class.object)
         return view.key in self._routes.applied
@@ -334,7 +354,8 @@ class IngressRouter(Actor):
             self._recorder.event(build_involved_object(INGRESSES, view), WARNING, reason, text, action="Serving")
 
     async def _write_status(self, view: View) -> None:
-        assert self._listener is not None
+        if self._listener is None:
+            return  # Another controller has taken over.
         ports = [self._listener.http, self._listener.https]
         published = choose_published_addresses(self._addresses)
         wanted: list[Object] = [{"ip": address} for address in published]
@@ -352,6 +373,17 @@ class IngressRouter(Actor):
         port = "" if ports[0] == 80 else f":{ports[0]}"
         text = f"served at {' and '.join(f'http://{format_url_host(address)}{port}' for address in published)}"
         self._recorder.event(build_involved_object(INGRESSES, view), NORMAL, "Served", text, action="Serving")
+
+    async def _clear_status(self, key: str) -> None:
+        """Remove this router's address, so that a script that waits for an address waits for the new controller."""
+        view = self._ingresses.get_key(key)
+        entries = () if view is None else (view.status.get("loadBalancer") or {}).get("ingress") or ()
+        if view is not None and any(entry.get("ip") in self._addresses for entry in entries):
+            change = {"status": {"loadBalancer": {"ingress": None}}}
+            try:
+                await self._client.patch(INGRESSES, view.name, view.namespace, change, subresource="status")
+            except (StatusError, TransportError) as error:
+                self._writes.record_failure(key, error)
 
     # Requests
 

@@ -220,8 +220,8 @@ class CriRuntime:
                         await asyncio.sleep(POLL_SECONDS)
                         self.problem = describe_unready_conditions(await self._fetch_runtime_status())
 
-    async def _check_health(self) -> None:
-        """Update ``problem`` from the runtime's status, and rotate the logs of containers."""
+    async def _check_health(self) -> bool:
+        """Update ``problem`` from the runtime's status, and rotate the logs. Returns whether there is no problem."""
         before = self.problem
         try:
             status = await self._fetch_runtime_status()
@@ -234,6 +234,7 @@ class CriRuntime:
             await self._connected_client.replace_dead_connection()
         if self.problem != before:
             log.warning("the container runtime changed", problem=self.problem or "none")
+        return not self.problem
 
     async def _rotate_logs(self) -> None:
         for listed in await self._runtime_view.list_containers():

@@ -38,11 +38,12 @@ log = Log(name="orchestrator.kubelet")
 class RuntimeWatcher:
     """Reports changed pods, by containerd's events and by periodic comparison.
 
-    ``check`` is called as often as the comparison, and every second while the event stream fails.
+    ``check`` returns whether the runtime is ready. It is called as often as the comparison, and every second while
+    the runtime is not ready or the event stream fails.
     """
 
     def __init__(
-        self, client: CriClient, view: RuntimeView, notify: Notify, check: Callable[[], Awaitable[None]]
+        self, client: CriClient, view: RuntimeView, notify: Notify, check: Callable[[], Awaitable[bool]]
     ) -> None:
         self._client = client
         self._view = view
@@ -118,6 +119,10 @@ class RuntimeWatcher:
         return listed
 
     async def _check_health_periodically(self) -> None:
+        was_ready = True
         while True:
-            await self._check_health()
-            await asyncio.sleep(self.relister.interval_seconds)
+            is_ready = await self._check_health()
+            if is_ready and not was_ready:
+                self._notify("")
+            was_ready = is_ready
+            await asyncio.sleep(self.relister.interval_seconds if is_ready else POLL_SECONDS)

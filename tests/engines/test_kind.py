@@ -1,0 +1,212 @@
+"""An ordinary user runs the real kind with Podium's node image: ``make test-engines ARGS="--engine docker-kind"``."""
+
+import os
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from tests.e2e.images import IMAGE, require_docker
+from tests.e2e.ordinary import ordinary_user
+from tests.engines.kind_tools import TOOLS, prepare_kind_tools
+from tests.polling import block_until
+
+pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200)]
+PRELUDE = """
+podium() { "$PYTHON" -m orchestrator.cli.main "$@"; }
+retry() { until "$@"; do [ $SECONDS -lt 300 ] || return; sleep 1; done; }
+fails() { ! "$@" >&2; }
+fetch() { busybox timeout 5 busybox wget -qO- "http://127.0.0.1:$1"; }
+call() { kubectl exec "$1" -- sh -c "busybox timeout 5 wget -qO- http://$2"; }
+ready() { kubectl wait --for=condition=Ready --timeout=5m "$@" >&2; }
+create() { { echo 'kind: Cluster'; echo 'apiVersion: kind.x-k8s.io/v1alpha4'; cat; } |
+    kind create cluster --image podium-node:v1.37 --config - "$@"; }
+"""
+CREATE = f"""
+mkdir site; echo hello > site/index.html
+create --wait 5m <<EOF
+networking: {{podSubnet: 192.168.0.0/16, serviceSubnet: 10.111.0.0/16}}
+featureGates: {{ContainerStopSignals: true}}
+containerdConfigPatches:
+- |
+  [plugins."io.containerd.grpc.v1.cri"]
+  max_concurrent_downloads = 7
+nodes:
+- role: control-plane
+  extraPortMappings: [{{containerPort: 30080, hostPort: 8001}}, {{containerPort: 80, hostPort: 8003}}]
+  kubeadmConfigPatches:
+  - '{{kind: KubeletConfiguration, maxPods: 77, serializeImagePulls: false}}'
+- role: worker
+  labels: {{tier: web}}
+  extraPortMappings: [{{containerPort: 82, hostPort: 8002}}]
+  extraMounts: [{{hostPath: ./site, containerPath: /srv/site}}]
+EOF
+kind load docker-image {IMAGE}
+kubectl apply -f - <<EOF
+apiVersion: v1
+kind: Pod
+metadata: {{name: web, labels: {{app: web}}}}
+spec:
+  os: {{name: linux}}
+  nodeSelector: {{tier: web}}
+  containers:
+  - name: web
+    image: {IMAGE}
+    command: [sh, -c, "echo started | busybox tee /node/written; exec httpd -f -p 8080 -h /www"]
+    ports: [{{containerPort: 8080, hostPort: 82}}]
+    lifecycle: {{stopSignal: SIGUSR1}}
+    resources: {{limits: {{memory: 64Mi}}}}
+    volumeMounts: [{{name: site, mountPath: /www}}, {{name: node, mountPath: /node}}]
+  volumes: [{{name: site, hostPath: {{path: /srv/site}}}}, {{name: node, hostPath: {{path: /etc}}}}]
+EOF
+kubectl create service nodeport web --tcp 80:8080 --node-port 30080
+kubectl run client --image {IMAGE} --overrides '{{"spec": {{"nodeName": "kind-control-plane"}}}}' -- sleep 9999
+ready pods --all
+"""
+
+
+@pytest.fixture(scope="module")
+def shell():
+    """Runs a script as a member of the group docker, who has built the image, and returns the words of its output."""
+    require_docker()
+    subprocess.run(["docker", "import", prepare_kind_tools(), "podium.test/base"], check=True)
+    with ordinary_user(docker=True) as user:
+        variables = {"PATH": f"{TOOLS}:{os.environ['PATH']}", "PYTHON": user.python, "HOME": str(user.home)}
+        environment = user.environment | variables | {"KUBECONFIG": f"{user.home}/kubeconfig"}
+
+        def run(script):
+            command = [*user.switch, "bash", "-ec", PRELUDE + script]
+            return subprocess.check_output(command, cwd=user.home, env=environment, text=True).split()
+
+        assert run("podium node-image --base podium.test/base") == ["podium-node:v1.37"]
+        yield run
+        run("kind delete clusters --all")
+
+
+@pytest.fixture(scope="module")
+def cluster(shell):
+    shell(CREATE)
+    return shell
+
+
+def test_a_loaded_image_answers_at_mapped_ports_and_across_nodes(cluster):
+    assert cluster("retry fetch 8001; retry fetch 8002; retry call client web") == ["hello"] * 3
+
+
+def test_a_write_to_a_host_path_stays_in_its_node(cluster):
+    script = "docker exec kind-worker cat /etc/written; docker exec kind-control-plane test ! -e /etc/written"
+    assert cluster(script) == ["started"]
+    assert not Path("/etc/written").exists()
+
+
+def test_subnets_gates_and_patches_take_effect(cluster):
+    script = """
+    kubectl get nodes -o jsonpath='{..podCIDR} {..capacity.pods} '
+    kubectl get service kubernetes -o jsonpath='{..clusterIP} '
+    kubectl get pod web -o jsonpath='{.spec..stopSignal} '
+    docker exec kind-worker crictl info -o go-template --template '{{.config.maxConcurrentDownloads}}'
+    """
+    assert cluster(script) == ["192.168.0.0/24", "192.168.1.0/24", "77", "77", "10.111.0.1", "SIGUSR1", "7"]
+
+
+def test_podiums_commands_work_with_kinds_kubeconfig(cluster):
+    assert "serializeImagePulls: no effect" in " ".join(cluster("podium why"))
+    assert "podium-admin" in cluster("podium history pod/client")
+    server, link = cluster("kubectl config view --minify -o jsonpath='{..server} '; podium ui --print")
+    assert link.startswith(f"{server}/ui/#login=")
+
+
+def test_a_node_has_the_usual_programs_and_paths(cluster):
+    cluster(f"""
+    docker tag {IMAGE} archived:1; docker save archived:1 > image.tar
+    kind load image-archive image.tar --nodes kind-worker
+    docker exec kind-worker ctr -n k8s.io images list | grep archived:1
+    fails docker exec kind-control-plane crictl inspecti archived:1
+    docker exec kind-worker ls /var/lib/kubelet/plugins_registry/ /var/lib/kubelet/device-plugins/kubelet.sock
+    kind export logs logs
+    grep started logs/kind-worker/pods/default_web_*/web/0.log
+    test -s logs/kind-worker/kubelet.log
+    """)
+
+
+def test_kinds_recipe_for_a_local_registry_works(cluster):
+    cluster(f"""
+    echo '{{version: 0.1, storage: {{inmemory: {{}}}}, http: {{addr: ":5000"}}}}' > registry.yaml
+    docker run -d -p 127.0.0.1:5001:5000 --name kind-registry -e OTEL_TRACES_EXPORTER=none -v /:/machine:ro,rslave \\
+        {IMAGE} busybox chroot /machine /usr/bin/docker-registry serve $PWD/registry.yaml
+    trap 'docker rm -f kind-registry' EXIT
+    docker exec kind-worker mkdir -p /etc/containerd/certs.d/localhost:5001
+    echo '[host."http://kind-registry:5000"]' |
+        docker exec -i kind-worker cp /dev/stdin /etc/containerd/certs.d/localhost:5001/hosts.toml
+    docker network connect kind kind-registry
+    docker tag {IMAGE} localhost:5001/app:1; retry docker push localhost:5001/app:1
+    kubectl run pulled --image localhost:5001/app:1 -- sleep 9999; ready pod/pulled
+    """)
+
+
+def test_a_network_policy_holds_across_nodes(cluster):
+    cluster("""
+    retry call client web
+    echo '{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "web"},
+        "spec": {"ingress": [{"from": [{"podSelector": {"matchLabels": {"allowed": "yes"}}}]}]}}' | kubectl apply -f -
+    trap 'kubectl delete networkpolicy web' EXIT
+    retry fails call client web
+    kubectl label pod client allowed=yes; retry call client web
+    """)
+
+
+def test_an_ingress_works_until_a_controller_takes_it_and_the_port(cluster):
+    script = f"""
+    kubectl create ingress web --rule '/*=web:80' >&2; retry fetch 8003
+    echo '{{"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "metadata": {{"name": "nginx"}},
+        "spec": {{"controller": "k8s.io/ingress-nginx"}}}}' | kubectl create -f - >&2
+    retry fails fetch 8003
+    kubectl run controller --image {IMAGE} \\
+        --overrides '{{"spec": {{"nodeName": "kind-control-plane", "hostNetwork": true}}}}' \\
+        -- sh -c 'echo controller > /www/index.html; exec httpd -f -p 80 -h /www' >&2
+    retry fetch 8003
+    kubectl get ingress web -o jsonpath='{{.spec.ingressClassName}}{{..ip}}'
+    """
+    assert cluster(script) == ["hello", "controller"]
+
+
+def test_nodes_return_with_swapped_addresses_and_without_the_token(cluster):
+    list_addresses = """kubectl get nodes -o jsonpath='{..addresses[?(@.type=="InternalIP")].address}'"""
+    before = cluster(list_addresses)
+    order = "kind-worker kind-control-plane" if before == sorted(before) else "kind-control-plane kind-worker"
+    script = f"""
+    kubectl -n kube-system delete secret bootstrap-token-abcdef --ignore-not-found >&2
+    docker stop kind-control-plane kind-worker >&2
+    docker start {order} >&2
+    retry fetch 8001; retry call client web
+    kubectl -n kube-system get secrets --field-selector type=bootstrap.kubernetes.io/token -o name
+    """
+    assert cluster(script) == ["hello", "hello"]
+    assert cluster(list_addresses) == before[::-1]
+
+
+def test_the_cluster_returns_after_a_restart_of_docker(cluster):
+    pid = int(Path("/run/docker.pid").read_text())
+    os.kill(pid, signal.SIGTERM)
+    block_until(lambda: not Path(f"/proc/{pid}").exists(), timeout_seconds=120)
+    assert cluster("retry fetch 8001; retry call client web") == ["hello", "hello"]
+
+
+def test_without_the_default_network_a_single_node_waits_for_another_plugin(shell):
+    script = f"""
+    export KUBECONFIG=$PWD/other KIND_CLUSTER_NAME=other
+    trap 'kind delete cluster' EXIT
+    podium node-image --base podium.test/base --kubernetes-version 1.34 >&2
+    echo 'networking: {{disableDefaultCNI: true}}' | create --image podium-node:v1.34
+    podium token list | grep -E 'abcdef +in [1-5] min' >&2
+    kind load docker-image {IMAGE}; ready pods -n kube-system -l k8s-app=kube-proxy
+    kubectl get --raw /version | grep -Eo '"emulationMinor": ?"34"' >&2
+    kubectl get nodes -o jsonpath='{{..conditions[-1:].status}} '
+    echo '{{"cniVersion": "0.4.0", "name": "own", "type": "ptp",
+        "ipam": {{"type": "host-local", "subnet": "10.9.9.0/24"}}}}' |
+        docker exec -i other-control-plane cp /dev/stdin /etc/cni/net.d/10-own.conf
+    kubectl run web --image {IMAGE} -- sleep 9999 >&2; ready pod/web
+    kubectl get pod web -o jsonpath='{{.status.podIP}}'
+    """
+    assert shell(script) == ["False", "10.9.9.2"]
