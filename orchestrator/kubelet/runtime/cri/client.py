@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from pathlib import Path
@@ -133,7 +134,8 @@ class CriClient:
     @contextlib.contextmanager
     def _translate_errors(self, reason: str) -> Iterator[None]:
         try:
-            yield
+            with _withdraw_own_cancellations():
+                yield
         except GRPCError as error:
             raise CallFailure(reason, error.message or error.status.name, error.status) from error
         except TimeoutError as failure:
@@ -142,6 +144,23 @@ class CriClient:
         except (StreamTerminatedError, ProtocolError, OSError) as failure:
             text = f"the container runtime at {self.socket} does not answer: {failure}"
             raise CallFailure(reason, text) from failure
+
+
+@contextlib.contextmanager
+def _withdraw_own_cancellations() -> Iterator[None]:
+    """grpclib ends a call by cancelling its task, and leaves that request counted.
+
+    With Debian 12's Python 3.11.2, the task's next ``asyncio.timeout`` would then cancel the task for good.
+    """
+    task = asyncio.current_task()
+    assert task is not None
+    count = task.cancelling()
+    try:
+        yield
+    except Exception:
+        while task.cancelling() > count:
+            task.uncancel()
+        raise
 
 
 async def check_socket(socket: Path) -> str:
