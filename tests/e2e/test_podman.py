@@ -63,7 +63,7 @@ def test_a_new_cluster_runs_on_podman_and_its_pods_outlive_the_service_and_the_d
 
 def test_a_pod_runs_in_the_namespaces_of_the_host_and_its_log_keeps_an_unfinished_line():
     script = "printf 'first\\nlast'; busybox hostname >/data/page; exec busybox httpd -f -p 8080 -h /data"
-    shared = {"hostNetwork": True, "hostPID": True, "hostIPC": True}
+    shared = {"hostNetwork": True, "hostPID": True}
     with start_podman_machine() as machine:
         (machine.user.home / "image.tar").write_bytes(build_busybox_archive())
         machine.run(f"podman import --change 'ENV PATH=/bin' image.tar {USERS}; podium up -d")
