@@ -143,6 +143,7 @@ def test_another_process_gets_every_setting() -> None:
         "place": {"door": "edge"}, "apiserver": {"anonymous-auth": False}, "kubeletPorts": False,
         "exposeHostPorts": False, "tlsSAN": ["a"],
         "faults": True, "kubelet": {"nodes": {"a": {"staticPodPath": "pods"}}},
+        "clusterCIDR": "10.81.0.0/16", "nodeIP": "192.0.2.9",
         "joins": True, "nodePrefix": "n", "history": {"age": "1h"}, "ingressAllowedNetworks": ["127.0.0.1/32"],
         "name": "dev", "manifests": "deploy", "localRegistry": "localhost:5001",
         "backup": {"schedule": "@daily"}, "etcd": {"compact": False},
@@ -153,7 +154,7 @@ def test_another_process_gets_every_setting() -> None:
     assert ClusterConfig(**settings(document(config))) == config
     defaults = ClusterConfig()
     unset = [field.name for field in fields(config) if getattr(config, field.name) == getattr(defaults, field.name)]
-    assert unset == ["scheduler", "store", "node_name", "node_address", "kernel", "machine_address"]
+    assert unset == ["scheduler", "store", "node_name", "kernel", "machine_address"]
 
 
 def test_an_invalid_setting_is_reported_with_its_file_and_line(tmp_path: Path) -> None:

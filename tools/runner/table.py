@@ -33,11 +33,14 @@ RELEASE_TESTS = (
     *("e2e-high-availability", "e2e-members", "e2e-member-changes"),
     "e2e-network-policy",
     *("e2e-incarnations", "e2e-kill", "e2e-full-disk", "e2e-failed-calls"),  # recovery
+    *("e2e-etcd-store", "e2e-etcd-members", "e2e-etcd-move", "e2e-etcd-growth", "e2e-etcd-rollback"),
+    *("e2e-confinement", "e2e-down", "e2e-docker-faults", "e2e-cri-machines"),
     *("docs-reference", "docs-types"),
 )
 """The steps of nightly tests that a release must pass."""
 ISOLATED_TESTS = (
     *("e2e-upgrade", "e2e-release-data", "e2e-high-availability", "e2e-failed-calls"),
+    *("e2e-etcd-members", "e2e-etcd-move", "e2e-etcd-rollback", "e2e-etcd-growth"),
     *("docs-reference", "docs-types"),
 )
 """The steps of nightly tests that change neither Docker nor the machine's network, and so can run beside others."""
@@ -222,6 +225,7 @@ STEPS = [
     Step("validation", "full", "python -m tests.oracle.validation.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
     Step("frozen-engine", "release", f"{PYTEST} -m nightly tests/e2e/test_outages.py -k docker-frozen-docker"),
+    Step("node-image", "release", "python -m tests.engines --engine docker-kind", serial=True),
     build_prose_step(),
     Step("conformance", "release", CONFORMANCE, serial=True),
 ]

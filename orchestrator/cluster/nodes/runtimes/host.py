@@ -226,12 +226,18 @@ class HostNodeFactory(ABC):
         builder = ConfigBuilder(
             config, machine, volumes, sources, profiles, isolate, plugins, node.strictness, node.api_address
         )
-        prober, volume_manager = (
-            NetworkProber(node.runtime, config.address),
-            HostVolumeManager(volumes, sources, builder),
+        return partial(
+            Kubelet,
+            client,
+            config,
+            node.runtime,
+            prober=NetworkProber(node.runtime, config.address),
+            volume_manager=HostVolumeManager(volumes, sources, builder),
+            **services._asdict(),
+            manifests=open_static_manifests(config),
+            images=node.images,
+            archive=archive,
         )
-        parts = (client, config, node.runtime, prober, volume_manager, *services)
-        return partial(Kubelet, *parts, manifests=open_static_manifests(config), images=node.images, archive=archive)
 
     def _create_image_collector(
         self,
