@@ -28,6 +28,8 @@ from orchestrator.diagnostics.text import (
     to_clause,
 )
 
+STOP_EXIT_CODES = (0, 137, 143, 255)
+"""The exit codes after a graceful stop, SIGKILL, SIGTERM and a reboot."""
 IMAGE_REASONS = frozenset(
     ("ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "RegistryUnavailable")
 )
@@ -161,6 +163,8 @@ def _explain_failed_setup(pod: Object) -> Search[RootCause | None]:
 
 def suggest_setup_remedy(reason: str, message: str) -> str:
     """What to do about one of ``SETUP_EVENTS``."""
+    if "subordinate IDs" in message:
+        return "Choose a runAsUser and an fsGroup below 65536, or widen your ranges in /etc/subuid and /etc/subgid."
     if reason != "FailedCreatePodSandBox":
         return "Create what is missing, or correct spec.volumes."
     if "does not support" in message:
@@ -186,10 +190,18 @@ def explain_restarts(pod: Object, min_restarts: int = 1) -> Search[RootCause | N
             parse_time(text) if text else now
             for text in (running.get("startedAt"), ended.get("startedAt"), ended.get("finishedAt"))
         )
-        if not has_recovered(now - started, last_ended - last_started):
+        if not has_recovered(now - started, last_ended - last_started) and not _has_ended_with_sandbox(pod, ended):
             reason = yield from _explain_crash(pod, container, status, {})
             return RootCause(f"{object_title(PODS, pod)} is ready now, but {reason.sentence}", reason.next)
     return None
+
+
+def _has_ended_with_sandbox(pod: Object, ended: Object) -> bool:
+    """Whether a container was stopped together with its pod's previous sandbox, as by ``podium down`` or a reboot."""
+    was_stopped = ended.get("exitCode") in STOP_EXIT_CODES and ended.get("reason") != "OOMKilled"
+    times = {entry["type"]: entry.get("lastTransitionTime") for entry in pod["status"].get("conditions") or ()}
+    sandbox_at = times.get("PodReadyToStartContainers") or ""
+    return was_stopped and sandbox_at > (ended.get("startedAt") or "") and sandbox_at >= (ended.get("finishedAt") or "")
 
 
 def _explain_running_init_container(pod: Object, container: Object, running: Object) -> RootCause:

@@ -17,7 +17,7 @@ In reading order:
   ``metrics/``
 - ``node_requests`` (from the API server), ``streaming/`` (logs, exec, attach, port-forward), ``remote/`` (kubelets of
   other machines)
-- ``state_file``, ``mountinfo`` (files of the node)
+- ``state_file``, ``mountinfo`` (files of the node), ``grpc_calls``
 
 The next package on the path of a request is ``controllers``, which turns a ready pod's address into an endpoint.
 """

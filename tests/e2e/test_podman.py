@@ -61,15 +61,51 @@ def test_a_new_cluster_runs_on_podman_and_its_pods_outlive_the_service_and_the_d
         assert "system service" not in machine.run("ps ax")
 
 
-def test_a_pod_runs_in_the_namespaces_of_the_host_and_its_log_keeps_an_unfinished_line():
-    script = "printf 'first\\nlast'; busybox hostname >/data/page; exec busybox httpd -f -p 8080 -h /data"
-    shared = {"hostNetwork": True, "hostPID": True}
+@pytest.fixture(scope="module")
+def running():
+    """A machine with a cluster that has a claim, and with the image ``USERS``."""
     with start_podman_machine() as machine:
         (machine.user.home / "image.tar").write_bytes(build_busybox_archive())
         machine.run(f"podman import --change 'ENV PATH=/bin' image.tar {USERS}; podium up -d")
-        machine.apply(CLAIM, build_pod("web", USERS, "sh", "-c", script, **shared))
-        assert machine.wait("curl -fs http://127.0.0.1:8080/page") == machine.run("uname -n")
-        assert machine.wait("podium logs web --tail 1") == "last"
+        machine.apply(CLAIM)
+        yield machine
+
+
+def test_a_pod_runs_in_the_namespaces_of_the_host(running):
+    script = "hostname >/data/page; exec httpd -f -p 8080 -h /data"
+    running.apply(build_pod("web", USERS, "sh", "-c", script, hostNetwork=True, hostPID=True))
+    assert running.wait("curl -fs http://127.0.0.1:8080/page") == running.run("uname -n")
+
+
+def test_the_tail_of_a_log_has_an_unfinished_line(running):
+    running.apply(build_pod("writer", USERS, "printf", "first\\nlast", restartPolicy="Never"))
+    running.wait("podium get pod writer | grep Completed")
+    assert running.run("podium logs writer --tail 1") == "last"
+
+
+def test_a_missing_program_fails_the_pod(running):
+    running.apply(build_pod("missing", USERS, "absent", restartPolicy="Never"))
+    running.wait("podium get pod missing -o jsonpath='{.status.phase}' | grep Failed")
+    assert "StartError" in running.run("podium get pod missing")
+
+
+def test_a_user_outside_the_subordinate_ids_is_explained(running):
+    running.apply(build_pod("high", USERS, "true", securityContext={"runAsUser": 1_000_680_000}))
+    running.wait("podium why pod/high | grep /etc/subuid")
+    running.run("podium delete pod high")
+
+
+def test_a_built_image_is_removed_by_its_short_name(running):
+    assert "removed" in running.run(f"podman tag {USERS} hello:1; podium image remove hello:1")
+    assert "hello" not in running.run("podman images")
+
+
+def test_a_pod_that_was_stopped_with_its_cluster_has_no_problem(running):
+    running.apply(build_pod("sleeper", USERS, "sleep", "9999"))
+    running.run("podium wait pod/sleeper --for condition=Ready --timeout 2m")
+    running.run("podium down --grace-period 1; podium up -d")
+    running.wait("podium get pod sleeper -o jsonpath='{..ready} {..restartCount}' | grep 'true 1'")
+    assert "exit code" not in running.run("podium why pod/sleeper")
 
 
 @pytest.mark.nightly

@@ -4,12 +4,20 @@ import pytest
 
 from actors import Refused
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused
+from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, Txn
 from tests.store.etcd import run_etcd
-from tests.store.test_etcd_operation import list_keys, put, read_start_failure, start_store
+from tests.store.test_etcd_operation import (
+    call_etcd,
+    enable_authentication,
+    list_keys,
+    put,
+    read_start_failure,
+    start_store,
+)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
 OFFSET = 5000
@@ -71,3 +79,20 @@ async def test_revisions_continue_after_those_of_the_built_in_store(url):
         earlier = await store.ask(Range("a", revision=revision - 1))
     async with start_store(url) as store:
         assert await store.ask(Range("a", revision=revision - 1)) == earlier
+
+
+@pytest.mark.parametrize("revoked", [("\0", "\0"), ("podium", "podiun")], ids=["read", "write"])
+async def test_a_move_needs_the_permissions_of_a_daemon_and_checks_them_without_a_write(url, tmp_path, revoked):
+    (tmp_path / "password").write_text("first")
+    root, user = (EtcdSettings(user=name, password_file=tmp_path / "password") for name in ("root", "podium"))
+    await enable_authentication(url)
+    client = EtcdClient([url], user)
+    try:
+        await EtcdMove(client).check_permissions()
+        assert await EtcdMove(client).count_keys() == 0
+        key, range_end = map(encode_key, revoked)
+        await call_etcd(url, "auth/role/revoke", {"role": "podium", "key": key, "range_end": range_end}, root)
+        with pytest.raises(EtcdRefused, match="permission denied"):
+            await EtcdMove(client).check_permissions()
+    finally:
+        await client.close()

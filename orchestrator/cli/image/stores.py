@@ -35,8 +35,10 @@ class ImageStore:
         return ", ".join(self.nodes) if len(self.nodes) <= MAX_LISTED else f"{len(self.nodes)} nodes"
 
     def has_image(self, name: str) -> bool:
+        """Podman stores the images that it builds below ``localhost/``, and also finds them without that prefix."""
         return any(
-            normalize_image_name(name) in map(normalize_image_name, image.names) or image.id == name
+            normalize_image_name(name) in map(normalize_image_name, (*image.names, *_list_short_names(image.names)))
+            or image.id == name
             for image in self.images
         )
 
@@ -87,3 +89,7 @@ def normalize_image_name(name: str) -> str:
     for registry in DEFAULT_REGISTRY_PREFIXES:
         name = name.removeprefix(registry)
     return name if ":" in name.rpartition("/")[2] or "@" in name else f"{name}:latest"
+
+
+def _list_short_names(names: Iterable[str]) -> list[str]:
+    return [name.removeprefix("localhost/") for name in names]

@@ -6,6 +6,7 @@ from collections.abc import Collection
 from typing import Any
 
 from orchestrator.kubelet.devices.connection import PluginConnection, grpc_errors
+from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 REQUEST_SECONDS = 120.0
@@ -26,7 +27,8 @@ class GrpcSocket(PluginConnection):
 
         call = UnaryUnaryMethod(self.channel, method, type(request), reply)
         try:
-            return await call(request, timeout=seconds)
+            with withdraw_own_cancellations():
+                return await call(request, timeout=seconds)
         except grpc_errors() as failure:
             raise RuntimeFailure(
                 "FailedMount", f"{method.rpartition('/')[2]}: {_describe_rpc_error(failure)}"

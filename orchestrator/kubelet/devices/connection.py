@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.health import report_missed_events
+from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
 
 if TYPE_CHECKING:
     from grpclib.client import Channel
@@ -63,7 +64,8 @@ class PluginConnection:
 
         call: Any = UnaryUnaryMethod(self.channel, method, api.Empty, api.Empty)
         try:
-            await call(api.Empty(), timeout=CHECK_TIMEOUT_SECONDS)
+            with withdraw_own_cancellations():
+                await call(api.Empty(), timeout=CHECK_TIMEOUT_SECONDS)
         except GRPCError:
             return ""  # An error status is an answer too.
         except TimeoutError:

@@ -19,6 +19,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.devices.connection import CHECK_SECONDS, PluginConnection, grpc_errors
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
+from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, Mount, Notify
 from orchestrator.kubelet.state_file import STATE_WRITING, load_state, save_state
@@ -332,7 +333,8 @@ class DevicePlugins:
         channel, _ = self._plugins[resource]
         call = UnaryUnaryMethod(channel, f"/{VERSION}.DevicePlugin/{method}", type(request), reply)
         try:
-            return await call(request, timeout=REQUEST_SECONDS)
+            with withdraw_own_cancellations():
+                return await call(request, timeout=REQUEST_SECONDS)
         except grpc_errors() as failure:
             raise RuntimeFailure(ADMISSION_ERROR, f"{method} failed for {resource}: {failure}") from failure
 

@@ -21,7 +21,7 @@ from actors.log import Log
 from orchestrator.http.grpc_client import NOT_PROCESSED, OK, GrpcCall, GrpcConnection, open_grpc_connection
 from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
 from orchestrator.store.etcd_backend import messages
-from orchestrator.store.etcd_backend.encoding import encode_key
+from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX, encode_key
 from orchestrator.store.etcd_backend.messages import WatchResponse
 from orchestrator.store.etcd_backend.revision_offset import shift_document, shift_revision, shift_watch_response
 from orchestrator.store.etcd_backend.settings import EtcdSettings
@@ -309,6 +309,13 @@ class EtcdClient:
             self._endpoints.append(self._endpoints.pop(0))
             self.last_failure = str(error) or f"{failed.url} does not answer"
             self.close_watch()
+
+
+def explain_refusal(error: Exception) -> str:
+    """The text of an error, with a remedy if the error concerns the etcd user."""
+    if PERMISSION_DENIED in str(error):
+        return f"{error}; let the etcd user read all keys, and write below {DEFAULT_PREFIX} and {REQUESTS_PREFIX}"
+    return f"{error}; set `user` in the setting etcd" if "user name is empty" in str(error) else str(error)
 
 
 def _parse_response(body: bytes) -> Json:

@@ -15,10 +15,10 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused, EtcdUnavailable, Json
+from orchestrator.store.etcd_backend.client import ALL_KEYS, EtcdClient, EtcdRefused, EtcdUnavailable, Json
 from orchestrator.store.etcd_backend.encoding import (
     DEFAULT_PREFIX,
-    DELETE_COMMAND,
+    REQUESTS_PREFIX,
     encode_key,
     encode_value,
     prefix_range_end,
@@ -30,6 +30,7 @@ from orchestrator.store.protocol import Value
 
 MOVE_KEY = "move"
 """The key of the ``MoveRecord``, below the prefix."""
+LATE_MEMBER_REMEDY = "a member that was added after the move must join again (`podium token create --control-plane`)"
 GROUP_KEYS, GROUP_BYTES = 32, 512 << 10
 """The limits of the values that are written concurrently."""
 
@@ -78,7 +79,7 @@ async def adopt_move(client: EtcdClient, prefix: str) -> int:
     if (move := await read_move(client, prefix)) is None:
         return 0
     if move.record.is_undone:
-        remedy = f"run `podium store move --undo` at every member, and then empty etcd with `{DELETE_COMMAND}`"
+        remedy = f"run `podium store move --undo` at each member that has moved; {LATE_MEMBER_REMEDY}"
         raise EtcdUnavailable(f"the cluster has gone back from the etcd at {client.endpoints}; {remedy}")
     if not move.record.is_complete:
         remedy = move.record.describe_next_step()
@@ -103,6 +104,13 @@ class EtcdMove:
     async def count_keys(self, prefix: str = "") -> int:
         response = await self._client.call("kv/range", {**_build_range(prefix), "count_only": True}, safe=True)
         return int(response.get("count", 0))
+
+    async def check_permissions(self) -> None:
+        """Raise ``EtcdRefused`` unless a daemon could use this etcd with the same credentials."""
+        await self._client.call("kv/range", {**ALL_KEYS, "count_only": True}, safe=True)
+        # etcd checks the permissions for both branches. Without a condition, the second branch never runs.
+        writes = [{"request_put": {"key": encode_key(prefix)}} for prefix in (DEFAULT_PREFIX, REQUESTS_PREFIX)]
+        await self._client.call("kv/txn", {"failure": writes}, safe=True)
 
     async def write_record(self, record: MoveRecord) -> None:
         put = {"key": self._record_key, "value": b64encode(msgspec.json.encode(record)).decode()}
@@ -133,7 +141,7 @@ class EtcdMove:
         for group in _split_into_groups(values):
             await asyncio.gather(*(self._put_value(value, lifetimes.get(value.lease, 0)) for value in group))
             count += len(group)
-            report_progress(f"copied {count:,} of {len(values):,} keys")
+            report_progress(f"copying: {count:,} of {len(values):,} keys")
 
     async def _put_value(self, value: Value, ttl_seconds: int) -> None:
         """Each value is one transaction, because each object needs its own revision."""

@@ -28,6 +28,7 @@ from orchestrator.store.etcd_backend.client import (
     EtcdRefused,
     EtcdUnavailable,
     Json,
+    explain_refusal,
     sleep_with_backoff,
 )
 from orchestrator.store.etcd_backend.compaction import EtcdCompactor
@@ -273,7 +274,8 @@ class EtcdStore(Actor):
             reason = self._client.last_failure or "is it up?"
             raise EtcdUnavailable(f"no etcd answers at {self._client.endpoints}: {reason}") from None
         except EtcdRefused as error:
-            raise EtcdUnavailable(f"the etcd at {self._client.endpoints} refuses Podium: {error}") from None
+            reason = explain_refusal(error)
+            raise EtcdUnavailable(f"the etcd at {self._client.endpoints} refuses Podium: {reason}") from None
         self.context.task(self._follow_etcd(), "follow")
         self.context.task(self._run_barrier_loop(), "barriers")
         self.context.task(self._restart_silent_watches(), "silent watches")

@@ -26,7 +26,13 @@ from orchestrator.daemon.encryption_key import read_key_record
 from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.store.backup import load_log_state, read_log_end
 from orchestrator.store.errors import LogError
-from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdRefused, EtcdUnavailable
+from orchestrator.store.etcd_backend.client import (
+    EtcdClient,
+    EtcdOutcomeUnknown,
+    EtcdRefused,
+    EtcdUnavailable,
+    explain_refusal,
+)
 from orchestrator.store.etcd_backend.encoding import DELETE_COMMAND
 from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
 from orchestrator.store.log.encryption import Keyring, load_keys
@@ -51,6 +57,7 @@ async def move_to_etcd(contents: DataDirContents, options: argparse.Namespace) -
     undo = format_podium_command("store move --undo", contents.path)
     try:
         move = EtcdMove(client)
+        await move.check_permissions()
         await _check_etcd(move, markers, config.store)
         remedy = f"; repeat this command, or go back with `{undo}`"
         for folder, marker in markers.items():
@@ -58,7 +65,7 @@ async def move_to_etcd(contents: DataDirContents, options: argparse.Namespace) -
         last_start.save_start_options(contents.path, start_options)
         record = await _contribute_latest_log(move, markers, keys)
     except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown, LogError) as error:
-        raise MoveError(f"cannot move to {config.store}: {error}{remedy}") from error
+        raise MoveError(f"cannot move to {config.store}: {explain_refusal(error)}{remedy}") from error
     finally:
         await client.close()
     if not record.is_complete:

@@ -19,14 +19,14 @@ from orchestrator.cluster.members.state_file import write_member_state
 from orchestrator.daemon.datadir import MEMBER_FILE, DataDirContents
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdRefused, EtcdUnavailable
 from orchestrator.store.etcd_backend.encoding import DELETE_COMMAND
-from orchestrator.store.etcd_backend.moving import EtcdMove
+from orchestrator.store.etcd_backend.moving import LATE_MEMBER_REMEDY, EtcdMove
 
 
 async def undo_move(contents: DataDirContents, options: argparse.Namespace) -> list[str]:
     """Returns the lines that tell the user about the result."""
     markers = {folder: marker for folder in contents.daemon_dirs if (marker := read_marker(folder))}
     if not markers:
-        raise MoveError(f"{contents.path} has no log that a move has set aside")
+        raise MoveError(f"{contents.path} has no log that a move has set aside; {LATE_MEMBER_REMEDY}")
     first, config = next(iter(markers.values())), resolve_settings(contents.path, options)[1]
     store, notes = config.store or first.store, []
     may_have_run = any(marker.has_run_on_etcd(folder) for folder, marker in markers.items())

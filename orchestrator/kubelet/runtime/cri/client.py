@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Iterator, Mapping
 from pathlib import Path
@@ -13,6 +12,7 @@ from grpclib.const import Status
 from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
 
 from orchestrator.health import report_missed_events
+from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -134,7 +134,7 @@ class CriClient:
     @contextlib.contextmanager
     def _translate_errors(self, reason: str) -> Iterator[None]:
         try:
-            with _withdraw_own_cancellations():
+            with withdraw_own_cancellations():
                 yield
         except GRPCError as error:
             raise CallFailure(reason, error.message or error.status.name, error.status) from error
@@ -144,23 +144,6 @@ class CriClient:
         except (StreamTerminatedError, ProtocolError, OSError) as failure:
             text = f"the container runtime at {self.socket} does not answer: {failure}"
             raise CallFailure(reason, text) from failure
-
-
-@contextlib.contextmanager
-def _withdraw_own_cancellations() -> Iterator[None]:
-    """grpclib ends a call by cancelling its task, and leaves that request counted.
-
-    With Debian 12's Python 3.11.2, the task's next ``asyncio.timeout`` would then cancel the task for good.
-    """
-    task = asyncio.current_task()
-    assert task is not None
-    count = task.cancelling()
-    try:
-        yield
-    except Exception:
-        while task.cancelling() > count:
-            task.uncancel()
-        raise
 
 
 async def check_socket(socket: Path) -> str:

@@ -135,6 +135,8 @@ class DockerRuntime:
         self._info: dict[str, Any] = {}
         """The engine's last response to ``/info``. Pods never wait for that request, which can be very slow."""
         self._configs: dict[str, SandboxConfig] = {}
+        self._start_errors: dict[str, str] = {}
+        """Why the OCI runtime has refused to start a container. Podman 4.3 does not record that error."""
         self._messages: dict[str, str] = {}
         self._stats_slots = asyncio.Semaphore(MAX_STATS)
         self._inspect_slots = asyncio.Semaphore(MAX_INSPECTS)
@@ -391,6 +393,7 @@ class DockerRuntime:
         self._messages.pop(container_id, None)
         with translate_engine_errors("RemoveFailed", ignore_missing=True):
             await self._docker_client.containers.container(container_id).delete(force=True, v=True)
+        self._start_errors.pop(container_id, None)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
         return await images.ensure_image(self._docker_client, image, policy, logins, self._mirrors)
@@ -448,6 +451,8 @@ class DockerRuntime:
             with translate_engine_errors("RunContainerError"):
                 await self._docker_client.containers.container(container_id).start()
         except RuntimeFailure as failure:
+            if self._is_podman and "OCI " in failure.message:
+                self._start_errors[container_id] = failure.message
             self._inspect_cache.invalidate(container_id)  # Podman sends no event after a failed start.
             state = (await self._inspect_container(container_id))["State"]
             if not state.get("ExitCode") and not parsing.has_failed_to_start(state):
@@ -512,6 +517,8 @@ class DockerRuntime:
                 if error.status == 404:
                     raise NoSuchContainer(container_id) from error
                 raise
+        if container_id in self._start_errors:
+            inspected["State"]["Error"] = self._start_errors[container_id]
         return inspected
 
     async def exec(self, container_id: str, command: list[str], timeout: float) -> ExecResult:
@@ -594,6 +601,8 @@ class DockerRuntime:
         return usage and msgspec.structs.replace(usage, image_disk=await self.measure_image_disk())
 
     async def _fetch_container_stats(self, container: RuntimeContainer) -> ContainerMetrics | None:
+        if "memory" in self._missing_controllers:  # Podman would report the usage of all processes of its user.
+            return None
         async with self._stats_slots:
             with contextlib.suppress(RuntimeFailure), translate_engine_errors("StatsFailed"):
                 path = f"containers/{container.id}/stats"

@@ -154,6 +154,8 @@ async def set_owners(
     result = await run_tool(docker, ["/bin/sh", "-ec", OWNERS_SCRIPT, "owners", *arguments], folder=folder)
     if result.code:
         error = result.output.decode(errors="replace").partition("\n")[0]
+        if error.endswith("Invalid argument"):
+            error += "; the user or group is outside the subordinate IDs of the engine"
         raise RuntimeFailure("FailedMount", f"the engine could not set the owners of the files: {error}")
 
 
