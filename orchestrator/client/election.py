@@ -21,6 +21,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.timestamps import rfc3339_micro
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
+from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import LEASES
 from orchestrator.health import BackgroundWork
 from orchestrator.occurrences import log_occurrence
@@ -65,11 +66,20 @@ class RenewDeadline(Tell, wire_name="orchestrator.client.election.Expire"):
 class LeaderElector(Actor):
     """Runs the child actor ``spec`` only while ``identity`` holds the lease ``namespace/name``.
 
-    ``apart_from`` names a lease in the same namespace that should have another holder.
+    ``apart_from`` names a lease in the same namespace that should have another holder. ``informers`` are those of the
+    child, and would otherwise collect its keys for as long as another candidate leads.
     """
 
     def __init__(
-        self, client: Client, namespace: str, name: str, identity: str, spec: ChildSpec, *, apart_from: str = ""
+        self,
+        client: Client,
+        namespace: str,
+        name: str,
+        identity: str,
+        spec: ChildSpec,
+        *,
+        apart_from: str = "",
+        informers: Informers | None = None,
     ) -> None:
         self._client = client
         self._namespace = namespace
@@ -81,6 +91,7 @@ class LeaderElector(Actor):
         self._observed_record: tuple[str, str] = ("", "")
         """The holder and renewal time last read; ``_observed_at`` is when they first appeared, on our clock."""
         self._observed_at = 0.0
+        self._informers = informers
         self._apart_from = apart_from
         self._abstains_until = self._expects_handover_until = -math.inf
 
@@ -146,6 +157,8 @@ class LeaderElector(Actor):
             event = "handed the leadership over" if is_handover else "lost the leadership"
             log_occurrence(event, warning=not is_handover, is_change=True, lease=self._name)
             await self.context.stop_child(child)
+            if self._informers is not None:
+                self._informers.unsubscribe_subtree(child.path)
             if is_handover:
                 with suppress(TimeoutError):
                     await asyncio.wait_for(self._release_lease(), RELEASE_SECONDS)

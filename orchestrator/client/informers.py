@@ -83,6 +83,11 @@ class Informers:
         self._notify_new_subscriber(entry, ref)
         return cache
 
+    def unsubscribe_subtree(self, root: str) -> None:
+        """End the subscriptions of a stopped actor and its descendants. Their next start still counts as a restart."""
+        for entry in self._entries.values():
+            entry.subscriptions.remove_subtree(root)
+
     async def notify_of_first_object(self, kind: Kind, ref: Ref[Enqueue]) -> None:
         """Send ``ref`` one ``Enqueue`` without keys as soon as ``kind`` has an object."""
         await self.cache(kind)

@@ -155,6 +155,16 @@ class Subscriptions:
         """Notify ``ref`` once, without keys, when the cache has an object."""
         self._first_object_waiters[ref.path] = ref
 
+    def remove_subtree(self, root: str) -> None:
+        """End the subscriptions of the actor at the path ``root`` and of its descendants."""
+
+        def is_outside(path: str) -> bool:
+            return not f"{path}/".startswith(f"{root}/")
+
+        self._subscribers = {key: subscriber for key, subscriber in self._subscribers.items() if is_outside(key[0])}
+        self._first_object_waiters = {path: ref for path, ref in self._first_object_waiters.items() if is_outside(path)}
+        self._classify_subscribers()
+
     def mark_unsynced(self) -> None:
         """Declare the cache incomplete. Every subscriber is notified when it is complete again."""
         self._cache.synced = False

@@ -130,3 +130,18 @@ async def test_a_holder_takes_its_lease_back_if_the_requester_has_died() -> None
         await cluster.advance(ABSTAIN_SECONDS + 2 * RETRY_SECONDS)
         assert is_leading(cluster.system, "one")
         assert not (await cluster.client.get(LEASES, "part", "default"))["metadata"].get("annotations")
+
+
+async def test_a_component_has_no_subscriptions_while_it_does_not_lead() -> None:
+    class Subscriber(Worker):
+        async def start(self) -> None:
+            await informers.subscribe(LEASES, self.context.ref, lambda old, new: ["key"])
+
+    async with Cluster(clock="virtual") as cluster:
+        informers, transport = cluster._runtime.informers, SilenceableTransport(cluster)
+        elector = partial(LeaderElector, Client(transport), "default", "part", "one", child(Subscriber))
+        await cluster.system.spawn(partial(elector, informers=informers), name="one")
+        for is_silent in (False, True, False):
+            transport.silent = is_silent
+            await cluster.advance(2 * LEASE_SECONDS)
+            assert ("one/leader" in informers.list_subscribers(LEASES)) is not is_silent

@@ -131,7 +131,10 @@ def build_elected_spec(components: ComponentFactory, lease: str, spec: ChildSpec
         return spec
     client = components.client_for(ADMIN_IDENTITY)
     return child(
-        lambda: LeaderElector(client, "kube-system", lease, identity, spec, apart_from=apart_from), name=spec.name
+        lambda: LeaderElector(
+            client, "kube-system", lease, identity, spec, apart_from=apart_from, informers=components.informers
+        ),
+        name=spec.name,
     )
 
 

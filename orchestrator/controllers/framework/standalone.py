@@ -57,16 +57,15 @@ async def run_controllers(*controllers: type[Controller], access: ClusterAccess 
     client = Client(transport)
     try:
         async with System("controllers", intensity=RESTARTS) as system:
-            specs = await _build_controller_specs(system, client, controllers)
-            for spec in specs:
-                await system.spawn(_wrap_in_leader_election(client, lease, spec) if lease else spec)
+            for spec in await _build_controller_specs(system, client, controllers, lease):
+                await system.spawn(spec)
             await anyio.sleep_forever()
     finally:
         await transport.close()
 
 
 async def _build_controller_specs(
-    system: System, client: Client, controllers: tuple[type[Controller], ...]
+    system: System, client: Client, controllers: tuple[type[Controller], ...], lease: str | None
 ) -> list[ChildSpec]:
     async def spawn_informer(make: Callable[[], Informer], name: str) -> Ref[InformerRequest]:
         return await system.spawn(_build_child_spec(make, name))
@@ -76,12 +75,13 @@ async def _build_controller_specs(
         child(lambda: EventWriter(client, "podium-controllers"), name="events", mailbox=EVENTS_MAILBOX, backoff=BACKOFF)
     )
     recorder = EventRecorder(events)
-    return [
+    specs = [
         _build_child_spec(
             _build_controller_factory(controller, client, informers, recorder), controller.__name__.lower()
         )
         for controller in controllers
     ]
+    return [_wrap_in_leader_election(client, informers, lease, spec) if lease else spec for spec in specs]
 
 
 def _build_controller_factory(
@@ -94,11 +94,12 @@ def _build_child_spec(make: Callable[[], Any], name: str) -> ChildSpec:
     return child(make, name=name, mailbox=MAILBOX, backoff=BACKOFF)
 
 
-def _wrap_in_leader_election(client: Client, lease: str, spec: ChildSpec) -> ChildSpec:
+def _wrap_in_leader_election(client: Client, informers: Informers, lease: str, spec: ChildSpec) -> ChildSpec:
     """Each controller has its own Lease, so that different processes may lead different controllers."""
     namespace, _, name = lease.rpartition("/")
     identity = f"{socket.gethostname()}-{os.getpid()}"
     lease_name = f"{name}-{spec.name}"
     return _build_child_spec(
-        lambda: LeaderElector(client, namespace or "default", lease_name, identity, spec), f"election-{spec.name}"
+        lambda: LeaderElector(client, namespace or "default", lease_name, identity, spec, informers=informers),
+        f"election-{spec.name}",
     )

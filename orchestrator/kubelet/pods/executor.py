@@ -199,7 +199,8 @@ class ActionExecutor:
             return
         reason, observed = FAILURE_REASONS.get(type(action), failure.reason), pod_state.observed
         if isinstance(action, START_ACTIONS):
-            log_occurrence("pod cannot start", warning=True, pod=pod_state.title, reason=reason)
+            if not self._is_pod_ending(pod_state):  # A deleted pod gets no token for its volume.
+                log_occurrence("pod cannot start", warning=True, pod=pod_state.title, reason=reason)
             observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS)
         else:
             observed.retries = add_retry(observed.retries or {}, action, now)
