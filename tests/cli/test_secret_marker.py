@@ -171,6 +171,7 @@ SCRIPT = f"""
 0 version
 0 completion bash
 0 kind get clusters
+2 node-image --kubernetes-version 1.1
 0 store snapshot save ../snapshot
 0 backup create ../backup.tar.gz --volumes
 0 backup restore ../backup.tar.gz --data-dir ../restored

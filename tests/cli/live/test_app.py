@@ -31,6 +31,12 @@ class FakeLogStream:
         self.closed = True
 
 
+@pytest.fixture(autouse=True)
+def prevent_periodic_refresh(monkeypatch):
+    """A periodic refresh would cancel the refresh for which a test waits."""
+    monkeypatch.setattr("orchestrator.cli.live.app.PERIOD_SECONDS", 3600)
+
+
 def get_visible_pod_names(app: TopApp) -> list[str]:
     table = app.query_one("#table-Pods", DataTable)
     return [table.get_row_at(number)[1].plain for number in range(table.row_count)]
