@@ -59,15 +59,16 @@ def parse_arguments() -> argparse.Namespace:
 
 
 @contextmanager
-def start_cluster(programs: Path, options: argparse.Namespace) -> Iterator[Path]:
-    """The kubeconfig of a new cluster with ``NODES`` nodes."""
-    runtime, version = options.runtime, options.kubernetes_version
+def start_cluster(
+    programs: Path, runtime: str, version: str | None = None, *, is_in_root: bool = False
+) -> Iterator[Path]:
+    """The kubeconfig of a new cluster with ``NODES`` nodes. In the root file system, it is an ordinary user's."""
     with tempfile.TemporaryDirectory(prefix="podium-conformance-") as folder, ExitStack() as stack:
         if runtime == "cri":
             containerd_dir = Path(folder, "containerd")
             containerd_dir.mkdir()
             os.environ["CONTAINER_RUNTIME_ENDPOINT"] = f"unix://{stack.enter_context(run_containerd(containerd_dir))}"
-        if options.in_root:
+        if is_in_root:
             set_up_network()
             start_engine("docker-containerd-store")
             subprocess.run(["docker", "load", "--quiet", "--input", programs / IMAGES], check=True)
@@ -83,7 +84,6 @@ def start_cluster(programs: Path, options: argparse.Namespace) -> Iterator[Path]
             yield daemon.kubeconfig
         finally:
             daemon.down()
-            shutil.copy(daemon.data_dir / "daemon.log", options.output)
 
 
 def run_in_root(programs: Path, options: argparse.Namespace) -> int:
@@ -164,8 +164,10 @@ def main() -> int:
                 build_suite_command(options, programs, options.kubeconfig.absolute()), stdout=file, stderr=file
             )
         else:
-            with start_cluster(programs, options) as kubeconfig:
+            cluster = start_cluster(programs, options.runtime, options.kubernetes_version, is_in_root=options.in_root)
+            with cluster as kubeconfig:
                 process = subprocess.run(build_suite_command(options, programs, kubeconfig), stdout=file, stderr=file)
+                shutil.copy(kubeconfig.with_name("daemon.log"), options.output)
     if not report.exists():
         print(f"the suite did not run: {log} says why", file=sys.stderr)
         return 2

@@ -83,6 +83,14 @@ def test_the_tail_of_a_log_has_an_unfinished_line(running):
     assert running.run("podium logs writer --tail 1") == "last"
 
 
+def test_the_log_of_a_failed_container_becomes_its_termination_message(running):
+    failing = build_pod("failing", USERS, "sh", "-c", "printf reason; exit 1", restartPolicy="Never")
+    failing["spec"]["containers"][0]["terminationMessagePolicy"] = "FallbackToLogsOnError"
+    running.apply(failing)
+    running.wait("podium get pod failing -o jsonpath='{.status.phase}' | grep Failed")
+    assert running.run("podium get pod failing -o jsonpath='{..terminated.message}'").strip() == "reason"
+
+
 def test_a_missing_program_fails_the_pod(running):
     running.apply(build_pod("missing", USERS, "absent", restartPolicy="Never"))
     running.wait("podium get pod missing -o jsonpath='{.status.phase}' | grep Failed")

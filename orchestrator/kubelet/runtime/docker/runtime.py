@@ -289,7 +289,7 @@ class DockerRuntime:
     async def _termination_message(self, inspected: parsing.InspectResult) -> str:
         """The termination message of an ended container. It is read once and cached."""
         state = inspected["State"]
-        if state["Status"] not in ("exited", "dead"):
+        if state["Status"] not in ("exited", "dead", "stopped"):  # Podman says "stopped" until it has cleaned up.
             return ""
         key = inspected["Id"]
         if key not in self._messages:
