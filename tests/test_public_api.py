@@ -37,6 +37,7 @@ def test_each_member_of_cluster_is_listed():
     assert [name for name in names if f"member orchestrator.Cluster.{name}" not in listed] == []
 
 
+@pytest.mark.medium
 def test_a_removed_member_is_reported(monkeypatch):
     released = set(describe_python_names("", set()))
     monkeypatch.delattr(actors.Job, "cancel")

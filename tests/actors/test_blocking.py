@@ -43,6 +43,7 @@ def die() -> None:
     os._exit(7)
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_no_more_than_the_workers_run_at_once_and_never_in_the_thread_of_the_loop() -> None:
     """SEMANTICS 18.1"""
@@ -82,6 +83,7 @@ def count_call() -> None:
     calls += 1
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_job_that_nobody_waits_for_any_more_is_given_up() -> None:
     """SEMANTICS 18.3"""

@@ -35,6 +35,7 @@ def start(folder: Path, seconds_ago: float = 0.0) -> Pki:
     return pki
 
 
+@pytest.mark.medium
 def test_check_names_expired_and_damaged_files_and_rotate_renews_them(tmp_path: Path, capsys) -> None:
     start(tmp_path / "data", 2 * YEAR)
     (tmp_path / "data/pki/front-proxy-client.key").write_text("")
@@ -85,6 +86,7 @@ def test_a_rotation_does_not_finish_while_pods_may_have_old_tokens(tmp_path: Pat
     assert len(start(tmp_path / "data").tokens.jwks()["keys"]) == 2
 
 
+@pytest.mark.medium
 def test_merged_copies_follow_a_renewal_and_other_clusters_stay(tmp_path: Path) -> None:
     start(tmp_path / "data", YEAR)
     assert main(["kubeconfig", "--merge"]) == 0

@@ -39,6 +39,7 @@ def build_record(**changes):
     return replace(datadir.DaemonRecord(os.getpid(), ticks, "https://x", 1, "docker", "", "", 0.1), **changes)
 
 
+@pytest.mark.medium
 def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):  # noqa: F811
     monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
     for name in ("dev", "test", "dev"):
@@ -49,6 +50,7 @@ def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_fi
     assert read(user_file)["current-context"] == "podium-test"
 
 
+@pytest.mark.medium
 def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeypatch, capsys):
     monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
     monkeypatch.setenv("KUBECONFIG", str(create_cluster("default") / "kubeconfig"))
@@ -56,6 +58,7 @@ def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeyp
     assert f"the context podium-dev is in {Path.home()}/.kube/config" in capsys.readouterr().err
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("arguments", "namespace"),
     [
@@ -78,6 +81,7 @@ def test_a_selected_cluster_has_the_namespace_of_its_context(user_file, argument
         assert session.namespace == namespace
 
 
+@pytest.mark.medium
 def test_list_shows_each_cluster_until_its_reset(capsys):
     create_cluster("default")
     datadir.write_record(create_cluster("dev"), build_record(degradations=[DEGRADATION]))
@@ -138,6 +142,7 @@ def test_a_named_cluster_takes_neither_the_default_range_nor_that_of_a_stopped_c
     assert len({DEFAULT_RANGE, first_range, choose_range()}) == 3
 
 
+@pytest.mark.medium
 def test_process_pods_do_not_see_the_keys_of_other_clusters():
     policy = build_isolation_policy(ClusterConfig(get_data_dir("dev"), name="dev"))
     assert get_data_dir("default") in policy.hidden
@@ -182,6 +187,7 @@ def test_a_command_without_a_name_points_to_the_named_clusters(line, usage, tmp_
     assert "no cluster yet" not in captured.out
 
 
+@pytest.mark.medium
 def test_other_clusters_are_not_mentioned_if_one_is_selected_or_the_default_one_is_deleted(capsys):
     create_cluster("dev")
     create_cluster("default")

@@ -24,6 +24,8 @@ from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Request, Response
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 
+pytestmark = pytest.mark.medium
+
 
 class Worker(Actor):
     async def receive(self, message: Any) -> None: ...
@@ -55,7 +57,6 @@ async def start_candidate(cluster: Cluster, name: str) -> SilenceableTransport:
     return transport
 
 
-@pytest.mark.medium
 async def test_one_of_two_candidates_leads_and_the_other_replaces_it() -> None:
     async with Cluster(clock="virtual") as cluster:
         await start_candidate(cluster, "one")
@@ -101,7 +102,6 @@ async def test_a_lease_expires_relative_to_the_reply_that_showed_its_renewal() -
         assert (is_leading(cluster.system, "one"), is_leading(cluster.system, "two")) == (True, False)
 
 
-@pytest.mark.medium
 async def test_two_components_move_apart_once_and_never_have_two_leaders() -> None:
     async with Cluster(clock="virtual") as cluster:
         system, names = cluster.system, ("one", "two", "three")

@@ -32,6 +32,7 @@ async def start_pods(count, **options):
         return [event for event in events if event.involvedObject.kind == "Pod" and event.reason != "Pulling"]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("nodes", [1, 11])
 def test_the_events_of_a_pod_are_listed_in_their_order_and_named_by_their_time(nodes):
     events = run(start_pods(1, nodes=nodes), seed=1)
@@ -47,6 +48,7 @@ def test_no_event_is_lost_when_many_pods_start_at_once():
     assert Counter(event.reason for event in events) == dict.fromkeys(POD_START, 600)
 
 
+@pytest.mark.medium
 def test_a_setting_leaves_out_the_normal_events_of_kubelets():
     events = run(start_pods(1, nodes=1, normal_events=False), seed=1)
     assert [event.reason for event in events] == ["Scheduled"]
@@ -174,6 +176,7 @@ def test_each_attempt_to_get_a_missing_image_has_the_events_of_kubernetes(contai
         assert (event.reason, event.message[: len(message)], event["count"]) == (reason, message, 2)
 
 
+@pytest.mark.medium
 def test_the_events_of_an_ephemeral_container_name_its_field():
     async def debug_pod():
         async with Cluster(nodes=1, clock="virtual") as cluster:

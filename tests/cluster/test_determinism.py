@@ -35,6 +35,7 @@ async def test_an_hour_of_a_cluster_takes_little_cpu_time() -> None:
         assert is_rolled_out(await cluster.find("deployment/web"))
 
 
+@pytest.mark.medium
 async def test_a_stopped_cluster_leaves_no_task() -> None:
     before = asyncio.all_tasks()
     async with Cluster(nodes=3, seed=1) as cluster:

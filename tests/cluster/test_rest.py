@@ -63,6 +63,7 @@ async def test_a_cluster_at_rest_writes_nothing(writes: Counter[str]) -> None:
         assert dict(writes) == {}
 
 
+@pytest.mark.medium
 async def test_the_status_of_a_new_pod_is_written_once_and_kept_as_it_is(
     writes: Counter[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

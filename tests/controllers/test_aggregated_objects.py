@@ -106,6 +106,7 @@ async def test_a_namespace_is_removed_after_its_aggregated_objects() -> None:
         assert not (await harness.client.get(NAMESPACES, "team"))["spec"].get("finalizers")
 
 
+@pytest.mark.medium
 async def test_aggregated_objects_are_deleted_after_their_owners() -> None:
     async with start_with_flunders(GarbageCollector) as (harness, server):
         child = server.add("child", ownerReferences=[await create_owner(harness)])
@@ -118,6 +119,7 @@ async def test_aggregated_objects_are_deleted_after_their_owners() -> None:
         assert list(server.objects) == ["unrelated"]
 
 
+@pytest.mark.medium
 async def test_an_aggregated_object_that_no_poll_has_seen_is_orphaned() -> None:
     async with start_with_flunders(GarbageCollector) as (harness, server):
         reference = await create_owner(harness)

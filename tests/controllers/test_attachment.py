@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import (
@@ -174,6 +176,7 @@ async def test_a_volume_is_attached_without_any_driver_object() -> None:
         assert await list_attached_nodes(harness) == ["n1"]
 
 
+@pytest.mark.medium
 async def test_the_result_of_an_attachment_shows_in_events_and_in_the_node() -> None:
     async def get_attached_volumes():
         return (await harness.client.get(NODES, "n1")).get("status", {}).get("volumesAttached")

@@ -352,6 +352,7 @@ async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
         assert await get_replicas(client) == 3
 
 
+@pytest.mark.medium
 async def test_an_autoscaler_at_rest_counts_a_new_pod_and_a_scale_by_hand() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50

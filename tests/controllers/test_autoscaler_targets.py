@@ -50,6 +50,7 @@ async def test_the_requests_of_sidecars_count_towards_utilization(cluster: Clust
     assert autoscaler.status.currentMetrics[0].resource.current.averageUtilization == 60
 
 
+@pytest.mark.medium
 async def test_a_custom_target_is_found_by_its_definition(cluster: Cluster) -> None:
     await cluster.apply([build_scalable_definition(), build_object("example.com/v1", "Proxy", replicas=1)])
     await cluster.apply(build_autoscaler(kind="Proxy", api_version="example.com/v1", minReplicas=2))

@@ -163,6 +163,7 @@ async def test_a_decision_changes_nothing_else_and_is_final() -> None:
             await add_decision(harness.client, "Denied")
 
 
+@pytest.mark.medium
 async def test_a_decision_needs_the_permission_for_the_signer() -> None:
     async with start_control_plane() as harness:
         await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())

@@ -233,6 +233,7 @@ async def test_a_job_delayed_by_forbid_causes_one_event() -> None:
         assert await count_events(harness, "JobAlreadyActive") == 1
 
 
+@pytest.mark.medium
 async def test_a_missed_deadline_causes_one_event() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -309,6 +310,7 @@ async def test_the_annotation_of_a_job_has_the_offset_of_the_time_zone() -> None
         assert parse_time(text) == parse_time((await get_cronjob_status(harness))["lastScheduleTime"])
 
 
+@pytest.mark.medium
 async def test_after_a_hundred_missed_times_one_job_starts_with_a_warning() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(CRONJOBS, cronjob())

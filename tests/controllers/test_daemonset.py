@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
 from orchestrator.controllers.workloads.daemonset import DaemonSetController
@@ -135,6 +137,7 @@ async def test_the_status_counts_nodes_and_their_pods() -> None:
         }
 
 
+@pytest.mark.medium
 async def test_a_rolling_update_keeps_all_but_one_available() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_nodes(harness, 3)

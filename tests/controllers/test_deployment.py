@@ -97,6 +97,7 @@ async def test_a_stale_replicaset_status_does_not_break_max_unavailable() -> Non
         assert await read_sizes() == {old_name: 3, new_name: 5}
 
 
+@pytest.mark.medium
 async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
     """The patch requires the generation that was read; otherwise it would revert the scaling in between."""
     async with ControllerHarness.start() as harness:
@@ -130,6 +131,7 @@ async def test_recreate_creates_no_new_pod_before_the_last_old_one_has_ended() -
         assert images == {"web:2"}
 
 
+@pytest.mark.medium
 async def test_a_rollback_uses_the_old_replicaset_with_a_new_revision() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2))
@@ -168,6 +170,7 @@ async def test_a_rollout_without_progress_exceeds_its_deadline() -> None:
         assert get_condition(await get_deployment(harness), "Progressing")["reason"] == "ProgressDeadlineExceeded"
 
 
+@pytest.mark.medium
 async def test_history_beyond_the_limit_is_deleted_oldest_first() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=1, revisionHistoryLimit=1))
@@ -179,6 +182,7 @@ async def test_history_beyond_the_limit_is_deleted_oldest_first() -> None:
         assert revisions == ["3", "4"]
 
 
+@pytest.mark.medium
 async def test_scaling_during_a_rollout_is_proportional() -> None:
     async with ControllerHarness.start() as harness:
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 3, "maxUnavailable": 2}}

@@ -35,6 +35,7 @@ async def list_names(harness: ControllerHarness, kind: Kind = CONFIGMAPS) -> lis
     return sorted(obj["metadata"]["name"] for obj in await harness.objects(kind))
 
 
+@pytest.mark.medium
 async def test_dependents_are_deleted_after_their_owner() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -77,6 +78,7 @@ async def test_orphaned_dependents_stay_without_the_owner_reference() -> None:
         assert not (await harness.client.get(CONFIGMAPS, "child", "default"))["metadata"].get("ownerReferences")
 
 
+@pytest.mark.medium
 async def test_an_object_with_another_owner_stays_and_loses_the_dangling_reference() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -90,6 +92,7 @@ async def test_an_object_with_another_owner_stays_and_loses_the_dangling_referen
         assert [reference["name"] for reference in references] == ["two"]
 
 
+@pytest.mark.medium
 async def test_an_owner_that_never_existed_is_absent() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -150,6 +153,7 @@ async def test_a_cluster_scoped_object_with_a_namespaced_owner_stays() -> None:
         assert await list_names(harness, PERSISTENTVOLUMES) == ["volume"]
 
 
+@pytest.mark.medium
 async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_event() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)

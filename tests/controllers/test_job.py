@@ -176,6 +176,7 @@ async def test_an_indexed_job_creates_one_pod_per_index() -> None:
         assert "Complete" in await get_true_conditions(harness)
 
 
+@pytest.mark.medium
 async def test_with_a_limit_per_index_other_indexes_complete() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)

@@ -70,6 +70,7 @@ async def test_a_scaled_down_job_forgets_the_indexes_that_are_out_of_range(clust
     assert (status.get("active"), status.get("completedIndexes")) == (1, None)
 
 
+@pytest.mark.medium
 async def test_ignored_failures_are_retried_with_back_off(cluster: Cluster) -> None:
     started = []
 
@@ -85,6 +86,7 @@ async def test_ignored_failures_are_retried_with_back_off(cluster: Cluster) -> N
     assert len(started) == 2
 
 
+@pytest.mark.medium
 async def test_a_pod_that_loses_its_job_loses_the_finalizer(cluster: Cluster) -> None:
     await cluster.apply(build_pod() | {"metadata": {"name": "web", "finalizers": ["batch.kubernetes.io/job-tracking"]}})
     await cluster.wait("pod/web", lambda pod: "finalizers" not in pod.metadata)

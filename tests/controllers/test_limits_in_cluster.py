@@ -27,6 +27,7 @@ async def get_settled_usage(cluster: Cluster) -> Object:
     return dict((await cluster.get("resourcequota/web")).status.used)
 
 
+@pytest.mark.medium
 async def test_a_recount_keeps_what_admission_charged(cluster: Cluster) -> None:
     used = {"requests.cpu": "800m", "services.nodeports": "2", "count/proxies.example.com": "1", "hugepages-2Mi": "2Mi"}
     await cluster.apply([build_scalable_definition(), build_object("v1", "ResourceQuota", hard=used)])
@@ -92,6 +93,7 @@ def test_resources_that_are_still_allocated_are_charged() -> None:
     assert str(compute_quota_usage("persistentvolumeclaims", claim)["requests.storage"]) == "2Gi"
 
 
+@pytest.mark.medium
 async def test_a_budget_reads_the_scale_of_a_custom_owner(cluster: Cluster) -> None:
     _, owner = await cluster.apply([build_scalable_definition(), build_object("example.com/v1", "Proxy", replicas=2)])
     reference = {"apiVersion": "example.com/v1", "kind": "Proxy", "name": "web", "uid": owner.metadata.uid}
@@ -102,6 +104,7 @@ async def test_a_budget_reads_the_scale_of_a_custom_owner(cluster: Cluster) -> N
     assert (await cluster.wait("pdb/web", "DisruptionAllowed")).status.expectedPods == 2
 
 
+@pytest.mark.medium
 async def test_a_relative_budget_fails_for_an_owner_without_a_scale(cluster: Cluster) -> None:
     await cluster.apply([build_job(), build_object("policy/v1", "PodDisruptionBudget", maxUnavailable=1, selector={})])
     await cluster.advance(seconds=5)

@@ -168,6 +168,7 @@ async def test_a_legacy_volume_gets_the_machine_with_its_files(
     assert await list_warnings(harness) == (set() if expected else ambiguity)
 
 
+@pytest.mark.medium
 async def test_a_legacy_volume_waits_for_a_machine_that_may_hold_it(harness):
     first, second = Machine("n1"), Machine("n2")
     second.directories, second.error = {LEGACY_DIRECTORY: True}, "unreachable"

@@ -14,6 +14,7 @@ from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
 
 
+@pytest.mark.medium
 async def test_a_replicaset_creates_missing_pods() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
@@ -64,6 +65,7 @@ async def test_the_status_counts_ready_and_available_pods() -> None:
         assert status["observedGeneration"] == 1
 
 
+@pytest.mark.medium
 async def test_a_matching_orphan_is_adopted_instead_of_a_new_pod() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)

@@ -114,6 +114,7 @@ async def test_an_endpoint_has_the_zone_of_its_node() -> None:
         assert endpoint_slice["endpoints"][0]["nodeName"] == "node-1"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("distribution", "hints"),
     [
@@ -233,6 +234,7 @@ async def test_a_recreated_service_gets_slices_of_its_own_and_an_emptied_slice_h
         assert (endpoint_slice["endpoints"], endpoint_slice["ports"]) == ([], [])
 
 
+@pytest.mark.medium
 async def test_topology_aware_routing_follows_the_cpu_of_the_zones() -> None:
     async def add_node_and_list_hints(name: str, zone: str, cpu: str) -> list[str]:
         status = {"allocatable": {"cpu": cpu}, "conditions": [{"type": "Ready", "status": "True"}]}

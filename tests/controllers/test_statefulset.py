@@ -254,6 +254,7 @@ async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> 
         assert status["currentReplicas"] == status["updatedReplicas"] == 3
 
 
+@pytest.mark.medium
 async def test_pods_below_the_partition_keep_their_revision_even_when_replaced() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -301,6 +302,7 @@ async def test_a_rollback_uses_the_old_revision_with_a_new_number() -> None:
         assert revisions[first] == 3
 
 
+@pytest.mark.medium
 async def test_the_history_is_no_longer_than_its_limit() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)

@@ -53,6 +53,7 @@ async def test_no_new_pod_is_created_until_all_old_pods_are_gone(policy, first_p
         assert await read_progress(cluster) == [("Progressing", "False", "All pods recreated successfully")]
 
 
+@pytest.mark.medium
 async def test_the_strategy_is_refused_without_its_gate():
     async with Cluster(clock="virtual", feature_gates="StatefulSetRecreateStrategy=false") as cluster:
         with pytest.raises(StatusError, match="must be 'RollingUpdate' or 'OnDelete'"):

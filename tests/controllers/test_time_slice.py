@@ -123,6 +123,7 @@ def test_the_status_names_a_controller_that_is_behind():
     ]
 
 
+@pytest.mark.medium
 def test_a_status_is_written_only_when_it_changes_and_conditions_of_one_plan_add_up():
     status_writes = []
 

@@ -50,6 +50,7 @@ async def test_no_batch_of_pods_follows_a_refusal(cluster: Cluster, allowed: int
     assert len(await create_pods(controller, "default/web", creates)) == sent
 
 
+@pytest.mark.medium
 async def test_the_start_time_of_a_running_job_is_immutable(cluster: Cluster) -> None:
     await cluster.apply(build_job())
     await cluster.wait("job/web", lambda job: "startTime" in job["status"])
@@ -90,6 +91,7 @@ def test_a_deleted_pod_fails_its_index_unless_the_job_has_failed(has_job_failed:
     assert (tally.failed, set(tally.failed_indexes)) == (1, failed_indexes)
 
 
+@pytest.mark.medium
 async def test_a_statefulset_releases_a_pod_with_a_foreign_name(cluster: Cluster) -> None:
     await cluster.apply(build_workload("StatefulSet"))
     reference = build_controller_reference(view(dict(await cluster.get("statefulset/web"))))
@@ -152,6 +154,7 @@ async def test_any_change_of_a_pod_refreshes_the_workload_size_in_a_budget(clust
     assert (status["expectedPods"], status["disruptionsAllowed"]) == (2, 0)
 
 
+@pytest.mark.medium
 async def test_a_schedule_without_any_date_is_invalid(cluster: Cluster) -> None:
     template = {"spec": build_job()["spec"]}
     await cluster.apply(build_object("batch/v1", "CronJob", schedule="0 0 30 2 *", jobTemplate=template))

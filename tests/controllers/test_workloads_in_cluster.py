@@ -55,6 +55,7 @@ async def test_an_unavailable_pod_counts_against_max_unavailable(
     assert await list_images(cluster) == images
 
 
+@pytest.mark.medium
 async def test_the_claim_and_the_name_label_of_a_pending_pod_are_restored(cluster: Cluster) -> None:
     spec = {"storageClassName": "absent", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
     await cluster.apply(
@@ -69,6 +70,7 @@ async def test_the_claim_and_the_name_label_of_a_pending_pod_are_restored(cluste
     await cluster.wait("pod/web-0", lambda pod: pod.metadata.labels.get(label) == "web-0")
 
 
+@pytest.mark.medium
 async def test_an_update_on_delete_completes(cluster: Cluster) -> None:
     await cluster.apply(build_workload("StatefulSet", updateStrategy={"type": "OnDelete"}))
     await cluster.wait("pod/web-0")

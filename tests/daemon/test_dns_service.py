@@ -33,6 +33,7 @@ async def create_service(cluster, name, **spec):
     return await cluster.client.create(SERVICES, service, "kube-system")
 
 
+@pytest.mark.medium
 async def test_the_service_has_the_address_of_cluster_dns_and_is_created_once(cluster):
     assert not (await cluster.client.list(SERVICES, "kube-system")).items
     [service] = await start_creator(cluster)

@@ -59,6 +59,7 @@ async def read_data(cluster, namespace="default"):
     return (await cluster.client.get(CONFIGMAPS, "settings", namespace)).get("data")
 
 
+@pytest.mark.medium
 async def test_objects_may_come_before_their_namespace_and_definition(cluster, tmp_path):
     (tmp_path / "a.yaml").write_text(WIDGET)
     (tmp_path / "sub").mkdir()
@@ -69,6 +70,7 @@ async def test_objects_may_come_before_their_namespace_and_definition(cluster, t
     assert await cluster.find("widget/first", namespace="shop")
 
 
+@pytest.mark.medium
 async def test_a_pod_waits_for_the_service_account_of_its_new_namespace(cluster, tmp_path):
     pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: shop}\nspec: {containers: [{name: a, image: a}]}"
     (tmp_path / "a.yaml").write_text(f"{NAMESPACE_SHOP}---\n{pod}")
@@ -91,6 +93,7 @@ async def test_a_changed_file_is_applied_and_a_deleted_file_leaves_its_objects(c
     assert events == 2 * ["ManifestApplied"]
 
 
+@pytest.mark.medium
 async def test_a_problem_is_reported_once_and_does_not_stop_other_files(cluster, tmp_path):
     (tmp_path / "a.yaml").write_text("kind:\n\tPod")
     (tmp_path / "b.yaml").write_text(CONFIG_MAP % ("shop", "{a: late}"))
@@ -123,6 +126,7 @@ def test_a_member_also_reads_the_folder_of_its_group(tmp_path):
     assert scan_files(list_default_folders(tmp_path), []) == {}
 
 
+@pytest.mark.medium
 async def test_the_local_registry_is_withdrawn_unless_a_user_has_published_it(cluster):
     await publish_local_registry(cluster.client, "localhost:5001")
     published = await cluster.client.get(CONFIGMAPS, NAME, NAMESPACE)

@@ -33,6 +33,7 @@ async def test_other_requests_get_the_unchanged_refusal(cluster: Cluster) -> Non
     assert "causes" not in refusal.value.status["details"]
 
 
+@pytest.mark.medium
 async def test_a_user_who_may_not_create_pods_gets_the_dated_report_of_the_controller(cluster: Cluster) -> None:
     await cluster.apply(READS_PODS.replace('[""]', '["", apps]').replace("[pods,", "[deployments, replicasets, pods,"))
     await cluster.apply(workload(template="priorityClassName: absent"))
@@ -56,6 +57,7 @@ async def test_a_workload_that_is_ready_between_crashes_is_reported_until_it_rec
     assert await cluster.why("statefulset/web") == await cluster.why("pod/web-0") == ""
 
 
+@pytest.mark.medium
 async def test_a_recreated_claim_is_told_how_to_free_its_retained_volume(cluster: Cluster) -> None:
     volume = """
         apiVersion: v1
@@ -87,6 +89,7 @@ def test_an_unfamiliar_failure_shows_the_conditions() -> None:
     assert cause.sentence.endswith("the cause is not known; its conditions are Ready=True; Degraded=True (one copy)")
 
 
+@pytest.mark.medium
 async def test_the_first_budget_is_diagnosed_after_its_controller_has_seen_it(cluster):
     await cluster.apply(workload(more="replicas: 2"))
     await cluster.settle()
@@ -95,6 +98,7 @@ async def test_the_first_budget_is_diagnosed_after_its_controller_has_seen_it(cl
     assert await cluster.why("pdb/web") == ""
 
 
+@pytest.mark.medium
 async def test_a_starting_pod_is_not_blamed_on_the_certificate_that_a_simulated_cluster_lacks(cluster):
     await cluster.faults.partition("node-1")
     await cluster.apply(workload())

@@ -48,6 +48,7 @@ async def test_a_corrected_cronjob_whose_last_job_failed_only_has_to_run_again(c
     assert (await cluster.why("cronjob/backup")).endswith("kubectl create job NAME --from=cronjob/backup")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("kind", "more", "advice"),
     [

@@ -43,6 +43,7 @@ CASES = [
 ]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("kind", "manifest", "text"), CASES, ids=[case[0].resource for case in CASES])
 async def test_the_missing_permission_is_named(cluster, kind, manifest, text):
     cluster.behave(

@@ -39,6 +39,7 @@ async def test_a_manifest_without_metadata_is_refused(cluster: Cluster) -> None:
         await cluster.apply("{apiVersion: v1, kind: ConfigMap}")
 
 
+@pytest.mark.medium
 async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster) -> None:
     (applied,) = await cluster.apply(WEB)
     assert applied.metadata.name == "web"
@@ -55,6 +56,7 @@ async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster
     assert refused.value.code == 404
 
 
+@pytest.mark.medium
 async def test_manifests_are_text_files_folders_or_objects(cluster: Cluster, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").write_text(WEB)
     cluster.folder = tmp_path
@@ -67,6 +69,7 @@ async def test_manifests_are_text_files_folders_or_objects(cluster: Cluster, tmp
         await cluster.apply("a: 1\n")
 
 
+@pytest.mark.medium
 async def test_a_pod_can_be_created_as_soon_as_the_cluster_has_started(cluster: Cluster) -> None:
     await cluster.apply(POD)
     running = await cluster.wait("pod/one", "phase=Running", timeout=5.0)
@@ -74,6 +77,7 @@ async def test_a_pod_can_be_created_as_soon_as_the_cluster_has_started(cluster: 
     assert len((await cluster.client.list(NODES)).items) == 3
 
 
+@pytest.mark.medium
 async def test_a_watch_sees_each_change_in_order_across_a_restart_of_the_server(cluster: Cluster) -> None:
     changes = cluster.watch("configmaps")
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}}
@@ -98,6 +102,7 @@ async def test_a_watch_sees_each_change_in_order_across_a_restart_of_the_server(
     await changes.aclose()
 
 
+@pytest.mark.medium
 async def test_custom_kinds_are_found_by_their_names(cluster: Cluster) -> None:
     names = {"plural": "certificates", "singular": "certificate", "kind": "Certificate", "shortNames": ["cert"]}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
@@ -127,6 +132,7 @@ async def test_errors_say_what_was_expected_and_found(cluster: Cluster) -> None:
         Cluster(clock="fast")
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_seeds_and_virtual_time_have_requirements() -> None:
     with pytest.raises(NotDeterministic, match=r"orchestrator.testing.run\(main, seed=7\)"):
@@ -288,6 +294,7 @@ def test_only_virtual_time_can_begin_at_another_timestamp() -> None:
         Cluster(nodes=0, begin="2027-01-01T00:00:00Z")
 
 
+@pytest.mark.medium
 async def test_a_cluster_has_the_usual_system_pods_on_request() -> None:
     async with Cluster(nodes=2, system_pods=True) as cluster:
         pods = await cluster.list("pods", namespace="kube-system")

@@ -72,6 +72,7 @@ async def test_pods_have_both_addresses_of_their_node_and_services_lead_to_them(
         } < names
 
 
+@pytest.mark.medium
 async def test_without_the_second_range_nothing_has_a_second_address() -> None:
     async with Cluster(clock="virtual") as cluster:
         await cluster.apply(WEB)

@@ -11,6 +11,8 @@ from orchestrator.client.kinds import PODS
 from orchestrator.embedding.faults import Compact, CrashAfterWrite, CutWatches, Heal, Lag, Late
 from tests.embedding.manifests import POD, WEB
 
+pytestmark = pytest.mark.medium
+
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
@@ -22,7 +24,6 @@ async def get_current_revision(cluster: Cluster) -> int:
     return (await cluster.client.list(PODS)).revision
 
 
-@pytest.mark.medium
 async def test_a_cache_behind_a_slow_watch_catches_up(cluster: Cluster) -> None:
     pods = await cluster._runtime.informers.synced(PODS)
     await cluster.do(Lag(30.0, "pods"))
@@ -57,7 +58,6 @@ async def test_a_silently_cut_watch_is_detected(cluster: Cluster) -> None:
     assert [view.name for view in pods.list()] == ["one"]
 
 
-@pytest.mark.medium
 async def test_a_controller_that_is_killed_after_a_write_does_not_repeat_it(cluster: Cluster) -> None:
     path = "control-plane/controllers/replicaset"
     await cluster.do(CrashAfterWrite(path, "system:serviceaccount:kube-system:replicaset-controller"))
@@ -78,7 +78,6 @@ async def test_a_late_write_fails_for_its_caller_and_is_applied(cluster: Cluster
     assert len(await cluster.list("pods", app="web")) == 3
 
 
-@pytest.mark.medium
 async def test_a_reconnected_node_catches_up_at_once(cluster: Cluster) -> None:
     await cluster.apply(POD)
     pod = await cluster.wait("pod/one", "phase=Running")
@@ -91,7 +90,6 @@ async def test_a_reconnected_node_catches_up_at_once(cluster: Cluster) -> None:
     await cluster.wait("pod/one", "deleted", timeout=15)
 
 
-@pytest.mark.medium
 async def test_a_kubelet_detects_a_silent_watch_with_its_heartbeat(cluster: Cluster) -> None:
     await cluster.apply(POD)
     await cluster.wait("pod/one", "phase=Running")
@@ -110,7 +108,6 @@ async def test_components_are_refused_and_timed_out_by_verb_and_path(cluster: Cl
     assert len(await cluster.list("pods", app="web")) == 3
 
 
-@pytest.mark.medium
 async def test_components_outlive_an_outage(cluster: Cluster) -> None:
     await cluster.apply(WEB)
     await cluster.faults.outage(60.0)

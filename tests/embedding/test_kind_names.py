@@ -11,6 +11,7 @@ from tests.embedding.manifests import define_kind_with_object
 WIDGETS = define_kind_with_object("Widget", "widgets")
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 @pytest.mark.parametrize(("clock", "serve"), [("real", False), ("virtual", False), ("virtual", True)])
 async def test_a_definition_and_an_object_of_its_kind_are_applied_together(clock, serve) -> None:
@@ -35,6 +36,7 @@ async def test_a_definition_that_is_not_accepted_is_named_as_the_cause() -> None
         assert caught.value.code == 404
 
 
+@pytest.mark.medium
 async def test_a_name_can_select_an_api_version() -> None:
     autoscaler = """
         apiVersion: autoscaling/v2

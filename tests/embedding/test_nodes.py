@@ -11,6 +11,8 @@ from orchestrator import Cluster
 from orchestrator.embedding.errors import NoSuchNode
 from tests.embedding.manifests import POD
 
+pytestmark = pytest.mark.medium
+
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:
@@ -32,7 +34,6 @@ BIG = {
 }
 
 
-@pytest.mark.medium
 async def test_a_created_node_becomes_ready_with_its_own_size_and_runs_pods(cluster: Cluster) -> None:
     await cluster.apply([node("big", status=BIG), pod_on(size="big")])
     await cluster.wait("pod/one", "Ready")
@@ -69,7 +70,6 @@ async def test_a_node_that_is_deleted_and_created_again_lives(cluster: Cluster) 
     assert lease.metadata.ownerReferences[0].uid == stored.metadata.uid
 
 
-@pytest.mark.medium
 async def test_power_returns_to_a_machine_whose_node_was_deleted(cluster: Cluster) -> None:
     await cluster.power_off("node-1")
     await cluster.delete("node/node-1")
@@ -83,7 +83,6 @@ async def test_power_returns_to_a_machine_whose_node_was_deleted(cluster: Cluste
     await cluster.wait("node/node-1", "Ready")
 
 
-@pytest.mark.medium
 async def test_a_created_node_can_lose_its_power(cluster: Cluster) -> None:
     await cluster.apply(node("big"))
     await cluster.wait("node/big", "Ready")
@@ -95,7 +94,6 @@ async def test_a_created_node_can_lose_its_power(cluster: Cluster) -> None:
         await cluster.revive("big")
 
 
-@pytest.mark.medium
 async def test_nodes_come_and_go_by_the_hundred(cluster: Cluster) -> None:
     names = [f"n{number}" for number in range(300)]
     await cluster.apply([node(name) for name in names])

@@ -138,6 +138,7 @@ def set_plugins_on_the_class(monkeypatch):
         return Cluster(seed=1)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("create", [set_plugins_in_mixin, set_plugins_before_the_constructor, set_plugins_on_the_class])
 async def test_the_api_server_uses_the_plugins_of_the_program(create, monkeypatch) -> None:
     async with create(monkeypatch) as cluster:
@@ -145,6 +146,7 @@ async def test_the_api_server_uses_the_plugins_of_the_program(create, monkeypatc
             await cluster.apply(CONFIG_MAP)
 
 
+@pytest.mark.medium
 async def test_a_patch_of_a_running_cluster_applies_until_it_is_undone() -> None:
     injected = []
 

@@ -11,6 +11,8 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import EVENTS, PODS
 from orchestrator.client.protocol import PatchType
 
+pytestmark = pytest.mark.medium
+
 RESIZE_CONDITIONS = ("PodResizePending", "PodResizeInProgress")
 
 
@@ -84,7 +86,6 @@ async def test_the_pod_as_a_whole_is_resized_with_the_containers_that_share_its_
             )
 
 
-@pytest.mark.medium
 async def test_the_highest_priority_gets_the_room() -> None:
     async with Cluster(nodes=1, cpu="4", memory="8Gi", clock="virtual") as cluster:
         critical = pod("critical", "100m")
@@ -118,7 +119,6 @@ async def test_what_a_smaller_pod_frees_is_scheduled() -> None:
         await cluster.wait("pod/b", "Ready")
 
 
-@pytest.mark.medium
 async def test_a_resize_that_a_new_kubelet_finds_is_carried_out() -> None:
     policy = [{"resourceName": "cpu", "restartPolicy": "RestartContainer"}]
     async with Cluster(nodes=1, cpu="4", memory="8Gi", clock="virtual") as cluster:

@@ -99,6 +99,7 @@ async def test_a_failed_wait_gives_the_reason_of_why(spec: Object, cause: str) -
         assert reason in await cluster.why("pod/p")
 
 
+@pytest.mark.medium
 async def test_a_failed_wait_explains_an_object_without_pods() -> None:
     spec = {"storageClassName": "fast", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     async with Cluster(nodes=1, seed=1) as cluster:

@@ -143,6 +143,7 @@ async def test_an_object_of_a_beta_api_is_kept_by_an_upgrade(tmp_path):
         assert (await cluster.get("devicetaintrule/r"))["apiVersion"] == "resource.k8s.io/v1"
 
 
+@pytest.mark.medium
 async def test_a_cluster_runs_without_optional_groups():
     async with Cluster(runtime_config="api/all=false,api/v1=true,apps/v1=true") as cluster:
         await cluster.apply(WEB)
@@ -154,6 +155,7 @@ def test_an_unknown_version_names_the_argument():
         Cluster(version="1.20")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("version", "generation"), [("1.37", None), ("1.38", 1)])
 async def test_a_trust_bundle_has_a_generation_from_1_38_on(version, generation):
     spec = {"trustBundle": make_ca(datetime.datetime.now(datetime.UTC)).certificate.decode()}

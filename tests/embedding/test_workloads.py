@@ -16,6 +16,8 @@ from orchestrator.client.nodes.sessions import Input, OpenExec, OpenLog, OpenPor
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.stage import Stage
 
+pytestmark = pytest.mark.medium
+
 POD_METRICS = Kind("metrics.k8s.io", "v1beta1", "pods", "PodMetrics")
 
 
@@ -64,7 +66,6 @@ async def test_a_coroutine_plays_a_container_to_its_end() -> None:
         assert text == b"started with fast as default/one\ndone\n"
 
 
-@pytest.mark.medium
 async def test_a_coroutine_is_cancelled_when_it_ignores_the_stop_signal() -> None:
     ends: list[str] = []
 
@@ -102,7 +103,6 @@ async def test_an_exception_is_a_crash_and_the_container_restarts() -> None:
         assert text == b"RuntimeError: out of luck\n"
 
 
-@pytest.mark.medium
 async def test_readiness_follows_the_coroutine_or_the_flapping_schedule() -> None:
     stages: list[Stage] = []
 

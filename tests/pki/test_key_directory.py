@@ -61,6 +61,7 @@ def test_a_first_start_in_1970_needs_no_new_authority(tmp_path: Path) -> None:
     assert CertKeyPair.load(tmp_path, "ca") == authority
 
 
+@pytest.mark.medium
 def test_other_names_and_another_authority_lead_to_a_new_certificate(tmp_path: Path) -> None:
     renew(tmp_path)
     renamed = CertificateSpec("serving-1", "server", "api", hosts=("example.test",))
@@ -112,6 +113,7 @@ def test_a_crash_at_any_write_of_a_rotation_loses_no_key(
     assert not list(tmp_path.glob("*.next"))
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("issuer", ["", "root"])
 def test_an_authority_is_extended_before_it_ends_and_old_clients_still_connect(tmp_path: Path, issuer: str) -> None:
     create_authority(tmp_path, "root")
@@ -126,6 +128,7 @@ def test_an_authority_is_extended_before_it_ends_and_old_clients_still_connect(t
     assert connect(new_pair, (tmp_path / "root.crt").read_text() if issuer else own.certificate.decode())
 
 
+@pytest.mark.medium
 def test_the_issuer_of_an_intermediate_authority_cannot_authenticate_clients(tmp_path: Path) -> None:
     root = create_authority(tmp_path, "root")
     create_authority(tmp_path / "pki", "ca", issuer="../root")

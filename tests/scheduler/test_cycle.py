@@ -21,6 +21,7 @@ from tests.scheduler.reference import ClusterState
 from tests.scheduler.transcript import TranscriptRunner
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("block", range(20))
 def test_feasible_nodes_scores_and_runs_equal_the_reference(block: int) -> None:
     for seed in range(block * 15, block * 15 + 15):

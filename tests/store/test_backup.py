@@ -25,6 +25,7 @@ async def start_store(system: System, path: Path) -> Ref[Any]:
     return await system.spawn(child(Store, SqliteLog(path), name="store"))
 
 
+@pytest.mark.medium
 async def test_a_snapshot_of_a_running_store_is_restored_with_its_history(tmp_path: Path) -> None:
     async with System() as system:
         store = await start_store(system, tmp_path / "one.sqlite")
@@ -44,6 +45,7 @@ async def test_a_snapshot_of_a_running_store_is_restored_with_its_history(tmp_pa
         assert (await store.ask(Batch([Change("k/next", (b"",))]))).revision == saved.revision + 1
 
 
+@pytest.mark.medium
 async def test_a_stopped_store_is_saved_from_its_log(tmp_path: Path) -> None:
     async with System() as system:
         await fill(await start_store(system, tmp_path / "one.sqlite"))
@@ -54,6 +56,7 @@ async def test_a_stopped_store_is_saved_from_its_log(tmp_path: Path) -> None:
     )
 
 
+@pytest.mark.medium
 async def test_a_bumped_revision_sends_old_watchers_back_to_list(tmp_path: Path) -> None:
     async with System() as system:
         await fill(await start_store(system, tmp_path / "one.sqlite"))

@@ -216,6 +216,7 @@ async def test_a_watch_at_a_follower_goes_on_under_another_leader() -> None:
         assert await stream.events(2) == [("created", "a/1", 1), ("deleted", "a/1", 2)]
 
 
+@pytest.mark.medium
 async def test_a_lease_is_kept_alive_through_any_member_and_outlives_its_leader() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -267,6 +268,7 @@ async def get_roles(members: StoreGroup, number: int) -> dict[int, str]:
     return {member.member: "leader" if member.leader else "voter" if member.voter else "learner" for member in listed}
 
 
+@pytest.mark.medium
 async def test_a_member_is_added_promoted_and_counts() -> None:
     async with System() as system:
         members = StoreGroup(system)

@@ -102,6 +102,7 @@ async def test_unhandled_tells_of_both_systems_move_to_the_next_holder(options):
         assert not old.statistics().dead_letters
 
 
+@pytest.mark.medium
 async def test_a_stop_does_not_wait_for_the_backlog_of_a_peer():
     """SEMANTICS 24.6"""
     async with start_pair() as (_, old, new):

@@ -224,6 +224,7 @@ def test_the_path_of_a_rule_may_name_a_key() -> None:
 INTEGER_LIST = {"properties": {"n": {"type": "array", "items": {"type": "integer"}}}}
 
 
+@pytest.mark.medium
 def test_one_rule_may_not_cost_too_much() -> None:
     value = {"n": list(range(700))}
     [error] = rule_errors("self.n.all(a, self.n.all(b, a < b + 1000))", value, schema=INTEGER_LIST, message="m")

@@ -9,6 +9,8 @@ from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client.kinds import PODS, SECRETS
 from orchestrator.client.protocol import Options
 
+pytestmark = pytest.mark.medium
+
 POD = """apiVersion: v1
 kind: Pod
 metadata:
@@ -44,7 +46,6 @@ MISTAKES = [
 ]
 
 
-@pytest.mark.medium
 async def test_each_mistake_is_located_and_explained():
     async with Cluster(nodes=0, clock="virtual") as cluster:
         for old, new, message in MISTAKES:

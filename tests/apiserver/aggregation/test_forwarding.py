@@ -144,6 +144,7 @@ def api_service(authorities: bytes) -> dict[str, Any]:
     return {"metadata": {"name": NAME}, "spec": spec}
 
 
+@pytest.mark.medium
 async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         assert await harness.available() == {"status": "True", "reason": "Passed", "message": "all checks passed"}
@@ -176,6 +177,7 @@ async def test_components_read_from_the_server_with_their_own_identity(tmp_path:
             )
 
 
+@pytest.mark.medium
 async def test_components_patch_and_delete_objects_of_the_server(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -197,6 +199,7 @@ async def test_the_caller_needs_permission(tmp_path: Path) -> None:
         assert message == f'flunders.wardle.example.com is forbidden: User "system:anonymous" {reason}'
 
 
+@pytest.mark.medium
 async def test_discovery_lists_the_group(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -275,6 +278,7 @@ async def test_a_server_that_cannot_be_reached_is_unavailable(
         assert item["versions"] == [{"version": "v1alpha1", "resources": [], "freshness": "Stale"}]
 
 
+@pytest.mark.medium
 async def test_a_forwarded_request_is_authorized_like_a_local_request(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path, authorize=True) as harness:
         await harness.available()

@@ -57,6 +57,7 @@ def read_events(folder: Path, stage: str = "ResponseComplete", **expected: Any) 
     ]
 
 
+@pytest.mark.medium
 async def test_writes_of_components_are_recorded(tmp_path: Path) -> None:
     async with start_audited_server(tmp_path) as server:
         await server.api.create("configmaps", config_map("a", x="1"))
@@ -181,6 +182,7 @@ async def test_the_items_of_a_list_are_recorded_without_managed_fields(tmp_path:
     assert (item["kind"], item["data"], "managedFields" in item["metadata"]) == ("ConfigMap", {"x": "1"}, False)
 
 
+@pytest.mark.medium
 async def test_pod_security_records_violations_of_the_audit_level(tmp_path: Path) -> None:
     prefix, path = "pod-security.kubernetes.io/", "/api/v1/namespaces/default/pods"
     labels = {f"{prefix}audit": "restricted", f"{prefix}enforce": "baseline"}

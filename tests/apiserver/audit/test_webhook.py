@@ -57,6 +57,7 @@ async def test_events_are_sent_in_batches_and_the_rest_at_the_end(tmp_path: Path
         assert max(map(len, object_names_by_batch(service))) == 2
 
 
+@pytest.mark.medium
 async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         arrived = service.expect("/audit")
@@ -66,6 +67,7 @@ async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> Non
             assert object_names_by_batch(service) == [["a"]]
 
 
+@pytest.mark.medium
 async def test_a_failed_batch_is_sent_again(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         arrived = service.expect("/audit", 500, 503, 200)
@@ -83,6 +85,7 @@ async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> 
                 assert (await api.create("configmaps", config_map(name))).code == 201
 
 
+@pytest.mark.medium
 async def test_a_webhook_that_keeps_failing_is_a_degradation_until_it_takes_events(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/audit"] = lambda body: 500

@@ -65,6 +65,7 @@ async def test_the_clusters_own_tokens_have_reasons(read_reason):
         assert "has expired" in reason
 
 
+@pytest.mark.medium
 async def test_web_sessions_have_reasons(read_reason):
     async with start_secured_server() as server:
         token = await server.create_user("ann")
@@ -120,6 +121,7 @@ async def test_a_webhook_neither_hides_the_issuers_reason_nor_logs_the_token(rea
             assert len(reason) < MAX_REASON_CHARACTERS + 10
 
 
+@pytest.mark.medium
 async def test_client_certificates_have_reasons(entries, read_reason, tmp_path, monkeypatch):
     now, lifetime = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=CERT_DAYS + 1)
     authority = make_ca(now)
@@ -142,6 +144,7 @@ async def test_client_certificates_have_reasons(entries, read_reason, tmp_path, 
         assert "certificate of ann expired" in await read_reason(server, "", ssl=create_context(authority, now))
 
 
+@pytest.mark.medium
 async def test_repeated_and_excess_refusals_are_only_counted(entries):
     tokens = [sign_token(SimpleNamespace(url=f"https://{number}.example")) for number in range(MAX_PERIOD_ENTRIES + 2)]
     async with start_secured_server() as server:

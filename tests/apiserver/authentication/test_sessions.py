@@ -104,6 +104,7 @@ async def test_a_server_without_a_key_opens_no_session():
         assert await identify(api.api, "podium-session.a.b.c") is None
 
 
+@pytest.mark.medium
 async def test_a_user_has_a_limited_number_of_sessions():
     async with start_secured_server() as server:
         api = server.api.api

@@ -45,6 +45,7 @@ def decide_by_user(body: Any) -> Any:
     return {"status": {"allowed": name == "jane", "denied": name == "joe", "reason": f"I know {name}"}}
 
 
+@pytest.mark.medium
 async def test_a_webhook_allows_denies_or_leaves_it_to_others(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/authorize"] = decide_by_user

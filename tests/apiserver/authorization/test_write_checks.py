@@ -43,6 +43,7 @@ async def install_policy(api, phase, spec, **binding_spec):
     assert (await api.create(f"{phase}admissionpolicybindings", binding)).code == 201
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("user", "codes"), [("jane", [201, 201, 200, 200]), ("joe", [403] * 4)])
 async def test_a_webhook_decides_escalate_bind_sign_and_approve(api, user, codes):
     caller, status = as_remote_user(api, user), {"status": {"conditions": [CONDITION]}}

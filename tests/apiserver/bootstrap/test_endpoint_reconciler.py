@@ -5,6 +5,8 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
+import pytest
+
 from actors import Ref, Restart, System, child
 from actors.testing import SimulatedClock
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import (
@@ -82,6 +84,7 @@ async def test_each_server_stands_in_the_endpoints() -> None:
         assert endpoints["subsets"][0]["addresses"] == [{"ip": "10.0.0.1"}, {"ip": "10.0.0.2"}]
 
 
+@pytest.mark.medium
 async def test_a_port_of_its_own_is_a_slice_of_its_own() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -108,6 +111,7 @@ async def test_who_stops_says_so() -> None:
         assert await servers.slices(FIRST) == {"kubernetes": (["10.0.0.1"], 6443)}
 
 
+@pytest.mark.medium
 async def test_the_last_one_that_stops_stays() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)

@@ -213,6 +213,7 @@ async def test_a_watch_with_initial_events_is_one_gzip_member_and_delivers_each_
     assert [json.loads(line)["type"] for line in lines[:3]] == ["ADDED", "BOOKMARK", "ADDED"]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("name", "options", "code"), [("/a", {}, 409), ("/a", {"gracePeriodSeconds": 0}, 422), ("", {}, 422)]
 )

@@ -105,6 +105,7 @@ async def test_a_list_of_the_past_has_selectors_namespaces_and_pages(cluster: Cl
     assert [item.decode()["metadata"]["namespace"] for item in response.items] == ["space-a", "space-c"]
 
 
+@pytest.mark.medium
 @real_loop
 async def test_a_point_in_time_is_a_revision_a_timestamp_or_an_age(cluster: Cluster) -> None:
     async def error_message(text: str) -> str:

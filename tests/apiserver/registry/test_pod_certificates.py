@@ -38,6 +38,7 @@ def status_message(response: Any) -> str:
     return text
 
 
+@pytest.mark.medium
 async def test_a_request_has_to_be_signed_by_its_key() -> None:
     key = new_key()
     broken = bytearray(base64.b64decode(make_stub_csr(key)))

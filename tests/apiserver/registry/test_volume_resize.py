@@ -28,6 +28,7 @@ async def resize_volumes(cluster, *volumes):
     await cluster.client.patch(PODS, "web", "default", {"spec": {"volumes": list(volumes)}}, subresource="resize")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("gates", "size_limit"), [(GATE_ON, "20Mi"), ("", "10Mi")])
 async def test_the_size_changes_only_with_the_gate(gates, size_limit):
     async with Cluster(clock="virtual", feature_gates=gates) as cluster:

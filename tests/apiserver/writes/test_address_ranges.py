@@ -82,6 +82,7 @@ async def test_a_node_port_requested_at_two_servers_at_once_is_given_to_one() ->
         assert sorted(response.code for response in responses) == [201, 422]
 
 
+@pytest.mark.medium
 async def test_a_name_that_is_taken_is_refused_and_what_came_with_it_is_made() -> None:
     async with start_servers() as (first, _):
         await first.create("services", service("a"))

@@ -173,6 +173,7 @@ async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hi
         assert hits == [second["metadata"]["name"]]
 
 
+@pytest.mark.medium
 async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hits: list[str]) -> None:
     async with start_api_server() as api:
         created = [body_of(await api.create("pods", pod())) for _ in range(5)]

@@ -66,6 +66,7 @@ def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
     assert read_large_page_bytes(find_address(memory)) >= merged * LARGE_PAGE_BYTES
 
 
+@pytest.mark.medium
 def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
     pages = LargePages()
     merge_all(pages)

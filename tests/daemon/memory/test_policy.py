@@ -37,6 +37,7 @@ async def test_thresholds_are_raised_until_the_last_cluster_in_virtual_time_has_
     assert gc.get_threshold() == own
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_cluster_in_real_time_changes_no_threshold(own: tuple[int, int, int]) -> None:
     async with Cluster():
@@ -57,6 +58,7 @@ async def test_a_cluster_that_fails_to_start_restores_the_thresholds(
     assert gc.get_threshold() == own
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_thresholds_that_the_program_has_set_stay(own: tuple[int, int, int]) -> None:
     gc.set_threshold(1234, 5, 6)

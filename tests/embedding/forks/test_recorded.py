@@ -14,6 +14,8 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.embedding.forks import recorded
 from tests.embedding.manifests import WEB
 
+pytestmark = pytest.mark.medium
+
 
 def fingerprint(obj: Object) -> str:
     return f"{obj['kind']}/{obj['metadata'].get('namespace', '')}/{obj['metadata']['name']}"
@@ -50,7 +52,6 @@ async def dump_sample_cluster() -> str:
     return yaml.safe_dump({"apiVersion": "v1", "kind": "List", "items": items})
 
 
-@pytest.mark.medium
 async def test_a_dump_is_restored(tmp_path: Path) -> None:
     path = tmp_path / "dump.yaml"
     path.write_text(await dump_sample_cluster())

@@ -24,6 +24,7 @@ async def test_time_passes() -> None:
         assert response["time"].startswith("2027-01-01T01:00:0")
 
 
+@pytest.mark.medium
 async def test_faults_take_texts_as_values() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         body = {"fault": "refuse", "arguments": ["429"], "options": {"times": "3", "verb": "create", "path": "pods"}}

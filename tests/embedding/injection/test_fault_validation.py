@@ -5,6 +5,7 @@ import math
 import pytest
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("method", "arguments", "options", "says"),
     [

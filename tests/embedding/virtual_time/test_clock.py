@@ -64,6 +64,7 @@ async def test_a_cancelled_timer_does_not_fire_and_is_removed() -> None:
     assert clock.jumps == 1
 
 
+@pytest.mark.medium
 async def test_a_day_of_a_cluster_takes_little_real_time() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         began, clock = time.process_time(), cluster.system.clock

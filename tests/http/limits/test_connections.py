@@ -63,6 +63,7 @@ async def test_a_full_server_admits_only_exempt_callers():
         assert table.identify(extra, "admin", exempt=True)
 
 
+@pytest.mark.medium
 async def test_silent_connections_of_the_busiest_address_give_way_to_a_new_client():
     require_descriptors(2 * MAX_UNIDENTIFIED_CONNECTIONS)
     time, table = ManualTime(), ConnectionTable()

@@ -72,6 +72,7 @@ def test_all_input_arrives_before_the_end(run, tmp_path):
     run(check())
 
 
+@pytest.mark.medium
 def test_a_damaged_record_ends_the_connection(run, tmp_path):
     async def check():
         async with connect(tmp_path) as (client, reader, _, table):

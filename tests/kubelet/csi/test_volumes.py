@@ -153,6 +153,7 @@ async def test_a_driver_whose_socket_is_gone_leaves_the_csinode() -> None:
             machine.csi.drivers.get(NAME)
 
 
+@pytest.mark.medium
 async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -346,6 +347,7 @@ async def test_an_unmount_that_keeps_failing_is_reported_until_it_succeeds(monke
         await wait_until(lambda: not read_causes(machine.system))
 
 
+@pytest.mark.medium
 async def test_a_driver_that_cannot_register_is_reported_until_it_registers(monkeypatch) -> None:
     monkeypatch.setattr(drivers, "REGISTRATION", replace(drivers.REGISTRATION, min_seconds=0))
     monkeypatch.setattr(drivers, "SCAN_SECONDS", 0.01)

@@ -72,6 +72,7 @@ async def test_closing_disconnects_a_plugin_that_has_kept_its_connection() -> No
         writer.close()
 
 
+@pytest.mark.medium
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices, start_plugin(devices) as plugin:
@@ -128,6 +129,7 @@ class DeviceVolumeManager(MinimalVolumeManager):
         await self.devices.release(pod_uid)
 
 
+@pytest.mark.medium
 async def test_the_status_of_a_pod_follows_the_health_of_its_devices() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices, KubeletHarness.start() as harness:

@@ -140,6 +140,7 @@ async def test_a_start_is_recorded_before_the_node_stops(node: RestartedNode) ->
     assert summarize(await node.read_status(after=60)) == ("Failed", 137, 0)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "image", "code"), [("Always", "finishes", 0), ("OnFailure", "aborts", 3)])
 @pytest.mark.parametrize("is_rolled_back", [False, True])
 async def test_a_pod_that_may_restart_is_pending_until_it_runs_again(

@@ -67,6 +67,7 @@ async def test_only_the_status_serving_is_a_success(service, healthy, expected):
         assert await is_serving(LOOPBACK, port, service, TIMEOUT_SECONDS) is expected
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("length", [1, 127, 128, 20_000])
 async def test_the_named_service_is_checked(length):
     name = "s" * length

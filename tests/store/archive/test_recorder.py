@@ -129,6 +129,7 @@ async def put(store: Ref[Any], key: str, text: str) -> int:
     return (await store.ask(Batch([Change(key, (text.encode(),), cause=text.encode())]))).revision
 
 
+@pytest.mark.medium
 async def test_a_key_has_all_its_versions_beyond_the_segments_and_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -214,6 +215,7 @@ async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) 
         assert {file.stat().st_mode & 0o777 for file in folder.iterdir()} == {0o600}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("is_in_state", [False, True])
 async def test_secrets_that_were_recorded_without_a_key_are_encrypted_at_the_next_start(tmp_path, is_in_state):
     folder, key, password = tmp_path / "history", "core/secrets/default/db", "q7Zp3xKv9LmT2wRb"

@@ -163,6 +163,7 @@ async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Pat
     assert "entry 4" in (await check_log(str(path))).damage[0]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_an_older_log_is_repaired_into_this_format(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
@@ -176,6 +177,7 @@ async def test_an_older_log_is_repaired_into_this_format(path: Path, older: int)
     assert user_version(path) == FORMAT
 
 
+@pytest.mark.medium
 async def test_a_row_from_another_time_of_the_log_is_refused(path: Path) -> None:
     """This happens if a backup of the file is restored beside a newer ``-wal``. Each row is valid by itself."""
     log = SqliteLog(path)

@@ -39,6 +39,7 @@ def test_nothing_goes_while_there_is_room() -> None:
     assert planner.next_compaction_revision(machine.history) == 0
 
 
+@pytest.mark.medium
 def test_what_is_too_much_goes_without_waiting_for_a_look() -> None:
     machine = apply_puts(MAX_RECORDS + 2 * STEP_RECORDS)
     assert run_compactions(machine, CompactionPlanner(Retention(records=MAX_RECORDS))) == [STEP_RECORDS, STEP_RECORDS]

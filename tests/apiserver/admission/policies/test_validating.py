@@ -138,6 +138,7 @@ async def test_constraints_of_the_policy_and_of_the_binding(
     assert (await api.create("configmaps", config_map("a"))).code == code
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("condition", "failure", "code"),
     [
@@ -169,6 +170,7 @@ async def test_a_binding_may_warn(api: ApiServerHarness) -> None:
     assert (response.code, response.warnings) == (201, (warning,))
 
 
+@pytest.mark.medium
 async def test_parameters_by_name_and_by_selector(api: ApiServerHarness) -> None:
     rules = [RULE | {"resources": ["pods"]}]
     kind = {"apiVersion": "v1", "kind": "ConfigMap"}

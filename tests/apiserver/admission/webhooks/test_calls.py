@@ -80,6 +80,7 @@ async def test_a_failure_can_be_ignored(api: ApiServerHarness) -> None:
     assert (await api.create("configmaps", config_map("a"))).code == 201
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
 async def test_every_verb_can_be_denied(api: ApiServerHarness, served: WebhookServer, kind: str) -> None:
     await api.create("configmaps", config_map("a"))
@@ -183,6 +184,7 @@ async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarnes
     assert created["metadata"]["creationTimestamp"]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "calls"), [("Never", 1), ("IfNeeded", 2)])
 async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
     api: ApiServerHarness, served: WebhookServer, policy: str, calls: int
@@ -195,6 +197,7 @@ async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
     assert served.asked["first"][-1]["object"]["data"].get("later") == (None if calls == 1 else "1")
 
 
+@pytest.mark.medium
 async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarness, served: WebhookServer) -> None:
     await api.ask(request(Verb.CREATE, "namespaces", body={"metadata": {"name": "other", "labels": {"a": "b"}}}))
     hooks = {
@@ -233,6 +236,7 @@ async def test_a_condition_that_fails_refuses_the_request_unless_failures_are_ig
     assert not served.asked
 
 
+@pytest.mark.medium
 async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -259,6 +263,7 @@ async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
     assert (await api.get("configmaps", "a"))["data"] == {"x": "1"}
 
 
+@pytest.mark.medium
 async def test_all_validating_webhooks_are_called_at_the_same_time(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -335,6 +340,7 @@ async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_p
         assert not served.asked
 
 
+@pytest.mark.medium
 async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarness, tmp_path: Path) -> None:
     async with run_webhook_server(tmp_path, "hook.default.svc") as served:
         config = served.config("") | {"service": {"name": "hook", "namespace": "default", "path": "/see"}}
@@ -427,6 +433,7 @@ async def test_attaching_to_a_pod_can_be_denied(served: WebhookServer) -> None:
         await system.stop_actor(api.api)
 
 
+@pytest.mark.medium
 async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_defaults(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -463,6 +470,7 @@ async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_default
     assert served.asked["add"][0]["requestKind"]["version"] == "v2"
 
 
+@pytest.mark.medium
 async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: WebhookServer) -> None:
     await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     text = "x" * 900_000
@@ -536,6 +544,7 @@ async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it
     assert seen == [("v1", "Pod"), ("v1", "Pod"), ("v1", "Binding"), ("policy/v1", "Eviction")]
 
 
+@pytest.mark.medium
 async def test_a_label_that_a_webhook_adds_selects_only_later_webhooks(api, served) -> None:
     served.answers["b"] = lambda review: patch_response({"op": "add", "path": "/metadata/labels", "value": {"x": "1"}})
     for name in "cba":

@@ -99,6 +99,7 @@ async def test_what_a_pod_needs_is_lost_with_the_pod(api: ApiServerHarness) -> N
     assert (await node.ask(request(Verb.GET, "secrets", "used"))).code == 403
 
 
+@pytest.mark.medium
 async def test_what_a_new_pod_needs_is_readable_at_once(api: ApiServerHarness) -> None:
     node = as_kubelet(api, "n1")
     assert (await node.ask(request(Verb.GET, "secrets", "other"))).code == 403

@@ -2,6 +2,8 @@
 
 from random import Random
 
+import pytest
+
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.http.encoding import bodies
 from orchestrator.client.protocol import PatchType
@@ -41,6 +43,7 @@ def convert(body):
         return error.status
 
 
+@pytest.mark.medium
 def test_generated_bodies_give_the_result_of_the_yaml_parser(monkeypatch):
     random = Random(1)
     texts = [draw_object(random, 2).encode() for _ in range(1500)]

@@ -103,6 +103,7 @@ async def test_a_user_sends_few_large_bodies_at_once_and_delays_nobody_else():
         assert await uploads[-1].read_status() == 429
 
 
+@pytest.mark.medium
 async def test_all_users_together_send_a_limited_number_of_large_bodies():
     async with start_secured_server() as server:
         tokens = [await server.create_user(f"user-{number}", "cluster-admin") for number in range(5)]

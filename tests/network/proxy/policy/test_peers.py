@@ -25,6 +25,7 @@ def test_an_exception_of_the_other_family_excludes_nothing() -> None:
     assert expand_ip_block({"cidr": "::/0", "except": ["0.0.0.0/1", "8000::/1"]}) == (6, ["::/1"])
 
 
+@pytest.mark.medium
 def test_a_block_may_have_thousands_of_exceptions() -> None:
     exceptions = [f"10.0.{third}.{fourth}/32" for third in range(64) for fourth in range(0, 256, 2)]
     remaining = [f"10.0.{third}.{fourth}/32" for third in range(64) for fourth in range(1, 256, 2)]
