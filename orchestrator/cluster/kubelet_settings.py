@@ -111,6 +111,7 @@ def read_node_settings(section: Section, node: str = "") -> NodeSettings:
         max_restart_seconds=values.get("crashLoopBackOff", {}).get(
             MAX_RESTART_KEY, DEFAULT_SETTINGS.max_restart_seconds
         ),
+        seccomp_default=values.get("seccompDefault", True),
         normal_events=values.get("normalEvents", True),
         system_log_directory=SYSTEM_LOG_DIRECTORY if values.get("enableSystemLogHandler") else "",
         system_log_query=values.get("enableSystemLogQuery", False),
@@ -330,6 +331,7 @@ SETTING_PARSERS: dict[str, Callable[[Any], Any]] = {
     "staticPodPath": _parse_string,
     "hostPaths": lambda value: tuple(map(_parse_host_path, _parse_list(value))),
     "strictConfinement": _parse_boolean,
+    "seccompDefault": _parse_boolean,
     "normalEvents": _parse_boolean,
     "enableSystemLogHandler": _parse_boolean,
     "enableSystemLogQuery": _parse_boolean,

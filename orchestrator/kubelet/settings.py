@@ -106,6 +106,8 @@ class NodeSettings(msgspec.Struct, frozen=True):
     """Whether ``/logs/`` also answers queries, which can read the journal."""
     log_rotation: LogRotation = DEFAULT_LOG_ROTATION
     host_paths: tuple[PathMapping, ...] = ()
+    seccomp_default: bool = True
+    """Whether a container without a seccomp profile gets the runtime's default profile."""
 
 
 DEFAULT_SETTINGS = NodeSettings()

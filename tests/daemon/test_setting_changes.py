@@ -59,7 +59,7 @@ APPLIED = {
         imageGCHighThresholdPercent imageGCLowThresholdPercent imageMaximumGCAge imageMinimumGCAge kubeReserved labels
         maxPods memory normalEvents registerWithTaints shutdownGracePeriod shutdownGracePeriodByPodPriority
         shutdownGracePeriodCriticalPods staticPodPath strictConfinement systemReserved
-        containerLogMaxFiles containerLogMaxSize hostPaths
+        containerLogMaxFiles containerLogMaxSize hostPaths seccompDefault
     """,
 }
 """The settings that every start applies. If stored objects reflect a setting, add it to ``EFFECTS`` too."""

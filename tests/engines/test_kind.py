@@ -24,7 +24,7 @@ create() { { echo 'kind: Cluster'; echo 'apiVersion: kind.x-k8s.io/v1alpha4'; ca
     kind create cluster --image podium-node:v1.37 --config - "$@"; }
 """
 CREATE = f"""
-mkdir site; echo hello > site/index.html
+mkdir site volumes; echo hello > site/index.html
 create --wait 5m <<EOF
 networking: {{podSubnet: 192.168.0.0/16, serviceSubnet: 10.111.0.0/16}}
 featureGates: {{ContainerStopSignals: true}}
@@ -40,7 +40,9 @@ nodes:
 - role: worker
   labels: {{tier: web}}
   extraPortMappings: [{{containerPort: 82, hostPort: 8002}}]
-  extraMounts: [{{hostPath: ./site, containerPath: /srv/site}}]
+  extraMounts:
+  - {{hostPath: ./site, containerPath: /srv/site}}
+  - {{hostPath: ./volumes, containerPath: /var/local-path-provisioner}}
 EOF
 kind load docker-image {IMAGE}
 kubectl apply -f - <<EOF
@@ -128,6 +130,34 @@ def test_a_node_has_the_usual_programs_and_paths(cluster):
     grep started logs/kind-worker/pods/default_web_*/web/0.log
     test -s logs/kind-worker/kubelet.log
     """)
+
+
+def test_podium_loads_an_image_into_every_node(cluster):
+    cluster(f"""
+    docker tag {IMAGE} everywhere:1; podium image load everywhere:1
+    for node in kind-control-plane kind-worker; do docker exec $node crictl inspecti everywhere:1; done
+    """)
+
+
+def test_a_pod_has_the_defaults_of_kinds_own_image(cluster):
+    script = (
+        "kubectl exec web -- sh -c 'busybox grep Seccomp: /proc/1/status; cat /proc/sys/net/ipv4/ip_unprivileged_*'"
+    )
+    assert cluster(script) == ["Seccomp:", "0", "0"]
+
+
+def test_the_files_of_a_claim_are_in_the_folder_that_is_mounted_for_kinds_provisioner(cluster):
+    script = f"""
+    echo '{{"apiVersion": "v1", "kind": "Pod", "metadata": {{"name": "writer"}}, "spec": {{"restartPolicy": "Never",
+        "containers": [{{"name": "writer", "image": "{IMAGE}", "command": ["sh", "-c", "echo kept > /data/file"],
+            "volumeMounts": [{{"name": "data", "mountPath": "/data"}}]}}],
+        "volumes": [{{"name": "data", "ephemeral": {{"volumeClaimTemplate": {{"spec": {{
+            "accessModes": ["ReadWriteOnce"], "resources": {{"requests": {{"storage": "1Mi"}}}}}}}}}}}}]}}}}' |
+        kubectl create -f - >&2
+    retry sh -c 'grep kept volumes/*/file'
+    kubectl delete pod writer >&2; retry fails sh -c 'ls volumes/*'
+    """
+    assert cluster(script) == ["kept"]
 
 
 def test_kinds_recipe_for_a_local_registry_works(cluster):

@@ -65,7 +65,7 @@ def find_stores(session: CommandSession) -> list[ImageStore]:
 
 
 def group_nodes_by_store(connection: ApiConnection, nodes: Iterable[dict[str, Any]]) -> list[ImageStore]:
-    stores: dict[tuple[str, str], ImageStore] = {}
+    stores: dict[tuple[str, ...], ImageStore] = {}
     simulated: ImageStore | None = None
     for node in nodes:
         name, info = node["metadata"]["name"], (node.get("status") or {}).get("nodeInfo") or {}
@@ -74,9 +74,10 @@ def group_nodes_by_store(connection: ApiConnection, nodes: Iterable[dict[str, An
             simulated.nodes.append(name)
             continue
         listing = msgspec.convert(connection.get(build_images_path(name)), NodeImageList)
-        store = stores.setdefault(
-            (listing.store, listing.note), ImageStore(connection, info.get("architecture", ""), listing)
-        )
+        # A store's name, such as the path of a socket, is unique only on its machine. Cloned machines share a
+        # machine ID, and the containers of one machine share a boot ID.
+        key = (listing.store, listing.note, info.get("machineID", ""), info.get("bootID", ""))
+        store = stores.setdefault(key, ImageStore(connection, info.get("architecture", ""), listing))
         store.nodes.append(name)
         simulated = store if is_simulated else simulated
     if not stores:

@@ -124,6 +124,8 @@ def translate_registration(plan: ClusterPlan, node: NodePlan, patch: Document, *
             node.kubelet["registerWithTaints"] = [*node.kubelet.get("registerWithTaints", ()), *_parse_taints(value)]
         elif flag == "max-pods":
             node.kubelet["maxPods"] = int(value) if str(value).isdecimal() else value
+        elif flag == "seccomp-default" and format_scalar(value) in ("true", "false"):
+            node.kubelet["seccompDefault"] = format_scalar(value) == "true"
         elif flag == "allowed-unsafe-sysctls":
             node.kubelet["allowedUnsafeSysctls"] = list(_split_pairs(value))
         elif flag == "feature-gates":
@@ -150,7 +152,7 @@ def translate_kubelets(plan: ClusterPlan, patch: Document) -> None:
         elif key in SETTING_PARSERS and key != "staticPodPath":
             for node in plan.nodes:
                 node.kubelet[key] = value
-        else:
+        elif (key, value) != ("readOnlyPort", 0):  # Podium's kubelets have no such port.
             dismiss_settings(plan, f"KubeletConfiguration.{key}", value)
 
 

@@ -17,7 +17,7 @@ class NodeImage(msgspec.Struct, frozen=True):
 
 
 class NodeImageList(msgspec.Struct, frozen=True):
-    """The images of a node. Nodes with the same ``store`` share their images.
+    """The images of a node. Nodes of one machine with the same ``store`` share their images.
 
     If ``store`` is empty, the node stores no images, and ``note`` explains how its runtime treats them.
     """

@@ -172,7 +172,9 @@ class ConfigBuilder:
             no_new_privileges=security.get("allowPrivilegeEscalation") is False,
             add_capabilities=tuple(capabilities.get("add") or ()),
             drop_capabilities=tuple(capabilities.get("drop") or ()),
-            confinement=await asyncio.to_thread(read_confinement, security, self._profiles),
+            confinement=await asyncio.to_thread(
+                read_confinement, security, self._profiles, seccomp_default=self._config.settings.seccomp_default
+            ),
             sharing=read_shared_settings(
                 pod, spec, await self._sources.get_runtime_handler(spec.get("runtimeClassName") or "")
             ),

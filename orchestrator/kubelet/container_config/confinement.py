@@ -12,17 +12,17 @@ UNCONFINED = "unconfined"
 SELINUX_PARTS = ("user", "role", "type", "level")
 
 
-def read_confinement(security: Object, profiles: Path) -> Confinement:
+def read_confinement(security: Object, profiles: Path, *, seccomp_default: bool = True) -> Confinement:
     """Read the profiles from a container's effective security context, ``security``.
 
     ``profiles`` holds the files of seccomp profiles by name.
 
-    Without a seccomp profile the default of the runtime applies, as on a kubelet with ``seccompDefault``. Raises
+    Without a seccomp profile the default of the runtime applies if ``seccomp_default`` is set. Raises
     ``RuntimeFailure`` for a missing profile.
     """
     seccomp, apparmor = security.get("seccompProfile") or {}, security.get("appArmorProfile") or {}
     return Confinement(
-        seccomp=_load_seccomp_profile(seccomp, profiles),
+        seccomp=_load_seccomp_profile(seccomp, profiles) if seccomp or seccomp_default else UNCONFINED,
         apparmor=_apparmor_profile_name(apparmor),
         selinux=read_selinux_options(security),
         unmasked_proc=security.get("procMount") == "Unmasked",

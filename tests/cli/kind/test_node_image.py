@@ -53,6 +53,19 @@ def test_a_worker_registers_with_its_name_and_labels():
     assert plan.build_settings()["kubelet"]["labels"] == {"tier": "web"}
 
 
+@pytest.mark.parametrize(
+    ("path", "value", "is_confined"),
+    [
+        ("KubeletConfiguration.readOnlyPort", 0, False),
+        ("KubeletConfiguration.seccompDefault", True, True),
+        ("JoinConfiguration.nodeRegistration.kubeletExtraArgs.seccomp-default", "true", True),
+    ],
+)
+def test_hardening_is_accepted_and_seccomp_is_off_unless_requested(path, value, is_confined):
+    plan = plan_with(path, value)
+    assert (plan.refusals, plan.build_settings()["kubelet"]["seccompDefault"]) == ([], is_confined)
+
+
 def test_tuning_gets_a_note():
     plan = plan_with("KubeProxyConfiguration.mode", "ipvs")
     assert (plan.refusals, ["mode: no effect" in note for note in plan.notes]) == ([], [True])
@@ -71,6 +84,7 @@ def test_tuning_gets_a_note():
         ("InitConfiguration.localAPIEndpoint.bindPort", 443, "bindPort"),
         ("JoinConfiguration.discovery.bootstrapToken.caCertHashes", ["sha256:00"], "caCertHashes"),
         ("KubeletConfiguration.authorization.mode", "AlwaysAllow", "authorization.mode"),
+        ("KubeletConfiguration.readOnlyPort", 10255, "readOnlyPort"),
         ("KubeProxyConfiguration.nodePortAddresses", ["10.0.0.0/8"], "nodePortAddresses"),
     ],
 )

@@ -46,3 +46,9 @@ def test_selinux_options_and_an_apparmor_profile_are_passed_on(tmp_path: Path) -
     }
     confinement = read_confinement(security, tmp_path)
     assert (confinement.selinux, confinement.apparmor) == (("type:spc_t", "level:s0:c1"), "mine")
+
+
+def test_without_seccomp_default_only_a_container_that_names_a_profile_is_confined(tmp_path):
+    requested = {"seccompProfile": {"type": "RuntimeDefault"}}
+    assert read_confinement(requested, tmp_path, seccomp_default=False).seccomp == ""
+    assert read_confinement({}, tmp_path, seccomp_default=False).seccomp == "unconfined"

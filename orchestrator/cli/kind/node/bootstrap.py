@@ -32,11 +32,14 @@ from orchestrator.daemon.joining.discovery import fetch_unverified_authority
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.membership_file import load_node_access, read_membership
 from orchestrator.kubelet.csi.root import DEFAULT_ROOT, PER_NODE_DIRECTORIES
+from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY
 from orchestrator.machine_network.netlink import read_routes
 from orchestrator.private_files import create_private_directory, write_private_file
 
 SETTINGS_FILE = Path("/etc/kubernetes/podium.yaml")
 ADMIN_KUBECONFIG = Path("/etc/kubernetes/admin.conf")
+VOLUMES_DIRECTORY = Path("/var/local-path-provisioner")
+"""Users of kind mount a folder here to reach the files of their claims."""
 EXIT_MARKER = Path("/run/podium-exited")
 CONFIGMAPS = "/api/v1/namespaces/kube-system/configmaps"
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system"
@@ -178,7 +181,9 @@ def _complete_node(plan: NodeSetup, access: ClusterAccess, data_dir: Path) -> No
 def _link_usual_paths(data_dir: Path, node: str) -> None:
     """The links are relative, so that they also work in a pod that mounts the node's root. ``extraMounts`` win."""
     links = {link: data_dir / "nodes" / node / path for link, path in USUAL_PATHS.items()}
-    for link, target in (links | {data_dir / "seccomp": DEFAULT_ROOT / "seccomp"}).items():
+    links |= {data_dir / "seccomp": DEFAULT_ROOT / "seccomp", data_dir / CLAIMS_DIRECTORY: VOLUMES_DIRECTORY}
+    VOLUMES_DIRECTORY.mkdir(mode=0o700, exist_ok=True)
+    for link, target in links.items():
         link.parent.mkdir(parents=True, exist_ok=True)
         if not link.exists():
             link.symlink_to(os.path.relpath(target, link.parent))

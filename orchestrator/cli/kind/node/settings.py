@@ -40,7 +40,7 @@ class NodeSetup(ClusterPlan):
     """The ``HOST:PORT`` at which the nodes reach the API."""
 
     def build_settings(self) -> Document:
-        kubelet = {"staticPodPath": "/etc/kubernetes/manifests"} | self.nodes[0].kubelet
+        kubelet = {"staticPodPath": "/etc/kubernetes/manifests", "seccompDefault": False} | self.nodes[0].kubelet
         return {"runtime": "cri", "apiserver": self.apiserver, "kubelet": kubelet, **self.settings}
 
 
