@@ -28,7 +28,6 @@ TOKEN = "oracle-token"
 FACTS = HERE / "facts"
 READY_SECONDS = 240
 """A busy machine needs minutes until the server is ready."""
-SETTLE_SECONDS = 0.4
 """From the request of a watch to the moment when it surely sees changes."""
 AGENT = "Python-urllib/3"
 """Names the manager of the fields in the recorded responses."""
@@ -64,6 +63,7 @@ class ApiServerClient:
         self.context.verify_mode = ssl.CERT_NONE
         self.connections = threading.local()
         self.continue_token, self.etag = "", ""
+        self.response_began = threading.Event()
 
     def send(self, case: Case) -> dict[str, Any]:
         """Send a request and return the summary of the response. A watch is read while the requests in ``during`` are
@@ -72,9 +72,11 @@ class ApiServerClient:
             self.send(Case("", "GET", case.first))
         if not case.during:
             return self._send_case(case)
+        self.response_began.clear()
         with ThreadPoolExecutor(1) as pool:
             watching = pool.submit(self._send_and_close, case)
-            time.sleep(SETTLE_SECONDS)
+            watching.add_done_callback(lambda _: self.response_began.set())
+            self.response_began.wait()
             for concurrent_case in case.during:
                 self._send_case(concurrent_case)
             return watching.result()
@@ -111,6 +113,7 @@ class ApiServerClient:
         try:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
+            self.response_began.set()
             return response.status, response.headers, response.read()
         except (OSError, HTTPException):
             connection.close()
