@@ -28,7 +28,6 @@ TOKEN = "oracle-token"
 FACTS = HERE / "facts"
 READY_SECONDS = 240
 """A busy machine needs minutes until the server is ready."""
-"""From the request of a watch to the moment when it surely sees changes."""
 AGENT = "Python-urllib/3"
 """Names the manager of the fields in the recorded responses."""
 
