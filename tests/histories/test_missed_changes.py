@@ -115,6 +115,11 @@ HISTORIES = {
         apply_pod("b", "500m"),
         change("resize", "pods", "1"),
     ],
+    "placement: a pod is resized after its deadline": [
+        apply_node(),
+        apply_pod(activeDeadlineSeconds=1, terminationGracePeriodSeconds=100_000),
+        change("resize", "pods", "50m"),
+    ],
     "placement: a node loses its containers": [*BACKEND, change("recreate", "nodes", "seen")],
     "placement: a nominated node is deleted": [
         apply_node(),
