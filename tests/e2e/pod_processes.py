@@ -10,6 +10,13 @@ def works_below(process: Path, folder: Path) -> bool:
     A confined process knows its working directory by another path, so the source of that mount decides.
     """
     directory = Path(os.readlink(process / "cwd"))
-    mounts = [line.split()[3:5] for line in (process / "mountinfo").read_text().splitlines()]
-    sources = [Path(source) for source, mount_point in mounts if directory.is_relative_to(mount_point)]
-    return any(path.is_relative_to(folder) for path in (directory, *sources))
+    source = _find_source(Path("/proc/self"), folder)
+    return directory.is_relative_to(folder) or _find_source(process, directory).is_relative_to(source)
+
+
+def _find_source(process: Path, path: Path) -> Path:
+    """The device of a path that ``process`` sees, followed by the path within that device's file system."""
+    mounts = [line.split()[2:5] for line in reversed((process / "mountinfo").read_text().splitlines())]
+    enclosing = (mount for mount in mounts if path.is_relative_to(mount[2]))
+    device, root, mount_point = max(enclosing, key=lambda mount: len(mount[2]), default=("unknown", "/", "/"))
+    return Path(device + root, os.path.relpath(path, mount_point))

@@ -1,4 +1,4 @@
-"""No request to a Service or an Ingress fails while their pods are updated, deleted, drained and killed.
+"""No request to a Service or an Ingress fails while their pods are updated, deleted and drained.
 
 ``make test-full ARGS=e2e-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
 ``docs/guides/expose-services.md`` advises.
@@ -91,10 +91,12 @@ def disturb_pods(space: NamespaceClient, disturbance: str) -> None:
 
 
 def test_no_request_fails_while_pods_come_and_go(space: NamespaceClient) -> None:
+    """A forced deletion skips the pod's delay, so only the requests after such a deletion must succeed."""
     load = LoadGenerator(*deploy_web(space))
+    disturb_pods(space, "killed")
     load.start()
     try:
-        for disturbance in ("updated", "deleted", "drained", "killed"):
+        for disturbance in ("updated", "deleted", "drained"):
             disturb_pods(space, disturbance)
             time.sleep(1)
             print(disturbance, sum(load.answers.values()), load.failures[:5])

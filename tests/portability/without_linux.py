@@ -64,6 +64,12 @@ def add_windows_names():
     ctypes.windll = SimpleNamespace(kernel32=SimpleNamespace(K32GetProcessMemoryInfo=lambda *arguments: 1))
 
 
+def set_platform(system):
+    """This module chooses its locks by ``sys.platform``, because no name of the standard library reveals them."""
+    platform = {"macos": "darwin", "windows": "win32"}[system]
+    importlib.import_module("actors.durable.sqlite_lock").sys = SimpleNamespace(platform=platform)
+
+
 def hide_proc(event, arguments):
     if event == "open" and str(arguments[0]).startswith("/proc/"):
         raise FileNotFoundError(errno.ENOENT, "No such file or directory", arguments[0])
@@ -74,5 +80,6 @@ if __name__ == "__main__":
     if sys.argv[1] == "windows":
         add_windows_names()
     sys.addaudithook(hide_proc)
+    set_platform(sys.argv[1])
     sys.argv = sys.argv[2:]
     runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)
