@@ -52,6 +52,7 @@ def check_story(site: Site, *, has_waiting_pod: bool) -> None:
     site.wait("logs work", lambda: "serving" in site.kubectl("logs", "web"))
     site.wait("exec works", lambda: site.kubectl("exec", "web", "--", "cat", "/www/index.html") == "served\n")
     _check_new_pod_gets_volume_and_device(site)
+    site.kubectl("delete", "pod", *SLEEP_SECONDS)  # `podium status` counts a recent crash as a problem.
     site.wait_until_healthy()
 
 
