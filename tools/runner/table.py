@@ -190,7 +190,8 @@ STEPS = [
     # Other versions of runtimes, tools and Python.
     *split_tests(
         "cri",
-        f"E2E_RUNTIMES=cri {PYTEST} -m e2e -k cri",
+        # The steps of these two files choose their runtimes themselves, and include containerd.
+        f"E2E_RUNTIMES=cri {PYTEST} -m e2e -k 'cri and not test_outages and not test_failed_calls'",
         Part("kubectl", "full", "e2e/test_kubectl.py e2e/test_helm.py"),
         Part("other", "full", "e2e"),
         serial=True,
