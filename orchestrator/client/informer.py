@@ -90,6 +90,7 @@ class Informer(Reflector):
     async def _replace_objects(self, listing: Listing) -> None:
         if self._cache.statistics().relists:
             self._cache.relisted_at = self.context.clock.time()
+            self._subscriptions.request_notification()  # A subscriber may wait for an event that will never come.
         self._notify_subscribers(self._cache.replace(listing.items, listing.revision))
         for waiting in self._sync_waiters:
             if not waiting.done():

@@ -9,7 +9,7 @@ class Enqueue(Tell, wire_name="orchestrator.client.messages.Enqueue"):
     """Objects of ``kind`` (a kind's label) changed, so ``keys`` need work.
 
     ``causes`` holds for each key the revisions of the changes, oldest first, at most ``MAX_CAUSES``. ``revision`` is
-    that of the cache. Empty ``keys`` announce that the cache has become complete.
+    that of the cache. Empty ``keys`` announce that the cache has become complete, or has been listed again.
     """
 
     kind: str

@@ -16,7 +16,7 @@ Keys = Callable[[View | None, View | None], Iterable[str]]
 
 
 def no_keys(old: View | None, new: View | None) -> Iterable[str]:
-    """The ``Keys`` function of a subscriber that only reads the cache. It is notified once, after the first list."""
+    """The ``Keys`` function of a subscriber that only reads the cache. It is notified after each list."""
     return ()
 
 
@@ -168,6 +168,10 @@ class Subscriptions:
     def mark_unsynced(self) -> None:
         """Declare the cache incomplete. Every subscriber is notified when it is complete again."""
         self._cache.synced = False
+        self.request_notification()
+
+    def request_notification(self) -> None:
+        """Make the next flush of a complete cache notify every subscriber, with or without keys."""
         for subscriber in self._subscribers.values():
             subscriber._notified = False
 

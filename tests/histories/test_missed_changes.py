@@ -26,6 +26,15 @@ def change(verb, resource, argument=None):
     return Edit(verb, resource, 0, argument, 12)
 
 
+def hide_lifetime(resource, cause):
+    """The object that ``cause`` creates is deleted again while the watches of its resource get no events."""
+    return [
+        Edit("blind", resource, 0, None, 1),
+        cause._replace(pause_seconds=1),
+        change("delete", resource, "Background"),
+    ]
+
+
 def relabel(resource, labels):
     return change("patch", resource, {"metadata": {"labels": labels}})
 
@@ -55,6 +64,7 @@ def apply_node(name="a", cpu="2"):
 LABELS = {"team": "red"}
 ACCESS = {"accessModes": ["ReadWriteOnce"], "storageClassName": "a"}
 TEMPLATE = {"metadata": {"labels": LABELS}, "spec": {"containers": [{"name": "main", "image": "server"}]}}
+WORKLOAD = {"selector": {"matchLabels": LABELS}, "template": TEMPLATE}
 LISTENER = {"name": "https", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "a"}]}}
 GATEWAY = [apply_secret(), apply("gateways", spec={"gatewayClassName": "podium", "listeners": [LISTENER]})]
 INGRESS = [apply_secret(), apply_ingress()]
@@ -70,6 +80,13 @@ HISTORIES = {
         *GATEWAY,
         change("patch", "services", {"spec": {"ports": [{"name": "other", "port": 1}]}}),
     ],
+    "gateways: no watch shows the Service": [apply_secret(), *hide_lifetime("services", GATEWAY[1])],
+    "gateways: no watch shows the EndpointSlice": [apply_secret(), *hide_lifetime("endpointslices", GATEWAY[1])],
+    "services: no watch shows the Endpoints": hide_lifetime("endpoints", apply_service()),
+    "services: no watch shows the EndpointSlice": hide_lifetime("endpointslices", apply_service()),
+    "workloads: no watch shows the pod of a ReplicaSet": hide_lifetime("pods", apply("replicasets", spec=WORKLOAD)),
+    "workloads: no watch shows the ReplicaSet": hide_lifetime("replicasets", apply("deployments", spec=WORKLOAD)),
+    "sets: no watch shows the pod of a StatefulSet": hide_lifetime("pods", apply("statefulsets", spec=WORKLOAD)),
     "gateways: the status is removed": [*GATEWAY, change("patch", "gateways", {"status": {"conditions": []}})],
     "services: a Service goes to another proxy": [
         apply_service(selector={}),

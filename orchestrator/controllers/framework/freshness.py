@@ -47,6 +47,10 @@ class FreshnessTracker:
         server."""
         self._lost_response_keys.add(key)
 
+    def list_unconfirmed_keys(self) -> list[str]:
+        """The keys that have not been reconciled since their last write."""
+        return sorted({*self._expected, *self._lost_response_keys} - {""})
+
     async def is_fresh(self, key: str) -> bool:
         """Whether the caches contain everything that ``key`` wrote."""
         if key in self._lost_response_keys and not await self.expect_latest(key):

@@ -97,6 +97,8 @@ class Reconciler(Actor):
         """By key: the uid and the generation that the status from this controller's ``plan`` describes."""
         self._refused_since: dict[str, float] = {}
         """The keys whose latest reconcile had a failed write, each with the time at which such failures began."""
+        self._handled_relists: dict[str, float] = {}
+        """By the label of a kind: the latest ``relisted_at`` of its cache after which keys were requeued."""
         self._running_workers = 0
         self._required_caches: tuple[Cache, ...] = ()
         """The caches from before the first reconcile. Workers run only while all of them are complete."""
@@ -209,9 +211,19 @@ class Reconciler(Actor):
         if isinstance(message, Enqueue):  # A subclass may pass on any message that it does not handle itself.
             for key, causes in zip(message.keys, message.causes, strict=True):
                 self.queue.add(key, causes)
+            if message.kind in self.caches and self.caches[message.kind].relisted_at:
+                self._requeue_after_relist(message.kind)
             if not self._synced:
                 self._start_workers_if_synced()
         return None
+
+    def _requeue_after_relist(self, label: str) -> None:
+        """A list does not show that an object was created and deleted again, so recent writers must check."""
+        relisted_at = self.caches[label].relisted_at
+        if self._handled_relists.get(label) != relisted_at:
+            self._handled_relists[label] = relisted_at
+            for key in self._freshness.list_unconfirmed_keys():
+                self.queue.add(key)
 
     async def stop(self, exit: Any) -> None:
         self.context.system.clock_jumps.remove_listener(self._handle_clock_jump)

@@ -386,8 +386,7 @@ class GatewayRouter(Actor):
             is_intact = [item.revision for item in stored if item is not None] == applied.revisions
             if is_intact or now < applied.written_at + REAPPLY_SECONDS:
                 if not is_intact:
-                    self._changes.add_key(f"gateways/{view.key}")
-                    self._writes.request_later_update(self.context)
+                    self._recheck_gateway_later(view.key)
                 service = applied.service if existing is None else existing.object
                 return gateway_addresses(service, has_pool=self._has_address_pool)
         self._applied.pop(view.key, None)
@@ -400,7 +399,12 @@ class GatewayRouter(Actor):
             return ()
         revisions = [int(item["metadata"]["resourceVersion"]) for item in written]
         self._applied[view.key] = _AppliedObjects(wanted, revisions, written[0], now)
+        self._recheck_gateway_later(view.key)  # If the watch is broken, no event may ever show these objects.
         return gateway_addresses(written[0], has_pool=self._has_address_pool)
+
+    def _recheck_gateway_later(self, key: str) -> None:
+        self._changes.add_key(f"gateways/{key}")
+        self._writes.request_later_update(self.context)
 
     async def _write_status(self, resource: str, view: View, status: Object) -> None:
         if all(view.status.get(key) == value for key, value in status.items()):
