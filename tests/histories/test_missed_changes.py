@@ -30,7 +30,7 @@ def hide_lifetime(resource, cause):
     """The object that ``cause`` creates is deleted again while the watches of its resource get no events."""
     return [
         Edit("blind", resource, 0, None, 1),
-        cause._replace(pause_seconds=1),
+        cause,
         change("delete", resource, "Background"),
     ]
 
