@@ -170,6 +170,11 @@ class ObservedPod(msgspec.Struct, gc=False):
         deleting = pod.metadata.deletion_timestamp is not None
         return deleting or self.object_deleted or self.verdict is not None or self.stop_by is not None
 
+    def get_active_deadline(self, pod: view.Pod) -> float | None:
+        """Return the time at which the pod's ``activeDeadlineSeconds`` expire, if the pod has that field."""
+        seconds = pod.spec.active_deadline_seconds
+        return None if seconds is None else self.start_time + seconds
+
     def has_running_container(self) -> bool:
         """Whether any container runs."""
         return any(container.state is RunState.RUNNING for container in self.containers.values())

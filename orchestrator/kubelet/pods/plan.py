@@ -145,10 +145,9 @@ def _must_end(pod: Pod, observed: ObservedPod) -> bool:
 def _check_active_deadline(
     pod: Pod, observed: ObservedPod, now: float, builder: _PlanBuilder
 ) -> TerminationVerdict | None:
-    seconds = pod.spec.active_deadline_seconds
-    if seconds is None:
+    deadline = observed.get_active_deadline(pod)
+    if deadline is None:
         return None
-    deadline = observed.start_time + seconds
     if now >= deadline:
         return TerminationVerdict("DeadlineExceeded", DEADLINE_MESSAGE)
     builder.wake_up_at(deadline)

@@ -93,8 +93,8 @@ class Resizer:
         """Grant or defer the resize of one pod. Returns whether its resize state changed."""
         resize, pod = _resize_state(pod_state), pod_state.pod()
         wanted, generation, now = spec_resources(pod.spec), pod.metadata.generation, self._clock.time()
-        deadline_seconds = pod.spec.active_deadline_seconds
-        if deadline_seconds is not None and now >= pod_state.observed.start_time + deadline_seconds:
+        deadline = pod_state.observed.get_active_deadline(pod)
+        if deadline is not None and now >= deadline:
             return False  # The pod is ending, although a kubelet that has just started has no verdict yet.
         if wanted == resize.allocated:  # taken back
             resize.pending = None
