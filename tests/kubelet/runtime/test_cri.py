@@ -234,6 +234,16 @@ async def create_task_without_starting_it(socket: Path, container_id: str) -> No
         await call("tasks.v1.Tasks/Create", encode_text(1, container_id) + bytes([3 << 3 | 2]) + mount[1:])
 
 
+async def test_stopping_a_sandbox_that_is_already_removed_is_no_error(socket):
+    from orchestrator.kubelet.runtime.cri import api_pb2 as api
+    from orchestrator.kubelet.runtime.cri.client import CriClient
+    from orchestrator.kubelet.runtime.cri.containerd import call_deleting_leaked_tasks
+
+    with contextlib.closing(CriClient(socket)) as client:
+        request = api.SandboxId(pod_sandbox_id="0" * 64)
+        assert await call_deleting_leaked_tasks(client, "StopPodSandbox", request, reason="Test") is None
+
+
 async def test_a_pod_is_removed_although_an_interrupted_start_has_left_a_task(kit: RuntimeKit, socket: Path) -> None:
     await kit.runtime.start(lambda uid: None)
     await create_sandbox(kit)

@@ -53,18 +53,26 @@ async def call_deleting_leaked_tasks(client: CriClient, method: str, request: An
 
     If a start is interrupted, containerd can keep a task that never runs, and CRI then cannot remove the container
     (containerd issue 11037). containerd refuses to delete a task that does run.
+
+    It is no error if the object of the call is gone: containerd completes a removal whose caller has been killed.
     """
     deleted_tasks: set[str] = set()
     while True:
         try:
             await client.call(method, request, api.Empty, reason=reason)
         except CallFailure as failure:
+            if failure.is_missing:
+                return
             leaked = LEAKED_TASK.search(failure.message)
             if leaked is None or leaked[1] in deleted_tasks:
                 raise
             deleted_tasks.add(leaked[1])
             path, task = f"{SERVICES_PREFIX}.tasks.v1.Tasks/Delete", api.ContainerId(container_id=leaked[1])
-            await client.call_path(path, task, api.Empty, reason=reason, metadata=NAMESPACE_METADATA)
+            try:
+                await client.call_path(path, task, api.Empty, reason=reason, metadata=NAMESPACE_METADATA)
+            except CallFailure as deletion_failure:
+                if not deletion_failure.is_missing:
+                    raise
         else:
             return
 

@@ -353,11 +353,7 @@ class CriRuntime:
 
     async def _call_ignoring_missing(self, method: str, request: Any, *, reason: str) -> None:
         """Call a method without a reply. It is no error if its object is gone."""
-        try:
-            await containerd.call_deleting_leaked_tasks(self._connected_client, method, request, reason=reason)
-        except CallFailure as failure:
-            if not failure.is_missing:
-                raise
+        await containerd.call_deleting_leaked_tasks(self._connected_client, method, request, reason=reason)
 
     async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
         return await images.ensure_image(
