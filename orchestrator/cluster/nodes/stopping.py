@@ -118,7 +118,7 @@ async def remove_all_pods(runtime: Runtime, stopping: PodStopOptions, archive: C
                 return
         remaining -= 1
         if remaining:
-            stopping.report_progress(f"{remaining} of {len(pods)} pods are still to be removed")
+            stopping.report_progress(f"{remaining} of {len(pods)} pods of one node are still to be removed")
 
     async with asyncio.TaskGroup() as group:
         for pod in pods:

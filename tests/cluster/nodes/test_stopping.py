@@ -62,7 +62,7 @@ async def test_pods_are_removed_side_by_side(runtime: SlowRuntime) -> None:
     progress: list[str] = []
     assert await time_pod_removal(runtime, PodStopOptions(report_progress=progress.append)) < 10
     assert await runtime.pods() == []
-    assert progress[0] == "49 of 50 pods are still to be removed"
+    assert progress[0] == "49 of 50 pods of one node are still to be removed"
 
 
 async def test_a_pod_that_cannot_be_removed_does_not_keep_the_others(runtime: SlowRuntime) -> None:
