@@ -17,15 +17,19 @@ from tests.e2e.binaries import skip_unavailable
 pytestmark = [pytest.mark.nightly, pytest.mark.slow]
 
 PYRIGHT = "pyright@1.1.414"
-LAUNCHERS = str(ROOT / "examples/launchers")
-"""The folder of a module that a guide imports."""
+EXAMPLE_FOLDERS = [str(ROOT / "examples/launchers"), str(ROOT / "examples/jobs")]
+"""The folders of the modules that the guides import or quote."""
 TILTFILE_PAGE = ROOT / "docs/guides/images.md"
 PAGES = {ROOT / "README.md", *ROOT.glob("docs/getting-started/*.md"), *ROOT.glob("docs/guides/*.md")} - {TILTFILE_PAGE}
 CONTEXT = """
+from contextlib import asynccontextmanager
 from pathlib import Path
-import kopf, pytest
+from urllib.request import urlopen
+import kopf, pytest, uuid
+from job_service import BaseModel, FastAPI, StreamingResponse, wait_for_phase
 from kubernetes import client, config
 from podium import Behaviour, BlockingCluster, Cluster, Rule
+from test_job_service import WEB
 
 cluster, settings, seed, NAME = Cluster(), kopf.OperatorSettings(), 1, ""
 serving = cluster.webhooks()
@@ -80,7 +84,7 @@ def check_errors(*command):
 
 
 def test_the_examples_pass_mypy(examples, monkeypatch):
-    monkeypatch.setenv("MYPYPATH", LAUNCHERS)
+    monkeypatch.setenv("MYPYPATH", ":".join(EXAMPLE_FOLDERS))
     options = ["--config-file=", "--check-untyped-defs", "--follow-imports=silent", "--cache-dir=.cache/mypy-manual"]
     check_errors(sys.executable, "-m", "mypy", *options, examples)
 
@@ -88,5 +92,5 @@ def test_the_examples_pass_mypy(examples, monkeypatch):
 def test_the_examples_pass_pyright(examples):
     if not shutil.which("npx"):
         skip_unavailable("needs npx")
-    (examples / "pyrightconfig.json").write_text(json.dumps({"extraPaths": [str(ROOT), LAUNCHERS]}))
+    (examples / "pyrightconfig.json").write_text(json.dumps({"extraPaths": [str(ROOT), *EXAMPLE_FOLDERS]}))
     check_errors("npx", "--yes", PYRIGHT, "--pythonpath", sys.executable, "--project", examples)
