@@ -100,6 +100,7 @@ async def test_a_job_that_nobody_waits_for_any_more_is_given_up() -> None:
         assert calls == 0, "none of them was begun"
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_job_that_is_given_up_says_nothing_to_its_asker(monkeypatch: pytest.MonkeyPatch) -> None:
     """SEMANTICS 8.2: a reply could arrive before the asker's own timeout and hide it."""

@@ -75,6 +75,7 @@ async def test_an_unknown_field_is_refused_when_validation_is_strict() -> None:
         assert 'strict decoding error: unknown field "colour"' in body_of(response)["message"]
 
 
+@pytest.mark.medium
 async def test_an_event_is_forgotten_after_its_time() -> None:
     async with start_api_server() as api:
         about = {"kind": "Pod", "name": "p", "namespace": "default"}

@@ -55,6 +55,7 @@ def test_a_cluster_can_be_founded_with_an_rsa_authority(tmp_path: Path) -> None:
     assert is_issued_by(pki.snapshot.admin.certificate, pki.ca_certificate)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -78,6 +79,7 @@ def test_bad_input_is_named_and_changes_nothing(tmp_path: Path, capsys, argument
     assert not (tmp_path / "data/pki/keyring.json").exists()
 
 
+@pytest.mark.medium
 def test_a_rotation_does_not_finish_while_pods_may_have_old_tokens(tmp_path: Path, capsys) -> None:
     start(tmp_path / "data")
     assert main(["certificate", "rotate", "service-account"]) == 0

@@ -70,6 +70,7 @@ def edit_own_context(path, **changes):
     path.write_text(yaml.safe_dump(document))
 
 
+@pytest.mark.medium
 def test_a_merge_writes_through_a_symbolic_link(tmp_path, monkeypatch):
     link, target = tmp_path / "link", tmp_path / "target"
     target.write_text("users: [{name: other}]")
@@ -119,6 +120,7 @@ def test_an_address_that_the_user_has_set_stays(tmp_path, user_file):
     assert read_servers(user_file)["podium"] == "9"
 
 
+@pytest.mark.medium
 def test_the_edited_kubeconfig_of_an_earlier_release_keeps_its_other_users(tmp_path):
     own_file = start(tmp_path / "a") / "kubeconfig"
     (tmp_path / "a/admin.kubeconfig").unlink()
@@ -184,6 +186,7 @@ def test_a_damaged_kubeconfig_is_refused_and_left_alone(tmp_path, user_file, cap
     assert user_file.read_text() == text
 
 
+@pytest.mark.medium
 def test_names_that_kubectl_would_read_as_numbers_or_booleans_keep_their_quotes(tmp_path, user_file):
     user_file.write_text('contexts: [{name: "y", context: {namespace: "1234e56"}}]')
     merge(start(tmp_path / "a"))

@@ -93,6 +93,7 @@ def test_list_shows_each_cluster_until_its_reset(capsys):
     assert capsys.readouterr().out.splitlines()[1:] == ["dev"]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("command", "message"),
     [
@@ -111,12 +112,14 @@ def test_a_wrong_selection_is_refused(capsys, command, message):
     assert message in capsys.readouterr().err
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("command", ["kubeconfig", "kubeconfig --merge", "certificate check", "logs --daemon"])
 def test_suggested_commands_reach_the_named_cluster(capsys, command):
     (create_cluster("dev") / "daemon.log").write_text("started\n")
     assert main(format_podium_command(command, get_data_dir("dev")).split()[1:]) == 0
 
 
+@pytest.mark.medium
 def test_a_cluster_keeps_its_port_while_the_port_is_free():
     data_dir, port = create_cluster("dev"), find_free_port()
     api_port.save_port(data_dir, port)
@@ -125,12 +128,14 @@ def test_a_cluster_keeps_its_port_while_the_port_is_free():
         assert api_port.choose_port(data_dir, "127.0.0.1") != port
 
 
+@pytest.mark.medium
 def test_the_usual_port_of_a_stopped_cluster_goes_to_no_other_cluster(tmp_path):
     assert api_port.choose_default_port(get_data_dir("dev"), "127.0.0.1") == 0
     api_port.save_port(create_cluster("default"), 6443)
     assert api_port.choose_default_port(tmp_path / "other", "127.0.0.1") == 0
 
 
+@pytest.mark.medium
 def test_a_named_cluster_takes_neither_the_default_range_nor_that_of_a_stopped_cluster():
     def choose_range():
         config = ClusterConfig(get_data_dir("dev"), runtime="docker", kernel=True, name="dev")
@@ -170,6 +175,7 @@ def test_doctor_gives_a_remedy_for_each_finding(tmp_path, monkeypatch, capsys):
     assert remedies["daemon"] == "read `podium logs --daemon --cluster dev`, then run `podium up dev`"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("line", "usage"),
     [

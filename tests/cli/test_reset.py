@@ -69,6 +69,7 @@ def test_a_created_encryption_key_is_deleted_with_its_last_cluster(tmp_path, cap
     assert os.listdir(key_file.parent) == []
 
 
+@pytest.mark.medium
 def test_an_encryption_key_of_the_user_is_kept_and_named(tmp_path, capsys):
     load_keys(tmp_path / "store.keys")
     start_with_key(tmp_path / "data", tmp_path / "store.keys")

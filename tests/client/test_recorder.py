@@ -81,6 +81,7 @@ def test_an_object_whose_name_does_not_fit_gets_an_event_named_by_a_uuid():
     assert UUID(event.metadata.name).version == 4
 
 
+@pytest.mark.medium
 def test_a_repetition_is_counted_and_recreates_an_event_that_has_expired():
     async def main():
         async with Cluster(nodes=0, clock="virtual") as cluster:

@@ -44,6 +44,7 @@ async def test_the_first_object_starts_the_informer_and_the_controller_of_its_ki
         assert "control-plane/controllers/cronjob" in list_dormant_controllers(cluster)
 
 
+@pytest.mark.medium
 async def test_dormant_and_running_controllers_report_the_same_metrics():
     async with Cluster(nodes=1) as cluster:
         samples = {metrics.path: metrics.samples for metrics in collect_local_metrics(cluster.system)}
@@ -145,6 +146,7 @@ async def test_a_controller_sees_the_first_object_of_a_kind_before_it_reconciles
     assert secret_counts == [1]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("policy", ["Orphan", "Background", "Foreground"])
 async def test_the_first_object_of_a_kind_follows_the_immediate_deletion_of_its_owner(policy):
     async with Cluster(nodes=1) as cluster:

@@ -38,6 +38,7 @@ def test_put_off_causes_are_bounded() -> None:
     assert item.causes == tuple(range(MAX_CAUSES))
 
 
+@pytest.mark.medium
 async def test_a_credit_of_nothing_asks_a_watch_for_progress() -> None:
     async with Cluster(nodes=0, seed=1) as cluster:
         probe = await Probe.spawn(cluster.system)

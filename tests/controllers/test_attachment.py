@@ -70,6 +70,7 @@ async def test_a_volume_is_attached_to_the_node_of_its_pod() -> None:
         assert attachment["metadata"]["name"] == attachment_name("disk-1", DRIVER, "n1")
 
 
+@pytest.mark.medium
 async def test_a_driver_that_does_not_attach_gets_no_attachment() -> None:
     async with ControllerHarness.start() as harness:
         await create_nodes_and_claim(harness, required=False)
@@ -77,6 +78,7 @@ async def test_a_driver_that_does_not_attach_gets_no_attachment() -> None:
         assert await list_attached_nodes(harness) == []
 
 
+@pytest.mark.medium
 async def test_a_volume_of_one_node_waits_until_the_other_has_unmounted_it() -> None:
     async with ControllerHarness.start() as harness:
         await create_nodes_and_claim(harness)

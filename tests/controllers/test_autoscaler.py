@@ -311,6 +311,7 @@ async def get_replicas(client: Client) -> int:
     return int((await client.get(DEPLOYMENTS, "web", "default"))["spec"]["replicas"])
 
 
+@pytest.mark.medium
 async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 100
@@ -325,6 +326,7 @@ async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
         assert conditions["ScalingActive"] == ("True", "ValidMetricFound")
 
 
+@pytest.mark.medium
 async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 1

@@ -58,6 +58,7 @@ async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
         assert (status["expectedPods"], status["desiredHealthy"], status["disruptionsAllowed"]) == (4, 2, 2)
 
 
+@pytest.mark.medium
 async def test_pods_without_a_workload_are_not_among_the_expected_pods() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)
@@ -73,6 +74,7 @@ async def test_pods_without_a_workload_are_not_among_the_expected_pods() -> None
         assert status["disruptionsAllowed"] > 0
 
 
+@pytest.mark.medium
 async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)

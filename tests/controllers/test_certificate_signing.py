@@ -134,6 +134,7 @@ async def test_other_requests_are_left_alone(kind: str, signer: str) -> None:
         assert "certificate" not in status
 
 
+@pytest.mark.medium
 async def test_a_request_is_deleted_an_hour_after_it_was_signed() -> None:
     async with start_control_plane("certificate-signing", sign=partial(sign_request_spec, make_authority())) as harness:
         await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())

@@ -86,6 +86,7 @@ async def test_a_schedule_for_each_minute_creates_exactly_its_jobs() -> None:
         assert minutes == list(range(minutes[0], minutes[0] + 1440, 10))
 
 
+@pytest.mark.medium
 async def test_a_job_has_its_scheduled_time_in_name_and_annotation() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -107,6 +108,7 @@ async def test_allow_lets_jobs_run_together() -> None:
         assert len((await get_cronjob_status(harness))["active"]) == 3
 
 
+@pytest.mark.medium
 async def test_forbid_waits_for_the_running_job_and_then_starts_one() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -150,6 +152,7 @@ async def test_times_before_the_starting_deadline_are_skipped() -> None:
         assert len(await harness.objects(JOBS)) == (1 if seconds_into_hour < 60 else 0)
 
 
+@pytest.mark.medium
 async def test_the_newest_finished_jobs_are_kept() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -272,6 +275,7 @@ async def test_no_job_is_started_if_its_name_is_taken() -> None:
         assert harness.requests["create jobs"] == before + 1
 
 
+@pytest.mark.medium
 async def test_a_manual_job_causes_an_event_and_does_not_block_the_schedule() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -299,6 +303,7 @@ async def test_a_job_created_just_before_a_crash_appears_in_the_status() -> None
         assert harness.requests["create jobs"] == before
 
 
+@pytest.mark.medium
 async def test_the_annotation_of_a_job_has_the_offset_of_the_time_zone() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)

@@ -41,6 +41,7 @@ async def set_image(harness: ControllerHarness, image: str) -> None:
     await harness.client.patch(DEPLOYMENTS, "web", "default", change)
 
 
+@pytest.mark.medium
 async def test_a_deployment_creates_one_replicaset_and_becomes_available() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=3))
@@ -71,6 +72,7 @@ async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
         assert (await get_deployment(harness))["metadata"]["annotations"][REVISION] == "2"
 
 
+@pytest.mark.medium
 async def test_a_stale_replicaset_status_does_not_break_max_unavailable() -> None:
     """The ReplicaSet controller does not run, so the old status still counts the pod that was scaled away."""
     async with ControllerHarness.start() as harness:
@@ -120,6 +122,7 @@ async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
         assert rs["metadata"]["annotations"] == {"a/b": "c"}
 
 
+@pytest.mark.medium
 async def test_recreate_creates_no_new_pod_before_the_last_old_one_has_ended() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2, strategy={"type": "Recreate"}))
@@ -162,6 +165,7 @@ async def test_a_paused_deployment_scales_but_does_not_roll() -> None:
         assert {pod["spec"]["containers"][0]["image"] for pod in await harness.objects(PODS)} == {"web:2"}
 
 
+@pytest.mark.medium
 async def test_a_rollout_without_progress_exceeds_its_deadline() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2, progressDeadlineSeconds=30))

@@ -74,6 +74,7 @@ async def test_each_address_family_has_a_slice_and_follows_its_endpoints() -> No
         assert await list_slice_addresses(harness) == []
 
 
+@pytest.mark.medium
 async def test_only_endpoints_without_another_owner_are_copied() -> None:
     async with start_control_plane(MIRROR) as harness:
         await harness.client.create(ENDPOINTS, endpoints("10.0.0.1"))

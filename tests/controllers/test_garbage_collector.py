@@ -48,6 +48,7 @@ async def test_dependents_are_deleted_after_their_owner() -> None:
         assert await harness.objects(PODS) == []
 
 
+@pytest.mark.medium
 async def test_foreground_deletion_waits_for_blocking_dependents() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -103,6 +104,7 @@ async def test_an_owner_that_never_existed_is_absent() -> None:
         assert await list_names(harness, SECRETS) == []
 
 
+@pytest.mark.medium
 async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -114,6 +116,7 @@ async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
         assert await list_names(harness) == ["owner"]
 
 
+@pytest.mark.medium
 async def test_an_owner_recreated_during_an_interrupted_watch_is_absent() -> None:
     interrupted = False
 
@@ -142,6 +145,7 @@ async def test_an_owner_recreated_during_an_interrupted_watch_is_absent() -> Non
         assert await list_names(harness) == ["owner"]
 
 
+@pytest.mark.medium
 async def test_a_cluster_scoped_object_with_a_namespaced_owner_stays() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -184,6 +188,7 @@ async def test_a_cycle_of_blocking_owners_is_deleted() -> None:
         assert await list_names(harness) == []
 
 
+@pytest.mark.medium
 async def test_a_waiting_owner_loses_its_non_blocking_and_its_new_dependents() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)

@@ -113,6 +113,7 @@ async def test_without_completions_no_pod_starts_after_the_first_success() -> No
         assert "Complete" in await get_true_conditions(harness)
 
 
+@pytest.mark.medium
 async def test_failures_are_retried_with_doubled_delay_until_the_limit() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -141,6 +142,7 @@ async def test_a_job_past_its_deadline_fails_and_its_pods_are_deleted() -> None:
         assert (await get_true_conditions(harness))["Failed"] == "DeadlineExceeded"
 
 
+@pytest.mark.medium
 async def test_a_suspended_job_has_no_pods_until_it_is_resumed() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -285,6 +287,7 @@ async def test_a_success_policy_completes_the_job_early(stated: Object) -> None:
         assert (await get_true_conditions(harness))["Complete"] == "SuccessPolicy"
 
 
+@pytest.mark.medium
 async def test_with_replacement_policy_failed_a_pod_is_replaced_after_its_end() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -316,6 +319,7 @@ async def test_a_pod_deleted_by_its_kubelet_without_a_final_phase_counts_as_ende
         assert [pod["metadata"]["finalizers"] for pod in await harness.objects(PODS)] == [[HOLD_FINALIZER]]
 
 
+@pytest.mark.medium
 async def test_pods_deleted_by_lower_parallelism_are_not_counted() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)

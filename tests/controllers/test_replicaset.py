@@ -36,6 +36,7 @@ async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
         assert len(await harness.objects(PODS)) == 1000
 
 
+@pytest.mark.medium
 async def test_scaling_down_deletes_pods_that_are_not_ready_first() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)

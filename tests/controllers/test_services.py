@@ -70,6 +70,7 @@ async def test_the_empty_slice_gets_the_first_endpoints() -> None:
         assert len(endpoint_slice["endpoints"]) == 2
 
 
+@pytest.mark.medium
 async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)

@@ -86,6 +86,7 @@ def test_each_worker_yields_between_two_objects():
     assert run(main(), seed=1) <= 2 * Counter.workers  # The loop shuffles the callbacks of each iteration.
 
 
+@pytest.mark.medium
 def test_the_backlog_of_a_stuck_controller_is_reported():
     class Stuck(Controller, kind="configmaps"):
         async def reconcile(self, key):

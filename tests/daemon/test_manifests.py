@@ -115,6 +115,7 @@ async def test_a_problem_is_reported_once_and_does_not_stop_other_files(cluster,
     assert problems == []
 
 
+@pytest.mark.medium
 async def test_a_missing_path_is_a_problem(cluster, tmp_path):
     problems = await start_applier(cluster, tmp_path / "gone", Events())
     assert problems == [f"{tmp_path}/gone: cannot read it: No such file or directory"]

@@ -27,6 +27,7 @@ async def test_a_refusal_is_not_reported_after_its_quota_is_gone(cluster: Cluste
     assert len(await cluster.list("pods")) == 1, "the dry run has created no pod"
 
 
+@pytest.mark.medium
 async def test_other_requests_get_the_unchanged_refusal(cluster: Cluster) -> None:
     with pytest.raises(StatusError) as refusal:
         await cluster.apply(pod(spec="priorityClassName: absent"))

@@ -143,6 +143,7 @@ async def test_watches_keys_and_outcomes_of_a_reconciler_are_understood_or_refus
     )
 
 
+@pytest.mark.medium
 async def test_a_goal_that_is_a_coroutine_function_is_refused():
     async with Cluster(nodes=0, clock="virtual") as cluster:
         with pytest.raises(TypeError, match="use def instead of async def"):
@@ -192,6 +193,7 @@ def test_any_other_result_of_a_scheduler_plugin_is_an_error(method, function):
         getattr(plugin, method)(None, None)
 
 
+@pytest.mark.medium
 async def test_an_owned_object_in_another_namespace_is_refused():
     class Copier(Controller, kind="configmaps"):
         def plan(self, obj, observed, now):

@@ -272,6 +272,7 @@ async def test_virtual_time_begins_now() -> None:
         assert (await cluster.get("namespace/default")).metadata.creationTimestamp == "2027-01-01T00:00:00Z"
 
 
+@pytest.mark.medium
 async def test_virtual_time_can_begin_at_another_timestamp() -> None:
     begin = "2027-02-28T23:59:00Z"
     async with Cluster(nodes=0, seed=3, begin=begin) as cluster:

@@ -20,6 +20,7 @@ async def test_a_definition_and_an_object_of_its_kind_are_applied_together(clock
         assert (await cluster.get("widget/first")).metadata.uid == widget.metadata.uid
 
 
+@pytest.mark.medium
 async def test_a_kind_can_be_listed_right_after_its_definition_is_applied() -> None:
     async with Cluster(nodes=0) as cluster:
         await cluster.apply(WIDGETS.partition("---")[0])

@@ -38,6 +38,7 @@ def test_a_new_member_of_the_runtime_is_not_a_member_of_the_cluster() -> None:
         assert not hasattr(cluster, name)
 
 
+@pytest.mark.medium
 async def test_each_deprecated_member_warns_and_no_other_member_does() -> None:
     deprecated = find_deprecated_members(*Cluster.__mro__)
     async with Cluster(seed=1) as cluster:

@@ -12,6 +12,7 @@ from orchestrator.apimachinery.gotemplate.budget import MAX_STEPS
 from orchestrator.apimachinery.selectors import MAX_CHARACTERS, MAX_TERMS, SelectorError, parse_label_selector
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("parse", [parse_label_selector, parse_field_selector])
 def test_the_terms_and_the_length_of_a_selector_are_limited(parse):
     terms = ",".join(f"k{number}!=v" for number in range(MAX_TERMS))

@@ -322,6 +322,7 @@ async def test_clients_of_grpc_get_the_error_of_the_router_as_a_status() -> None
     assert (failed.value.status, failed.value.message) == (Status.UNAVAILABLE, "service/web has no endpoint")
 
 
+@pytest.mark.medium
 async def test_tls_offers_http2_and_a_new_certificate_has_clients_connect_again() -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)

@@ -58,6 +58,7 @@ def test_an_authority_without_key_usage_is_trusted(tmp_path):
         connect(server, context)
 
 
+@pytest.mark.medium
 def test_the_authority_and_the_name_of_a_server_are_verified_unless_that_is_turned_off():
     authority, other = make_ca(NOW), make_ca(NOW, "other")
     server, trusted = make_serving_cert(authority, NOW, ["localhost"]), authority.certificate.decode()

@@ -54,6 +54,7 @@ def test_a_clock_that_is_unset_or_set_back_changes_no_file(tmp_path: Path) -> No
     assert {path: path.read_bytes() for path in tmp_path.iterdir()} == files
 
 
+@pytest.mark.medium
 def test_a_first_start_in_1970_needs_no_new_authority(tmp_path: Path) -> None:
     renew(tmp_path, 10.0)
     authority = CertKeyPair.load(tmp_path, "ca")
@@ -88,6 +89,7 @@ def test_a_damaged_shared_key_is_named_and_left_alone(tmp_path: Path, name: str)
     assert (tmp_path / name).read_bytes() == b""
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("completed_writes", range(12))
 def test_a_crash_at_any_write_of_a_rotation_loses_no_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, completed_writes: int

@@ -28,6 +28,7 @@ def test_feasible_nodes_scores_and_runs_equal_the_reference(block: int) -> None:
         check_seed(seed)
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("block", range(4))
 def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: int) -> None:
     for seed in range(block * 15, block * 15 + 15):

@@ -78,6 +78,7 @@ async def test_a_damaged_snapshot_makes_no_store(tmp_path: Path) -> None:
     assert not (tmp_path / "two.sqlite").exists()
 
 
+@pytest.mark.medium
 async def test_a_snapshot_that_cannot_be_written_is_refused(tmp_path: Path) -> None:
     async with System() as system:
         store = await start_store(system, tmp_path / "one.sqlite")

@@ -92,6 +92,7 @@ async def test_a_leader_whose_connections_broke_is_replaced_at_once(size: int) -
         assert system.clock.monotonic() - began < 0.2
 
 
+@pytest.mark.medium
 async def test_a_broken_connection_does_not_depose_a_leader_whose_heartbeats_arrive() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -184,6 +185,7 @@ async def test_a_write_whose_answer_may_be_forgotten_is_unknown_and_happens_once
         assert [value and value.version for value in values] == [1]
 
 
+@pytest.mark.medium
 async def test_a_member_that_was_cut_off_writes_anew_before_it_has_caught_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reply_cache, "MAX_CACHED_REPLIES", 8)
     async with System() as system:
@@ -341,6 +343,7 @@ async def test_the_number_of_a_removed_member_is_not_used_again() -> None:
             await change_membership(members, MemberAdd(follower, ""))
 
 
+@pytest.mark.medium
 async def test_a_survivor_continues_alone_and_ignores_the_members_that_return() -> None:
     logs = {number: MemoryLog() for number in (1, 2, 3)}
     async with System() as system:

@@ -109,6 +109,7 @@ async def test_one_process_has_the_file(tmp_path: Path, monkeypatch: pytest.Monk
         pass
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_thread_waits_for_the_disk(tmp_path: Path) -> None:
     for run in range(2):

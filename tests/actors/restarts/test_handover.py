@@ -192,6 +192,7 @@ class Relay(Account):
         return self.context.forward(self.context.system.ref("nobody"))
 
 
+@pytest.mark.medium
 async def test_an_ask_that_its_key_has_forwarded_is_not_handled_again():
     """SEMANTICS 24.6"""
     async with start_pair(child(Relay, stop_seconds=20.0)) as (_, old, new):

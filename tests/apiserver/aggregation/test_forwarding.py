@@ -161,6 +161,7 @@ async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path:
             }
 
 
+@pytest.mark.medium
 async def test_components_read_from_the_server_with_their_own_identity(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -189,6 +190,7 @@ async def test_components_patch_and_delete_objects_of_the_server(tmp_path: Path)
         assert deleted["request"] == ["DELETE", "application/json", {"kind": "DeleteOptions"}]
 
 
+@pytest.mark.medium
 async def test_the_caller_needs_permission(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path, authorize=True) as harness:
         await harness.available()
@@ -235,6 +237,7 @@ async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
             assert b"example.Flunder" in await response.read()
 
 
+@pytest.mark.medium
 async def test_a_deleted_group_is_served_no_more(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -248,6 +251,7 @@ def service_reference(service: str, port: int) -> dict[str, Any]:
     return {"service": {"namespace": "default", "name": service, "port": port}}
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("change", "reason", "message"),
     [

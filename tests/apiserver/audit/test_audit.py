@@ -128,6 +128,7 @@ async def test_an_impersonated_user_stands_beside_the_caller(tmp_path: Path) -> 
     assert event["impersonatedUser"]["username"] == "jane"
 
 
+@pytest.mark.medium
 async def test_a_watch_has_a_start_and_an_end(tmp_path: Path) -> None:
     path = "/api/v1/namespaces/default/configmaps?watch=true&fieldSelector=metadata.name%3Da"
     async with start_audited_server(tmp_path) as server, server.session.get(path) as response:
@@ -163,6 +164,7 @@ async def test_the_annotations_of_admission_are_recorded(tmp_path: Path) -> None
     assert "validation.policy.admission.k8s.io/validation_failure" in event["annotations"]
 
 
+@pytest.mark.medium
 async def test_an_error_that_is_sent_compressed_is_recorded(tmp_path: Path) -> None:
     invalid = config_map("a", **{f"{number}!{'k' * 200}": "" for number in range(300)})
     async with (

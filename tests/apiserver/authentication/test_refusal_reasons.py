@@ -90,6 +90,7 @@ async def test_login_links_have_reasons(entries):
         assert "ann has expired" in entries.pop()["reason"]
 
 
+@pytest.mark.medium
 async def test_the_port_of_a_kubelet_logs_reasons(entries, tmp_path):
     async with start_kubelet_port(tmp_path) as port:
         await port.get("/pods")

@@ -59,6 +59,7 @@ KEYS = {
 }
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("algorithm", KEYS)
 def test_keys_of_each_type_sign(algorithm: str) -> None:
     key = KEYS[algorithm]()

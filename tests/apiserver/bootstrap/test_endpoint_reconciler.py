@@ -122,6 +122,7 @@ async def test_the_last_one_that_stops_stays() -> None:
         assert await servers.slices(OTHER_PORT) == {"kubernetes": (["10.0.0.1"], 6444)}
 
 
+@pytest.mark.medium
 async def test_who_comes_back_at_once_is_never_left_out() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -133,6 +134,7 @@ async def test_who_comes_back_at_once_is_never_left_out() -> None:
             assert await servers.slices(FIRST) == {"kubernetes": (["10.0.0.1", "10.0.0.2"], 6443)}
 
 
+@pytest.mark.medium
 async def test_servers_that_are_well_write_nothing() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -142,6 +144,7 @@ async def test_servers_that_are_well_write_nothing() -> None:
         assert (await servers.harnesses[FIRST].list("endpointslices")).revision == before
 
 
+@pytest.mark.medium
 async def test_the_only_server_corrects_what_another_address_left() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST, several=False)

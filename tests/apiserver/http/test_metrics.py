@@ -55,6 +55,7 @@ def test_requests_are_counted_by_code_and_timed_without_it():
         assert sum_samples(samples, f"{name}_sum") == 0.31
 
 
+@pytest.mark.medium
 def test_series_beyond_the_limit_are_merged():
     requests = RequestMetrics()
     for number in range(MAX_SERIES + 5):

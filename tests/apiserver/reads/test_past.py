@@ -144,6 +144,7 @@ def test_of_versions_that_differ_in_their_status_the_one_counts_that_changed_the
     assert ([version.revision for version in collector.versions], collector.is_full) == ([7, 4], True)
 
 
+@pytest.mark.medium
 async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None:
     async with Cluster(0) as cluster:
         await cluster.apply(secret("old"))

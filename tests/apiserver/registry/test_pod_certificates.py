@@ -79,6 +79,7 @@ async def patch_request_status(api: ApiServerHarness, status: Object) -> str:
     return status_message(await api.patch(PCR, "r", {"status": status}, subresource="status"))
 
 
+@pytest.mark.medium
 async def test_a_certificate_is_issued_once_and_for_the_requested_key() -> None:
     key = new_key()
     async with start_api_server() as api:

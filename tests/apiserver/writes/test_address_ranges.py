@@ -56,6 +56,7 @@ async def create_concurrently(
     )
 
 
+@pytest.mark.medium
 async def test_services_made_at_once_at_two_servers_have_addresses_and_ports_of_their_own() -> None:
     async with start_servers() as harnesses:
         responses = await asyncio.gather(
@@ -104,6 +105,7 @@ async def test_an_update_that_takes_a_port_is_guarded_too() -> None:
         assert sorted(await asyncio.gather(open_port(first, "a"), open_port(second, "b"))) == [200, 422]
 
 
+@pytest.mark.medium
 async def test_what_takes_nothing_leaves_the_guard_alone() -> None:
     async with start_servers() as (first, _):
         await first.create("services", service("a"))

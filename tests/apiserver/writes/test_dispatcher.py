@@ -173,6 +173,7 @@ async def test_more_requests_in_one_message_than_a_batch_may_have_are_refused() 
             await send_batches(api, Batch(ADMIN, half), Batch(ADMIN, half))
 
 
+@pytest.mark.medium
 async def test_messages_of_many_past_their_seats_wait_and_are_all_done() -> None:
     async with start_api_server() as api:
         crowd = MAX_RUNNING_PER_USER + 20

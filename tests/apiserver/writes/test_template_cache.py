@@ -207,6 +207,7 @@ async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -
         assert hits == []
 
 
+@pytest.mark.medium
 async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
     async with start_api_server(clock=FixedStartClock()) as api:
 

@@ -44,6 +44,7 @@ async def test_a_cluster_in_real_time_changes_no_threshold(own: tuple[int, int, 
         assert gc.get_threshold() == own
 
 
+@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_cluster_that_fails_to_start_restores_the_thresholds(
     own: tuple[int, int, int], monkeypatch: pytest.MonkeyPatch

@@ -102,6 +102,7 @@ async def test_a_plan_and_a_fault_without_a_method_of_its_own(cluster: Cluster, 
     assert cluster.off == set()
 
 
+@pytest.mark.medium
 async def test_an_unknown_node_is_refused(cluster: Cluster) -> None:
     with pytest.raises(NoSuchNode, match="found 'node-9'"):
         await cluster.faults.power_off("node-9")

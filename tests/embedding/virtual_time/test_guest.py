@@ -92,6 +92,7 @@ async def test_time_stands_still_while_a_thread_of_the_program_works(run_in_thre
     assert took[0] < 1.0
 
 
+@pytest.mark.medium
 async def test_stopping_raises_what_the_program_ended_with() -> None:
     async def program() -> None:
         raise ValueError("broken")
@@ -111,6 +112,7 @@ async def test_it_needs_a_port() -> None:
             await cluster.beside(asyncio.sleep(0))
 
 
+@pytest.mark.medium
 async def test_an_idle_hour_has_few_instants() -> None:
     async with Cluster(0, clock="virtual") as cluster:
         await cluster.advance(minutes=10)

@@ -99,6 +99,7 @@ async def test_an_unfinished_tls_handshake_is_closed(tmp_path):
     await listener.close()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("make_loop", [asyncio.new_event_loop, uvloop.new_event_loop], ids=["asyncio", "uvloop"])
 def test_every_end_of_a_connection_is_counted(make_loop, tmp_path):
     async def open_and_close_connections():

@@ -235,6 +235,7 @@ async def test_an_ephemeral_volume_needs_a_driver_that_offers_it() -> None:
             await machine.mounts.prepare(pod(), {"name": "scratch", "csi": {"driver": NAME}}, VolumeAccess())
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "applied"), [("File", True), ("None", False), ("ReadWriteOnceWithFSType", False)])
 async def test_the_files_get_the_group_that_the_driver_allows(policy: str, applied: bool) -> None:
     async with start_node(fsGroupPolicy=policy) as machine:
@@ -243,6 +244,7 @@ async def test_the_files_get_the_group_that_the_driver_allows(policy: str, appli
         assert (machine.target().stat().st_mode & 0o2000 != 0) is applied
 
 
+@pytest.mark.medium
 async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)

@@ -53,6 +53,7 @@ async def start_plugin(devices: DevicePlugins) -> AsyncIterator[FakeDevicePlugin
         await plugin.close()
 
 
+@pytest.mark.medium
 async def test_the_node_has_what_the_plugin_lists() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices, start_plugin(devices) as plugin:

@@ -197,6 +197,7 @@ async def test_the_log_from_before_the_stop_stays_readable(node: RestartedNode, 
     assert await node.read_log(previous=previous, stream="Stderr") == b"err\n"
 
 
+@pytest.mark.medium
 async def test_only_the_logs_of_the_last_two_attempts_are_kept(node: RestartedNode, tmp_path: Path) -> None:
     await node.run_pod(container(image="finishes"))
     for _ in range(3):

@@ -60,6 +60,7 @@ async def start_tcp_server(handle_connection):
         yield server.sockets[0].getsockname()[1]
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(("healthy", "expected"), [(True, True), (False, False), (None, False)])
 @pytest.mark.parametrize("service", ["", "shop.Orders"])
 async def test_only_the_status_serving_is_a_success(service, healthy, expected):

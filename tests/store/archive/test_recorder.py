@@ -181,6 +181,7 @@ async def test_changes_that_the_store_forgot_meanwhile_are_said_to_be_missing(tm
         assert refused.value.code == NOT_KEPT
 
 
+@pytest.mark.medium
 async def test_after_a_restore_the_history_continues_from_the_restored_state(tmp_path: Path) -> None:
     """Also if the store has become longer than before."""
     log = MemoryLog()
@@ -274,6 +275,7 @@ async def test_a_history_that_cannot_be_opened_is_a_degradation(tmp_path: Path) 
         assert str(tmp_path / "history") in read_causes(system)["history-disabled"]
 
 
+@pytest.mark.medium
 async def test_changes_that_cannot_be_recorded_are_a_degradation_until_they_are(tmp_path: Path, monkeypatch) -> None:
     def refuse(*args: object) -> None:
         raise OSError("No space left on device")

@@ -49,6 +49,7 @@ async def test_what_was_appended_is_found_again(log: SqliteLog) -> None:
     assert recovered.entries == entries(1, 3)
 
 
+@pytest.mark.medium
 async def test_a_hard_state_alone_is_durable(log: SqliteLog) -> None:
     await log.append(HardState(7, 2, 0), [])
     assert (await reopen(log)).state == HardState(7, 2, 0)
@@ -61,6 +62,7 @@ async def test_entries_at_the_same_index_take_the_place_of_all_after_them(log: S
     assert (await reopen(log)).entries == entries(1, 2) + entries(3, 3, term=2)
 
 
+@pytest.mark.medium
 async def test_the_log_is_written_ahead_and_synced_in_full(log: SqliteLog) -> None:
     assert log._connection is not None
     pragmas = [(await log._run_query(f"PRAGMA {name}"))[0][0] for name in ("journal_mode", "synchronous")]
@@ -149,6 +151,7 @@ async def test_entries_that_replaced_all_of_a_truncated_log_stand(log: SqliteLog
     assert (await reopen(log)).entries == entries(3, 4, term=2)
 
 
+@pytest.mark.medium
 async def test_a_second_opener_learns_who_holds_the_log(log: SqliteLog) -> None:
     with pytest.raises(LogLocked, match="is in use by process"):
         await SqliteLog(log.path).open()
@@ -177,6 +180,7 @@ async def test_a_newer_format_is_refused(log: SqliteLog) -> None:
         await log.open()
 
 
+@pytest.mark.medium
 async def test_a_flipped_bit_in_an_entry_is_refused(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
     await log.append(HardState(1, 1, 1), entries(2, 2))
@@ -187,6 +191,7 @@ async def test_a_flipped_bit_in_an_entry_is_refused(log: SqliteLog) -> None:
         await log.open()
 
 
+@pytest.mark.medium
 async def test_a_schema_whose_names_are_no_text_is_refused(log: SqliteLog) -> None:
     await log.close()
     connection = sqlite3.connect(log.path)
@@ -216,6 +221,7 @@ async def test_a_log_that_ends_before_what_is_committed_is_refused(log: SqliteLo
         await log.open()
 
 
+@pytest.mark.medium
 async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
     await log.save_snapshot(LogPosition(1, 1), [b"chunk"])
     await log.close()
@@ -225,6 +231,7 @@ async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
         [chunk async for chunk in log.read_snapshot()]
 
 
+@pytest.mark.medium
 async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
     ((pages,),) = await log._run_query("PRAGMA page_count")

@@ -65,6 +65,7 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "log.sqlite"
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_a_log_of_an_older_format_is_read_and_brought_to_this_one(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
@@ -152,6 +153,7 @@ async def test_a_check_says_the_format_and_leaves_it(path: Path, older: int) -> 
     assert user_version(path) == older
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Path, older: int) -> None:
     write_log(path, older, APPENDS)

@@ -53,6 +53,7 @@ def test_a_few_more_than_are_kept_wait_for_a_look() -> None:
     assert run_compactions(machine, planner) == [STEP_RECORDS - 1]
 
 
+@pytest.mark.medium
 def test_what_is_too_old_goes_step_by_step() -> None:
     machine = apply_puts(2 * COMPACT_REVISIONS)
     apply_puts(10, machine=machine, at=HOUR)

@@ -258,6 +258,7 @@ async def test_the_audit_record() -> None:
         await system.stop_actor(server)
 
 
+@pytest.mark.medium
 async def test_parameters_of_a_custom_kind_survive_a_restart() -> None:
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")

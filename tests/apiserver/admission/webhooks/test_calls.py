@@ -58,6 +58,7 @@ def unused_port() -> int:
         return int(probe.getsockname()[1])
 
 
+@pytest.mark.medium
 async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: ApiServerHarness) -> None:
     port = unused_port()
     await create_webhook_configuration(
@@ -152,6 +153,7 @@ async def test_the_review_describes_the_request(api: ApiServerHarness, served: W
     assert delete["options"]["gracePeriodSeconds"] == 0
 
 
+@pytest.mark.medium
 async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerHarness, served: WebhookServer) -> None:
     def append(name: str) -> Any:
         def respond(admission_request: dict[str, Any]) -> dict[str, Any]:
@@ -167,6 +169,7 @@ async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerH
     assert created["data"] == {"x": "-abc"}
 
 
+@pytest.mark.medium
 async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarness, served: WebhookServer) -> None:
     sidecar = {"name": "sidecar", "image": "i", "unknown": 1}
     served.answers["add"] = lambda _: patch_response(
@@ -299,6 +302,7 @@ async def test_a_webhook_that_takes_too_long_has_failed(api: ApiServerHarness, s
     await asyncio.sleep(0.01)
 
 
+@pytest.mark.medium
 async def test_connections_are_kept_open(api: ApiServerHarness, served: WebhookServer) -> None:
     await create_webhook_configuration(api, "Mutating", "see", webhook("see", served.config("see")))
     await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
@@ -307,6 +311,7 @@ async def test_connections_are_kept_open(api: ApiServerHarness, served: WebhookS
     assert (len(served.asked["see"]), len(served.connections)) == (6, 1)
 
 
+@pytest.mark.medium
 async def test_a_certificate_of_another_authority_is_refused(
     api: ApiServerHarness, served: WebhookServer, tmp_path: Path
 ) -> None:
@@ -325,6 +330,7 @@ async def test_a_certificate_may_bear_the_name_of_its_authority(api: ApiServerHa
         assert len(served.asked["see"]) == 1
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("hosts", [("127.0.0.1",), ("localhost",)])
 async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_path: Path, hosts: tuple[str]) -> None:
     """The first certificate was signed by another authority of the same name, the second is valid for another host."""
@@ -367,6 +373,7 @@ async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarne
         assert len(served.asked["see"]) == 1
 
 
+@pytest.mark.medium
 async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, served: WebhookServer) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": pod()["spec"]}
     spec = {"replicas": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
@@ -387,6 +394,7 @@ async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, serv
         )
 
 
+@pytest.mark.medium
 async def test_webhooks_see_the_version_that_their_rules_name(api: ApiServerHarness, served: WebhookServer) -> None:
     """An event of ``events.k8s.io`` is the same object as one of the core group."""
     for policy in ("Equivalent", "Exact"):
@@ -478,6 +486,7 @@ async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: Webho
     assert served.asked["see"][0]["object"]["data"]["x"] == text
 
 
+@pytest.mark.medium
 async def test_equal_pods_are_worked_out_once_unless_a_webhook_sees_them(
     api: ApiServerHarness, served: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -527,6 +536,7 @@ async def test_no_webhook_sees_reviews(api: ApiServerHarness, served: WebhookSer
     assert served.asked == {}
 
 
+@pytest.mark.medium
 async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it_out(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:

@@ -37,6 +37,7 @@ async def count_taken_seats(server):
     return sum(value for level in levels.values() for name, _, value in level if name == "current_executing_requests")
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize("size", [10, MAX_BODY_BYTES])
 async def test_a_caller_without_permission_is_refused_before_the_body_is_read(size):
     async with start_secured_server() as server:
@@ -117,6 +118,7 @@ async def test_all_users_together_send_a_limited_number_of_large_bodies():
 BODY = json.dumps(config_map("a")).encode()
 
 
+@pytest.mark.medium
 @pytest.mark.parametrize(
     ("encoding", "make_body", "status"),
     [
