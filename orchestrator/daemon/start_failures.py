@@ -64,6 +64,8 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
     root_cause = _find_root_cause(error)
     if first_crash and isinstance(root_cause, ActorError | StatusError | TransportError | asyncio.CancelledError):
         return f"the start has failed in {first_crash}"
+    if isinstance(root_cause, ImportError) and not isinstance(error, ConfigError):
+        return f"the installation is incomplete: {reason}; install Podium again, with its dependencies"
     if isinstance(root_cause, Refused) and root_cause.message == PERMISSION_DENIED:
         return f"etcd refuses Podium's writes; permit its user to write below {DEFAULT_PREFIX} and {REQUESTS_PREFIX}"
     if isinstance(root_cause, Refused):

@@ -37,6 +37,11 @@ def test_a_silent_worker_process_is_not_blamed_on_the_data_directory(tmp_path, c
     assert "--data-dir" not in message
 
 
+def test_a_missing_package_is_not_blamed_on_the_data_directory(tmp_path):
+    message = explain_cause(ModuleNotFoundError("No module named 'dns'"), tmp_path)
+    assert message.startswith("the installation is incomplete: No module named 'dns'; install Podium again")
+
+
 def test_a_file_error_names_the_data_directory(tmp_path):
     assert explain_cause(PermissionError("denied"), tmp_path).startswith(f"cannot use {tmp_path}: denied")
 
