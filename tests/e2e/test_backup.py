@@ -143,7 +143,7 @@ class Site:
         assert self.podium("exec", f"{name}-0", "--", "cat", "data/file") == "precious\n"
 
     def stop_daemons(self):
-        for record in self.folder.glob("*/daemon.json"):
+        for record in self.folder.glob("*/process.json"):  # A daemon that is restarting has no daemon.json.
             machine = self.other if record.parent.name == "node" else self.server
             machine.podium("down", "--grace-period", "0", "--data-dir", str(record.parent))
 
