@@ -38,15 +38,18 @@ def explain_start_errors(system: System, directory: Path, error_type: type[Excep
 
 
 def explain_start_failure(error: BaseException, directory: Path, first_crash: str = "") -> str:
-    """The reason of a failed start. It names the data directory and the remedy, unless the error already does.
+    """The reason of a failed start. Only errors of files and of the log are blamed on the data directory.
 
     An actor or a worker process that ends or does not respond is no fault of the data directory. It is often
     a consequence of ``first_crash``, the path and the error of the actor that crashed first.
     """
+    import sqlite3
+
     from actors.errors import ActorError, Refused
     from orchestrator.apimachinery.errors import StatusError
     from orchestrator.client.errors import TransportError
     from orchestrator.kubelet.runtime.errors import RuntimeFailure
+    from orchestrator.store.errors import LogError
     from orchestrator.store.etcd_backend.client import PERMISSION_DENIED, EtcdUnavailable
     from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX
     from orchestrator.store.log.encryption import KeyMissing
@@ -72,9 +75,11 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
         return f"a component did not start: {reason}"
     if isinstance(root_cause, ActorError):
         return f"a component did not start: {reason}; if the machine is overloaded, reduce its load and start again"
-    if not isinstance(error, ConfigError) and str(directory) not in reason:
-        reason = f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
-    return reason
+    if isinstance(error, ConfigError) or str(directory) in reason:
+        return reason
+    if isinstance(root_cause, OSError | sqlite3.Error | LogError):
+        return f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
+    return f"the daemon of {directory} did not start: {reason} ({type(root_cause).__name__})"
 
 
 def _find_root_cause(error: BaseException) -> BaseException:

@@ -1,6 +1,7 @@
 """The message of a start that fails."""
 
 import asyncio
+import sqlite3
 
 import pytest
 from structlog.testing import capture_logs
@@ -14,7 +15,7 @@ from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.specs import build_supervisor
 from orchestrator.daemon.process import explain_start_failure
 from orchestrator.daemon.start_failures import explain_start_errors
-from orchestrator.store.errors import LogRolledBack
+from orchestrator.store.errors import LogError, LogRolledBack
 from orchestrator.store.log.encryption import KeyMissing
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.store import Store
@@ -42,8 +43,13 @@ def test_a_missing_package_is_not_blamed_on_the_data_directory(tmp_path):
     assert message.startswith("the installation is incomplete: No module named 'dns'; install Podium again")
 
 
-def test_a_file_error_names_the_data_directory(tmp_path):
-    assert explain_cause(PermissionError("denied"), tmp_path).startswith(f"cannot use {tmp_path}: denied")
+def test_an_unexpected_error_is_not_blamed_on_the_data_directory(tmp_path):
+    assert explain_cause(KeyError("port"), tmp_path) == f"the daemon of {tmp_path} did not start: 'port' (KeyError)"
+
+
+@pytest.mark.parametrize("error_type", [PermissionError, sqlite3.OperationalError, LogError])
+def test_a_file_error_names_the_data_directory(tmp_path, error_type):
+    assert explain_cause(error_type("denied"), tmp_path).startswith(f"cannot use {tmp_path}: denied")
 
 
 def test_encrypted_data_without_a_key_file_names_the_setting(tmp_path):
