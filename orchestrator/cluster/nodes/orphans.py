@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from actors.log import Log
-from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_all_pods, signal_containers
+from orchestrator.cluster.nodes.stopping import RemovalProgress, remove_all_pods, signal_containers
 from orchestrator.cluster.owner_labels import CONTAINERS_DIRECTORY, CRI_DIRECTORY, compute_owner_hash
 from orchestrator.kubelet.pods.archive import ContainerArchive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -28,7 +28,7 @@ async def stop_orphaned_pods(data_dir: Path, engine: DockerEngine | None, second
             if runtime.name == "process":
                 await runtime.start(lambda uid: None)
             await signal_containers(runtime, seconds)
-            await remove_all_pods(runtime, PodStopOptions(), archive)
+            await remove_all_pods(runtime, RemovalProgress(), archive)
         except (RuntimeFailure, OSError) as failure:
             log.warning("pods were not stopped gracefully", reason=str(failure))
         finally:

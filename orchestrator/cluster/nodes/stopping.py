@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from actors import ActorError, Clock, Ref
@@ -42,6 +42,20 @@ class PodStopOptions:
     """Called with progress messages, such as ``2 of 50 pods still run``."""
 
 
+@dataclass
+class RemovalProgress:
+    """Counts the pods of all nodes whose removals run side by side."""
+
+    report: Callable[[str], None] = lambda text: None
+    total: int = 0
+    removed: int = 0
+
+    def record_removal(self) -> None:
+        self.removed += 1
+        if remaining := self.total - self.removed:
+            self.report(f"{remaining} of {self.total} pods are still to be removed")
+
+
 async def stop_pods(kubelets: Sequence[Ref[StopPods]], stopping: PodStopOptions, clock: Clock) -> None:
     """Let the kubelets stop all pods side by side, with their hooks and grace periods."""
     began = clock.monotonic()
@@ -68,7 +82,20 @@ async def wait_for_statuses(kubelets: Sequence[Ref[Describe]], clock: Clock) -> 
         await clock.sleep(REPORT_POLL_SECONDS)
 
 
-async def remove_pods(runtime: Runtime, stopping: PodStopOptions, archive: ContainerArchive | None = None) -> None:
+async def remove_pods_of_nodes(
+    nodes: Iterable[tuple[Runtime, ContainerArchive | None]], stopping: PodStopOptions
+) -> None:
+    """Remove the pods of several nodes side by side, and report a single count for all nodes."""
+    progress = RemovalProgress(stopping.report_progress)
+    await asyncio.gather(*(remove_pods(runtime, stopping, archive, progress) for runtime, archive in nodes))
+
+
+async def remove_pods(
+    runtime: Runtime,
+    stopping: PodStopOptions,
+    archive: ContainerArchive | None = None,
+    progress: RemovalProgress | None = None,
+) -> None:
     """Remove all pods of a runtime, after saving their exits and logs in ``archive``.
 
     Containers that no kubelet has stopped get a signal before they are killed.
@@ -76,7 +103,7 @@ async def remove_pods(runtime: Runtime, stopping: PodStopOptions, archive: Conta
     try:
         await runtime.start(lambda uid: None)
         await signal_containers(runtime, min(stopping.seconds, SIGNAL_SECONDS))
-        await remove_all_pods(runtime, stopping, archive)
+        await remove_all_pods(runtime, progress or RemovalProgress(stopping.report_progress), archive)
     except RuntimeFailure as failure:
         log.error("containers remain", reason=failure.message)
     finally:
@@ -103,22 +130,19 @@ async def _list_running_containers(runtime: Runtime) -> list[str]:
     ]
 
 
-async def remove_all_pods(runtime: Runtime, stopping: PodStopOptions, archive: ContainerArchive | None) -> None:
+async def remove_all_pods(runtime: Runtime, progress: RemovalProgress, archive: ContainerArchive | None) -> None:
     pods = await runtime.pods()
-    remaining = len(pods)
+    progress.total += len(pods)
     limit = asyncio.Semaphore(MAX_REMOVALS)
 
     async def remove_pod(pod: RuntimePod) -> None:
-        nonlocal remaining
         async with limit:
             try:
                 await _archive_and_remove_pod(runtime, pod, archive)
             except RuntimeFailure as failure:
                 log.error("a pod remains", uid=pod.uid, reason=failure.message)
                 return
-        remaining -= 1
-        if remaining:
-            stopping.report_progress(f"{remaining} of {len(pods)} pods of one node are still to be removed")
+        progress.record_removal()
 
     async with asyncio.TaskGroup() as group:
         for pod in pods:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import random
 from collections.abc import AsyncIterator
 
 import pytest
 
 from actors import LoopClock
-from orchestrator.cluster.nodes.stopping import SIGNAL_SECONDS, PodStopOptions, remove_pods
+from orchestrator.cluster.nodes.stopping import SIGNAL_SECONDS, PodStopOptions, remove_pods, remove_pods_of_nodes
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, Notify, SandboxConfig
@@ -62,7 +63,18 @@ async def test_pods_are_removed_side_by_side(runtime: SlowRuntime) -> None:
     progress: list[str] = []
     assert await time_pod_removal(runtime, PodStopOptions(report_progress=progress.append)) < 10
     assert await runtime.pods() == []
-    assert progress[0] == "49 of 50 pods of one node are still to be removed"
+    assert progress[0] == "49 of 50 pods are still to be removed"
+
+
+async def test_the_progress_of_a_removal_counts_the_pods_of_all_nodes(runtime):
+    progress = []
+    with contextlib.closing(SimulatedWorld(LoopClock(), random.Random(2), Behaviours(()))) as world:
+        other_runtime = SlowRuntime(world)
+        await start_pods(runtime, 3)
+        await start_pods(other_runtime, 2)
+        nodes = [(runtime, None), (other_runtime, None)]
+        await remove_pods_of_nodes(nodes, PodStopOptions(report_progress=progress.append))
+    assert progress == [f"{count} of 5 pods are still to be removed" for count in (4, 3, 2, 1)]
 
 
 async def test_a_pod_that_cannot_be_removed_does_not_keep_the_others(runtime: SlowRuntime) -> None:

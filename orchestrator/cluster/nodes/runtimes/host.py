@@ -27,7 +27,7 @@ from orchestrator.cluster.network.service_range import uses_network_container
 from orchestrator.cluster.nodes.node_settings import open_static_manifests
 from orchestrator.cluster.nodes.pod_isolation import MemorySharing
 from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
-from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods
+from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods_of_nodes
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.kubelet.container_config.builder import ConfigBuilder, IsolatePod
 from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
@@ -168,7 +168,7 @@ class HostNodeFactory(ABC):
     async def release(self, stopping: PodStopOptions, *, keep_containers: bool) -> None:
         if keep_containers:
             return
-        await asyncio.gather(*(remove_pods(runtime, stopping, archive) for runtime, archive in self.runtimes))
+        await remove_pods_of_nodes(self.runtimes, stopping)
         if self.runtimes and self.config.data_dir is not None:
             await self._release_volume_mounts(self.config.data_dir)
         if self.config.kernel and self.config.data_dir is not None:
