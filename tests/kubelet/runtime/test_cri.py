@@ -234,22 +234,44 @@ async def create_task_without_starting_it(socket: Path, container_id: str) -> No
         await call("tasks.v1.Tasks/Create", encode_text(1, container_id) + bytes([3 << 3 | 2]) + mount[1:])
 
 
-async def test_stopping_a_sandbox_that_is_already_removed_is_no_error(socket):
-    from orchestrator.kubelet.runtime.cri import api_pb2 as api
+def precede_calls(monkeypatch, method, earlier_method):
+    """Before each call of ``method``, call ``earlier_method`` on the same object, as a concurrent client might."""
     from orchestrator.kubelet.runtime.cri.client import CriClient
-    from orchestrator.kubelet.runtime.cri.containerd import call_deleting_leaked_tasks
 
-    with contextlib.closing(CriClient(socket)) as client:
-        request = api.SandboxId(pod_sandbox_id="0" * 64)
-        assert await call_deleting_leaked_tasks(client, "StopPodSandbox", request, reason="Test") is None
+    call_path = CriClient.call_path
+    preceded_paths = []
+
+    async def call_after_other_client(client, path, *arguments, **options):
+        if path.endswith(method):
+            await call_path(client, path.removesuffix(method) + earlier_method, *arguments, **options)
+            preceded_paths.append(path)
+        return await call_path(client, path, *arguments, **options)
+
+    monkeypatch.setattr(CriClient, "call_path", call_after_other_client)
+    return preceded_paths
 
 
-async def test_a_pod_is_removed_although_an_interrupted_start_has_left_a_task(kit: RuntimeKit, socket: Path) -> None:
+async def test_the_cleanup_accepts_a_sandbox_that_is_removed_meanwhile(kit, socket, tmp_path, monkeypatch):
+    from orchestrator.kubelet.runtime.cri.cleanup import remove_pods
+
+    await kit.runtime.start(lambda uid: None)
+    await create_sandbox(kit)
+    preceded_paths = precede_calls(monkeypatch, "StopPodSandbox", "RemovePodSandbox")
+    assert await remove_pods(socket, f"test-{tmp_path.name}/node") == 1
+    assert preceded_paths
+
+
+@pytest.mark.parametrize("is_deleted_meanwhile", [False, True])
+async def test_a_pod_is_removed_although_an_interrupted_start_has_left_a_task(
+    kit, socket, monkeypatch, is_deleted_meanwhile
+):
     await kit.runtime.start(lambda uid: None)
     await create_sandbox(kit)
     image_id = await kit.runtime.ensure_image(IMAGE, "IfNotPresent")
     container_id = await kit.runtime.create_container(UID, ContainerConfig("app", 0, IMAGE, image_id, FOREVER))
     await create_task_without_starting_it(socket, container_id)
+    if is_deleted_meanwhile:
+        precede_calls(monkeypatch, "Tasks/Delete", "Tasks/Delete")
     await kit.runtime.remove_pod(UID)
     assert await kit.runtime.observe(UID) is None
 
