@@ -142,6 +142,15 @@ class Site:
         self.wait_for("started", "exec", f"{name}-0", "--", "echo", "started")
         assert self.podium("exec", f"{name}-0", "--", "cat", "data/file") == "precious\n"
 
+    def wait_for_node_restart(self):
+        """The joined node restarts a few seconds after a restore, and refuses ``exec`` during the restart."""
+
+        def has_restarted():
+            later_log = (self.folder / "node/daemon.log").read_text().partition("the node registers again")[2]
+            return "node is ready" in later_log and (self.folder / "node/daemon.json").exists()
+
+        block_until(has_restarted, timeout_seconds=WAIT_SECONDS, description="the restart of the joined node")
+
     def stop_daemons(self):
         for record in self.folder.glob("*/process.json"):  # A daemon that is restarting has no daemon.json.
             machine = self.other if record.parent.name == "node" else self.server
@@ -191,6 +200,7 @@ def test_files_survive_an_upgrade_a_move_a_second_machine_and_a_restore(site, tm
     site.run_in("restored", "backup", "restore", tmp_path / "archive")
     site.run_in("restored", "up", "--detach")
     site.expect_file("old")
+    site.wait_for_node_restart()
     site.expect_file("new")
     site.podium("exec", "old-0", "--", "touch", "data/written-by-the-copy")
     assert [path.parts[-4] for path in tmp_path.glob("*/claims/*/written-by-the-copy")] == ["restored"]
