@@ -12,6 +12,13 @@ from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.ordinary import ROOT, UID, ordinary_user
 from tests.polling import block_until
 
+SELECT_OCI_RUNTIME = r"""
+if grep -qs . /sys/fs/cgroup/unified/cgroup.controllers; then
+    mkdir -p /etc/containers/containers.conf.d
+    printf '[engine]\nruntime = "runc"\n' >/etc/containers/containers.conf.d/runc.conf
+fi
+"""
+"""Podman prefers crun, which refuses to run on a machine that has controllers in both versions of cgroups."""
 SETUP = f"""
 ip link set lo up
 mount -t tmpfs tmpfs /run
@@ -24,6 +31,7 @@ rm -f /etc/resolv.conf
 touch /etc/resolv.conf
 echo "ann:x:{UID}:{UID}::$1:/bin/sh" >>/etc/passwd
 echo "$2" | tee /etc/subuid >/etc/subgid
+{SELECT_OCI_RUNTIME}
 install -d -o {UID} -m 700 /run/user/{UID}
 mount --make-rshared /
 "$3" -c '
