@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import ssl
 from typing import Protocol, cast
@@ -13,9 +14,10 @@ from actors.remoting.handshake import ClosedByPeer, Hello
 from actors.remoting.limits import SOCKET_BYTES, WRITE_BYTES, Limits
 from actors.remoting.security import Security, Tls
 from actors.remoting.session import OPENED, Event, ProtocolSession
+from actors.remoting.wire import GOODBYE
 
 LINGER_SECONDS = 1.0
-"""Time for the final frames to be sent before the transport is aborted."""
+"""Time for the final frames to reach the peer before the transport is aborted."""
 
 
 class EventReceiver(Protocol):
@@ -70,6 +72,7 @@ class NodeConnection(asyncio.Protocol):
         self._timer: Handle | None = None
         self._flush_scheduled = False  # a flush is scheduled
         self._closing = False
+        self._leaving = False  # the goodbye is sent, and the transport stays open until the peer has read it
         self._chosen = False  # the owner has agreed to send the proof
         self._handshake_timeout = handshake_timeout
         self.dialer = dialer
@@ -112,6 +115,8 @@ class NodeConnection(asyncio.Protocol):
 
     def data_received(self, data: bytes) -> None:
         if self._closing:
+            if self._leaving:
+                self._discard_until_goodbye(data)
             return
         try:
             events = self.session.receive(data, self._clock.monotonic())
@@ -212,11 +217,34 @@ class NodeConnection(asyncio.Protocol):
 
     # Closing
 
+    def leave(self, text: str, seconds: float) -> None:
+        """End the connection with a goodbye, and give the peer up to ``seconds`` to close the transport.
+
+        If this side closed the transport, the peer's next write would fail, and its event loop would then drop the
+        goodbye and the messages before the goodbye unread.
+        """
+        reason = ConnectionViolation("stopped", text)
+        if self._closing or self._transport is None or self.peer is None:
+            self.close(reason)
+            return
+        self._send_goodbye(reason)
+        self._leaving = True
+        self._abort_later(self._transport, seconds)
+        self._mark_ended(reason)
+
+    def _discard_until_goodbye(self, data: bytes) -> None:
+        """Close the transport if the peer leaves too, because both sides would otherwise wait for each other."""
+        assert self._transport is not None, "data has arrived"
+        with contextlib.suppress(ConnectionViolation):
+            if all(event[0] != GOODBYE for event in self.session.receive(data, self._clock.monotonic())):
+                return
+        self._leaving = False
+        self._transport.close()
+
     def close(self, violation: ConnectionViolation) -> None:
-        """Send the reason and close the connection."""
+        """Send the reason and close the connection without waiting for the peer."""
         if not self._closing and self._transport is not None:
-            self.write(self.session.encode_goodbye(violation.code, violation.text, proved=self._chosen))
-            self.flush_writes()
+            self._send_goodbye(violation)
             self._close_transport(self._transport)
         self._mark_ended(violation)
 
@@ -226,15 +254,22 @@ class NodeConnection(asyncio.Protocol):
             self._close_transport(self._transport)
         self._mark_ended(farewell)
 
+    def _send_goodbye(self, reason: ConnectionViolation) -> None:
+        self.write(self.session.encode_goodbye(reason.code, reason.text, proved=self._chosen))
+        self.flush_writes()
+
     def _close_transport(self, transport: asyncio.WriteTransport) -> None:
+        transport.close()
+        self._abort_later(transport, LINGER_SECONDS)
+
+    def _abort_later(self, transport: asyncio.WriteTransport, seconds: float) -> None:
         if self._timer is not None:
             self._timer.cancel()
-        transport.close()
-        self._timer = self._clock.call_later(LINGER_SECONDS, transport.abort)
+        self._timer = self._clock.call_later(seconds, transport.abort)
 
     def abort(self, violation: ConnectionViolation) -> None:
         """Close the connection immediately; unsent data is lost."""
-        if self._transport is not None:
+        if self._transport is not None and not self.transport_closed.done():
             self._transport.abort()
         self._mark_ended(violation)
 

@@ -9,7 +9,7 @@ from typing import Any
 
 from actors._core.lifecycle import wait_until_done
 from actors.log import log
-from actors.remoting.connection import NodeConnection
+from actors.remoting.connection import LINGER_SECONDS, NodeConnection
 from actors.remoting.errors import ConnectionViolation, PeerRefused, Unreachable
 from actors.remoting.peer import Peer
 from actors.remoting.remoting import Remoting
@@ -62,7 +62,7 @@ class Dialer:
         self._task.cancel()
         peer = self.peer
         if peer is not None:
-            peer.connection.close(ConnectionViolation("stopped", f"{self._remoting.system.name} ends the connection"))
+            peer.connection.leave(f"{self._remoting.system.name} ends the connection", LINGER_SECONDS)
         await wait_until_done(self._remoting.clock, 1.0, [self._task])
         self._remoting.dialers.pop(self, None)
         if not self._connected.done():

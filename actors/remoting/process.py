@@ -210,7 +210,11 @@ class NodeProcess(Actor):
             self._jobs.close()
         if self._logs is not None:
             with contextlib.closing(self._logs):
-                await self._stop_process()
+                try:
+                    await self._stop_process()
+                finally:
+                    if self._peer is not None:  # A process that the worker has forked may keep the socket open.
+                        self._peer.connection.abort(ConnectionViolation("stopped", "the process has ended"))
                 await wait_until_done(self.context.clock, LAST_RECORDS_SECONDS, [self._logs.ended])
 
     async def _open_log_socket(self) -> socket.socket:
@@ -244,7 +248,7 @@ class NodeProcess(Actor):
         clock = self.context.clock
         alive = self._peer is not None and self._peer.alive
         if self._peer is not None:
-            self._peer.connection.close(ConnectionViolation("stopped", f"{self._peer.node} is not needed any more"))
+            self._peer.connection.leave(f"{self._peer.node} is not needed any more", STOP_SECONDS)
         ended = asyncio.ensure_future(process.wait())
         if self._peer is None or not alive or not await wait_until_done(clock, STOP_SECONDS, [ended]):
             if alive:

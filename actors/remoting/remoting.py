@@ -148,6 +148,9 @@ class Remoting:
 
     async def stop(self) -> None:
         """Close all connections with a goodbye."""
+        for peer in list(self.peers.values()):
+            if peer.sharing.has_unconfirmed_leave:  # The handover of keys has already waited for this peer in vain.
+                peer.connection.close(ConnectionViolation("stopped", f"{self.system.name} stops"))
         for dialer in list(self.dialers):
             await dialer.close()
         for listener in self._listeners:
@@ -155,7 +158,7 @@ class Remoting:
         self._listeners.clear()
         connections = list(self._connections)
         for connection in connections:
-            connection.close(ConnectionViolation("stopped", f"{self.system.name} stops"))
+            connection.leave(f"{self.system.name} stops", LINGER_SECONDS)
         if not await wait_until_done(
             self.clock, 2 * LINGER_SECONDS, [connection.transport_closed for connection in connections]
         ):

@@ -45,6 +45,7 @@ class MemoryNetwork(HasDeprecatedMembers):
         self.listeners: dict[str, tuple[str, ProtocolFactory]] = {}
         self._partitioned_pairs: set[frozenset[str]] = set()
         self._ends: dict[MemoryTransport, None] = {}
+        self._resends: dict[MemoryTransport, dict[Callable[[], None], asyncio.TimerHandle]] = {}  # by sending end
 
     def host(self, name: str) -> MemoryHost:
         """The network access of the host ``name``."""
@@ -81,8 +82,12 @@ class MemoryNetwork(HasDeprecatedMembers):
         self._ends[one] = self._ends[two] = None
 
     def _remove_end(self, end: MemoryTransport) -> None:
-        """Remove an end that was closed."""
+        """Remove an end that was closed. When both ends are closed, their lost packets are no longer resent."""
         self._ends.pop(end, None)
+        if end.other is not None and end.other not in self._ends:
+            for sender in (end, end.other):
+                for timer in self._resends.pop(sender, {}).values():
+                    timer.cancel()
 
     def _carry_packet(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int = 0) -> None:
         """Deliver a packet from ``end`` to the other end after a delay, resending it if it is lost."""
@@ -90,15 +95,16 @@ class MemoryNetwork(HasDeprecatedMembers):
         assert end.other is not None, "packets are sent on connections"
         if self.cut(end.host, end.other.host) or self.random.random() < self.loss:
             wait = min(RESEND_SECONDS * 2**attempt, MAX_RESEND_SECONDS)
-            loop.call_later(wait, self._resend_packet, end, arrive, attempt + 1)
+            timer = loop.call_later(wait, self._resend_packet, end, arrive, attempt + 1)
+            self._resends.setdefault(end, {})[arrive] = timer
             return
         copies = 2 if self.random.random() < self.duplication else 1
         for _ in range(copies):
             loop.call_later(self.random.uniform(*self.delay), arrive)
 
     def _resend_packet(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int) -> None:
-        if end in self._ends or (end.other is not None and end.other in self._ends):
-            self._carry_packet(end, arrive, attempt)
+        self._resends[end].pop(arrive, None)
+        self._carry_packet(end, arrive, attempt)
 
     join = DeprecatedAlias("_connect_ends")
     gone = DeprecatedAlias("_remove_end")

@@ -38,13 +38,18 @@ class KeySharing:
         """Whether the peer has announced that it stops."""
 
     @property
+    def has_unconfirmed_leave(self) -> bool:
+        """Whether the peer has yet to confirm that this node stops."""
+        return self._unconfirmed_leaves > 0
+
+    @property
     def awaits_confirmation(self) -> bool:
         """Whether messages may be under way that the peer forwarded before it learned that this node stops."""
-        return self._unconfirmed_leaves > 0 and self._system.clock.monotonic() < self._confirm_deadline
+        return self.has_unconfirmed_leave and self._system.clock.monotonic() < self._confirm_deadline
 
     def can_take_keys(self, keyed_path: str) -> bool:
         """Whether the peer runs that ``Keyed`` actor, stays, and has confirmed that this node stops."""
-        return keyed_path in self.keyed_paths and not self.leaving and not self._unconfirmed_leaves
+        return keyed_path in self.keyed_paths and not self.leaving and not self.has_unconfirmed_leave
 
     def share(self, keyed_path: str) -> None:
         """Record that the store has named the peer as the holder of a key below ``keyed_path``, and tell the peer."""
