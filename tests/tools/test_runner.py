@@ -164,6 +164,22 @@ def test_a_passed_step_runs_again_only_after_a_change_or_with_restart(run):
     assert len(read_runs()) == 3
 
 
+def test_concurrent_runs_keep_the_results_of_each_other(run):
+    program = "from tools.runner.command import Step, main; main([Step('inner', 'full', 'true')], ['full'])"
+    outer = counting_step("outer", f'PYTHONPATH={Path(__file__).parents[2]} python -c "{program}"')
+    assert run(outer)[0] == 0
+    assert run(outer, counting_step("inner"))[0] == 0
+    assert read_runs() == ["outer"]
+
+
+def test_a_step_that_fails_after_a_restart_no_longer_counts_as_passed(run):
+    step = counting_step("a", "[ ! -e broken.out ]")
+    assert run(step)[0] == 0
+    Path("broken.out").touch()
+    assert run(step, arguments=["--restart"])[0] == 1
+    assert run(step)[0] == 1
+
+
 def test_names_select_steps_and_an_unknown_name_is_an_error(run):
     steps = [counting_step(name) for name in ("slow-a", "slower", "slow-b")]
     run(*steps, arguments=["slow"])

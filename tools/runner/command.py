@@ -11,7 +11,7 @@ from pathlib import Path
 
 from tools.runner.execution import Executor
 from tools.runner.report import format_row, format_table
-from tools.runner.state import find_clean_commit, hash_working_tree, load_results, save_results
+from tools.runner.state import find_clean_commit, hash_working_tree, load_results, update_results
 from tools.runner.step import Result, Step
 
 OUTPUT = Path(".cache/steps")
@@ -89,14 +89,16 @@ def _run_pending_steps(
     state_path, hashes = executor.output / "state.json", hash_working_tree(executor.root)
     results = load_results(state_path, hashes, table)
     pending = [step for step in steps if restart or step.name not in results]
-    results.update({step.name: Result("not run", reason="interrupted") for step in pending})
+    unfinished = {step.name: Result("not run", reason="interrupted") for step in pending}
+    results.update(unfinished)
+    update_results(state_path, hashes, table, unfinished)
     print(f"Logs are in {executor.output}")
     print(f"{len(pending)} steps to run, {len(steps) - len(pending)} passed earlier", flush=True)
 
     def record_result(step: Step, result: Result) -> None:
         results[step.name] = result
         if hash_working_tree(executor.root) == hashes:  # Otherwise the step may have tested other files.
-            save_results(state_path, hashes, results)
+            update_results(state_path, hashes, table, {step.name: result})
         print(format_row(step.name, result), flush=True)
 
     gates, others = [step for step in pending if step.is_gate], [step for step in pending if not step.is_gate]

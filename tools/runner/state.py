@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import fcntl
 import hashlib
 import json
 import os
@@ -51,12 +52,15 @@ def load_results(path: Path, hashes: TreeHashes, table: Sequence[Step]) -> dict[
     return {name: Result(**fields) for name, fields in state["results"].items() if name not in outdated}
 
 
-def save_results(path: Path, hashes: TreeHashes, results: Mapping[str, Result]) -> None:
-    """Store the results of the passed steps atomically."""
-    passed = {name: asdict(result) for name, result in results.items() if result.outcome == "passed"}
-    draft = path.with_suffix(".tmp")
-    draft.write_text(json.dumps({**asdict(hashes), "results": passed}, indent=1))
-    draft.replace(path)
+def update_results(path: Path, hashes: TreeHashes, table: Sequence[Step], updates: Mapping[str, Result]) -> None:
+    """Store the passed steps of ``updates`` and forget its other steps. The results of concurrent runs are kept."""
+    with path.with_suffix(".lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        results = {**load_results(path, hashes, table), **updates}
+        passed = {name: asdict(result) for name, result in results.items() if result.outcome == "passed"}
+        draft = path.with_suffix(".tmp")
+        draft.write_text(json.dumps({**asdict(hashes), "results": passed}, indent=1))
+        draft.replace(path)
 
 
 def _run_git(root: Path, *arguments: str) -> str:
