@@ -77,9 +77,20 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
         return f"a component did not start: {reason}; if the machine is overloaded, reduce its load and start again"
     if isinstance(error, ConfigError) or str(directory) in reason:
         return reason
-    if isinstance(root_cause, OSError | sqlite3.Error | LogError):
+    if isinstance(root_cause, OSError | sqlite3.Error | LogError) and not _is_network_error(root_cause):
         return f"cannot use {directory}: {reason}; make it usable or choose another with --data-dir"
     return f"the daemon of {directory} did not start: {reason} ({type(root_cause).__name__})"
+
+
+def _is_network_error(error: BaseException) -> bool:
+    import errno
+    import socket
+    import ssl
+
+    codes = (errno.EADDRINUSE, errno.EADDRNOTAVAIL, errno.EAFNOSUPPORT, errno.EHOSTUNREACH, errno.ENETUNREACH)
+    if isinstance(error, ConnectionError | TimeoutError | socket.gaierror | ssl.SSLError):
+        return True
+    return isinstance(error, OSError) and error.errno in codes
 
 
 def _find_root_cause(error: BaseException) -> BaseException:

@@ -1,6 +1,8 @@
 """The message of a start that fails."""
 
 import asyncio
+import errno
+import socket
 import sqlite3
 
 import pytest
@@ -45,6 +47,15 @@ def test_a_missing_package_is_not_blamed_on_the_data_directory(tmp_path):
 
 def test_an_unexpected_error_is_not_blamed_on_the_data_directory(tmp_path):
     assert explain_cause(KeyError("port"), tmp_path) == f"the daemon of {tmp_path} did not start: 'port' (KeyError)"
+
+
+@pytest.mark.parametrize(
+    "error",
+    [ConnectionRefusedError("refused"), TimeoutError(), socket.gaierror(-2, "name"), OSError(errno.EADDRINUSE, "used")],
+    ids=repr,
+)
+def test_a_network_error_is_not_blamed_on_the_data_directory(tmp_path, error):
+    assert explain_cause(error, tmp_path).startswith(f"the daemon of {tmp_path} did not start: ")
 
 
 @pytest.mark.parametrize("error_type", [PermissionError, sqlite3.OperationalError, LogError])
