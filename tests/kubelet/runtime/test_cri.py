@@ -270,9 +270,9 @@ async def test_a_pod_is_removed_although_an_interrupted_start_has_left_a_task(
     image_id = await kit.runtime.ensure_image(IMAGE, "IfNotPresent")
     container_id = await kit.runtime.create_container(UID, ContainerConfig("app", 0, IMAGE, image_id, FOREVER))
     await create_task_without_starting_it(socket, container_id)
-    if is_deleted_meanwhile:
-        precede_calls(monkeypatch, "Tasks/Delete", "Tasks/Delete")
+    preceded_paths = precede_calls(monkeypatch, "Tasks/Delete", "Tasks/Delete") if is_deleted_meanwhile else []
     await kit.runtime.remove_pod(UID)
+    assert bool(preceded_paths) == is_deleted_meanwhile
     assert await kit.runtime.observe(UID) is None
 
 
