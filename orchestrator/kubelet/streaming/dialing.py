@@ -1,11 +1,13 @@
 """Connects to a port of a pod for port-forward: on its localhost if that is reachable, otherwise on its address.
 
-Development servers and databases often listen on localhost alone.
+Development servers and databases often listen on localhost alone. A pod with a loopback address shares its localhost
+with the machine's other programs, so the address of that pod is tried first.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import ctypes
 import os
 import socket
@@ -40,6 +42,9 @@ async def connect_to_pod(ip: str, port: int, pid: int | None) -> StreamPair:
     """Open a connection to a port of a pod. ``pid`` is a process in the network of the pod. Raises ``OSError``."""
     async with asyncio.timeout(CONNECT_SECONDS):
         if pid is not None:
+            if ip.startswith("127."):
+                with contextlib.suppress(ConnectionRefusedError):
+                    return await asyncio.open_connection(ip, port)
             for family, address in LOCALHOST:
                 try:
                     return await _connect_in_namespace(family, address, port, pid)
