@@ -12,7 +12,7 @@ from tests.e2e.binaries import skip_unavailable
 
 pytestmark = pytest.mark.slow
 
-RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43")
+RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230")
 CURRENT_TREE = Path(__file__).parents[3]
 PROGRAM = Path(__file__).with_name("mixed_versions.py")
 
