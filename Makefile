@@ -20,7 +20,7 @@ down: ## stop the cluster
 	@if [ -x $(BIN)/podium ]; then $(BIN)/podium down; else echo "Podium is not installed here, so it is not running"; fi
 
 test: $(TEST) ## run the quick unit tests on up to eight cores; ARGS are passed to pytest, which then uses one core
-	@$(PYTEST) -p tests.quick $(or $(ARGS),--numprocesses auto --maxprocesses 8 --dist worksteal)
+	@$(PYTEST) -p tests.support.quick $(or $(ARGS),--numprocesses auto --maxprocesses 8 --dist worksteal)
 
 check: $(DEV) ## check format, lint, types and import rules
 	@$(BIN)/ruff format --check .
@@ -44,7 +44,7 @@ test-e2e: $(DEV) ## run the tests with kubectl, helm and Docker, where installed
 	@$(PYTEST) -m "e2e and not nightly" $(ARGS)
 
 test-examples: $(DEV) ## run the tests of the examples: embedding, and operators with kopf, kr8s, lightkube and kubernetes
-	@$(PYTEST) -m "" -p tests.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
+	@$(PYTEST) -m "" -p tests.support.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
 
 test-engines: $(DEV) ## run the pod tests on the Docker, containerd and Podman of Debian unstable; needs root and mmdebstrap
 	@$(BIN)/python -m tests.engines $(ARGS)

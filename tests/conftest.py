@@ -14,10 +14,10 @@ settings.load_profile("podium")
 
 pytest_plugins = [
     "actors.testing.plugin",
-    "tests.sampling",
-    "tests.timeouts",
-    "tests.leak_guard",
-    "tests.contained_exceptions",
+    "tests.support.sampling",
+    "tests.support.timeouts",
+    "tests.support.leak_guard",
+    "tests.support.contained_exceptions",
 ]
 
 structlog.configure(

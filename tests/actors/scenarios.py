@@ -61,7 +61,7 @@ from tests.actors.workload import (
     Watcher,
     get_actor_instance,
 )
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 SENDERS = 2
 STEPS = 12

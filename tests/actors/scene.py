@@ -7,7 +7,7 @@ import random
 from actors import Backoff, System
 from actors.testing import MemoryNetwork
 from tests.actors.ledger import Ledger, Violation
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 WORKERS = 3
 FAST = Backoff(0.01, 0.1)

@@ -33,7 +33,7 @@ from orchestrator.store.local_access import LocalAccess
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Compact, Get
 from orchestrator.store.store import Store
-from tests.harness import Harness
+from tests.support.harness import Harness
 
 ADMIN = Identity("admin", ("system:masters", "system:authenticated"))
 GROUPS = {

@@ -15,7 +15,7 @@ from orchestrator import Behaviour, Rule
 from orchestrator.cli.remote import watching
 from tests.diagnostics.parts import HOLD_FINALIZER, object_
 from tests.diagnostics.situations import pod, service, workload
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 wait_until = partial(block_until, timeout_seconds=120)

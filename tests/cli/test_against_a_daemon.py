@@ -17,7 +17,7 @@ import pytest
 
 from tests.cli.podium_cli import WEB, PodiumCli
 from tests.embedding.manifests import define_kind_with_object
-from tests.pace import measure_slowdown
+from tests.support.pace import measure_slowdown
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 START_MILLISECONDS = 250

@@ -9,7 +9,7 @@ import shlex
 import pytest
 
 from orchestrator.cli.remote.session import CommandSession
-from tests.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
+from tests.support.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 ADDRESS = {

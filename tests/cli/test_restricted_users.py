@@ -11,7 +11,7 @@ from orchestrator.cli.live.snapshot import NODES, PODS, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
 from tests.cli.podium_cli import WEB, PodiumCli
 from tests.cli.test_inner_loop import read_archive
-from tests.grants import build_binding, build_cluster_role
+from tests.support.grants import build_binding, build_cluster_role
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 SERVICE = "{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80}]}}"

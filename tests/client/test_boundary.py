@@ -12,7 +12,7 @@ from actors import Actor, Ask, System
 from orchestrator.client.boundary import EXCEPTION_LOG_EVENT, REASON, ObjectBoundary
 from orchestrator.client.errors import TransportError
 from orchestrator.client.recorder import EventRecorder, InvolvedObject
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 WORK = "suspended-objects"
 

@@ -22,7 +22,7 @@ from orchestrator.client.recorder import (
     InvolvedObject,
     build_event_record,
 )
-from tests.harness import InformerHarness
+from tests.support.harness import InformerHarness
 
 
 def make_config_map(name: str, **data: str) -> Object:

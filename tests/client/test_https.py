@@ -25,8 +25,8 @@ from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.reader import parse_kubeconfig
 from orchestrator.client.protocol import Options
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
-from tests.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
-from tests.polling import wait_until
+from tests.support.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
+from tests.support.polling import wait_until
 
 
 def make_config_map(name: str, revision: int) -> Object:

@@ -14,7 +14,7 @@ from orchestrator.client.reflector import SILENCE_SECONDS
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.freshness import FreshnessTracker
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
-from tests.harness import InformerHarness
+from tests.support.harness import InformerHarness
 
 
 class Listener(Actor):

@@ -20,7 +20,7 @@ from orchestrator.client.reflector import CREDIT_FRAMES, SILENCE_SECONDS, Reflec
 from orchestrator.client.transport import Subscription, Transport
 from orchestrator.health import count_missed_events
 from orchestrator.store.protocol import Changes, Event, Refusal, Unwatch, Value
-from tests.harness import InformerHarness
+from tests.support.harness import InformerHarness
 
 
 class RecordingTransport:

@@ -43,8 +43,8 @@ from tests.e2e.containerd import run_containerd
 from tests.e2e.members import members  # noqa: F401
 from tests.kubelet.devices.plugin import FakeDevicePlugin
 from tests.kubelet.runtime.test_docker import image  # noqa: F401 - a fixture
-from tests.polling import wait_until
 from tests.store.etcd import run_etcd
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 

@@ -10,7 +10,7 @@ import time
 import pytest
 
 from orchestrator.embedding import Cluster
-from tests.pace import measure_slowdown
+from tests.support.pace import measure_slowdown
 
 TIMES = 20
 MAX_CPU_SECONDS = 1.0

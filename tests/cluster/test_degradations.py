@@ -11,7 +11,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.cluster.identities import ADMIN_IDENTITY
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 pytestmark = pytest.mark.slow
 

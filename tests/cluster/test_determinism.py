@@ -14,7 +14,7 @@ import pytest
 from orchestrator.embedding import Cluster
 from orchestrator.testing import Recording
 from tests.cluster.objects import deployment, is_rolled_out, service
-from tests.pace import measure_slowdown
+from tests.support.pace import measure_slowdown
 
 PROGRAM = Path(__file__).with_name("story.py")
 HOUR = 3600.0

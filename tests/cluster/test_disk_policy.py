@@ -9,7 +9,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.store.protocol import StoreStatus
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

@@ -21,7 +21,7 @@ from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, choose_place
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding import Cluster
 from tests.cluster.objects import walk_tree
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 ROLLOUT_CONTROLLERS = (
     "deployment-controller",

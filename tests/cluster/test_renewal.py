@@ -10,8 +10,8 @@ from orchestrator.cli.main import main
 from orchestrator.cluster import renewal
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import load_or_create_pki
-from tests.degradations import read_causes
-from tests.polling import wait_until
+from tests.support.degradations import read_causes
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 

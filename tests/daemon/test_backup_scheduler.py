@@ -10,7 +10,7 @@ from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, RETRY_SECONDS, BackupScheduler, build_backup_arguments
 from orchestrator.daemon.datadir import LAST_BACKUP_FILE
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 PERIOD = 600
 

@@ -19,9 +19,9 @@ from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher, merge_clus
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.health import BackgroundWork
 from tests.cli.test_named_clusters import build_record
-from tests.degradations import read_causes
-from tests.occurrences import occurrences as occurrences
-from tests.occurrences import select_fields
+from tests.support.degradations import read_causes
+from tests.support.occurrences import occurrences as occurrences
+from tests.support.occurrences import select_fields
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.members.state_file import update_member_state
 from orchestrator.daemon.member import resolve_member_config
 from orchestrator.daemon.restarts import ADDRESS_CHECK_SECONDS, AddressWatcher, RunControl
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 FOREIGN_ADDRESS = "192.0.2.77"
 """An address for documentation, which this machine does not have."""

@@ -23,7 +23,7 @@ from orchestrator.daemon.datadir import read_record
 from orchestrator.daemon.member import resolve_member_config
 from orchestrator.daemon.service_range_gate import check_pod_range, check_range_change
 from tests.e2e.releases import CURRENT_TREE, extract_release
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 REFUSED = {
     "serviceCIDR": ("172.30.0.0/16", "keep `serviceCIDR: 10.96.0.0/12`"),

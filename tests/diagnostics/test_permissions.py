@@ -16,7 +16,7 @@ from orchestrator.ui.log_tail import read_log_tail
 from orchestrator.ui.reasons import build_why_response
 from tests.apiserver import harness
 from tests.diagnostics.situations import pod, workload
-from tests.grants import BOB, build_binding, build_cluster_role
+from tests.support.grants import BOB, build_binding, build_cluster_role
 
 pytestmark = pytest.mark.cluster(nodes=1)
 JOB = "template: {spec: {restartPolicy: Never, containers: [{name: main, image: app}]}}"

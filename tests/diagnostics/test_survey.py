@@ -11,7 +11,7 @@ from orchestrator.diagnostics.survey.problems import MAX_ENTRIES
 from orchestrator.ui.reasons import build_problems_response
 from tests.diagnostics.parts import WEB_INGRESS, object_, probe
 from tests.diagnostics.situations import CRONJOB, claim, pod, service, workload
-from tests.grants import BOB, build_binding, build_cluster_role
+from tests.support.grants import BOB, build_binding, build_cluster_role
 
 pytestmark = [pytest.mark.medium, pytest.mark.cluster(nodes=2)]
 

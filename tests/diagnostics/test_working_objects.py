@@ -14,7 +14,7 @@ from orchestrator.embedding.diagnosis import summarize_facts
 from orchestrator.ui.reasons import build_why_response
 from tests.diagnostics.parts import object_
 from tests.diagnostics.situations import BUDGET, CRONJOB, INGRESS, claim, job, pod, service, workload
-from tests.grants import BOB, build_binding, build_cluster_role
+from tests.support.grants import BOB, build_binding, build_cluster_role
 
 pytestmark = pytest.mark.cluster(nodes=2)
 TAINT = object_("Node", "node-1", "spec: {taints: [{key: gpu, effect: NoSchedule}, {key: db, effect: NoSchedule}]}")

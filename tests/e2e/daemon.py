@@ -13,8 +13,8 @@ from typing import Any
 
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.daemon.datadir import DaemonRecord, read_record
-from tests.contained_exceptions import DAEMON_LOGS
-from tests.polling import block_until
+from tests.support.contained_exceptions import DAEMON_LOGS
+from tests.support.polling import block_until
 
 COMMAND = (sys.executable, "-m", "orchestrator.cli.main")
 WAIT_SECONDS = 60.0

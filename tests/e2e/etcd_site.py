@@ -26,8 +26,8 @@ from tests.e2e.images import IMAGE
 from tests.e2e.machine_engines import start_machine_engine
 from tests.e2e.machines import create_machines
 from tests.e2e.releases import CURRENT_TREE, install_release
-from tests.polling import block_until
 from tests.store.etcd import find_etcd_binary
+from tests.support.polling import block_until
 
 NAMES = ("node-1", "second", "third")
 SECONDS = 300

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import NEAR, Machine
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 BALANCER = f"{NEAR}.200"
 SETTINGS = f"{{loadBalancerAddresses: {BALANCER}, images: {{web: [python3, -m, http.server, '8080']}}}}"

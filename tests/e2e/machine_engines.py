@@ -17,7 +17,7 @@ from tests.e2e import images
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.machines import Machine
 from tests.e2e.separate_engine import ENGINE_SCRIPT, remove_cgroups
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 
 @contextlib.contextmanager

@@ -7,7 +7,7 @@ import pytest
 
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import COMMAND, run_command
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 SECONDS = 120
 

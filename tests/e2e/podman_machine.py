@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.ordinary import ROOT, UID, ordinary_user
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 SELECT_OCI_RUNTIME = r"""
 if grep -qs . /sys/fs/cgroup/unified/cgroup.controllers; then

@@ -22,7 +22,7 @@ from packaging.requirements import Requirement
 
 from orchestrator.cli.container.image import DAEMON, Recipe
 from tests.e2e.binaries import skip_unavailable
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 ROOT = Path(__file__).parents[2]
 CACHE = ROOT / ".cache" / "separate-engine"

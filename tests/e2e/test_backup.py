@@ -13,8 +13,8 @@ from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
 from tests.e2e.test_upgrade import find_source_tree, release_tree  # noqa: F401
-from tests.polling import block_until
 from tests.store import etcd
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 

@@ -11,7 +11,7 @@ import pytest
 from orchestrator.cluster.host.ports import find_free_ports
 from tests.cli.backup.harness import SECRET, create_keys, original, podium, read_keys  # noqa: F401
 from tests.e2e.binaries import skip_unavailable
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 boto3 = pytest.importorskip("boto3")
 botocore_errors = pytest.importorskip("botocore.exceptions")

@@ -17,7 +17,7 @@ from tests.e2e.images import IMAGE
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
 from tests.e2e.releases import CURRENT_TREE, extract_release
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.nightly
 SERVER = "echo $HOSTNAME > /index.html; exec httpd -f -vv -p 8080 -h /"

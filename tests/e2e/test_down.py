@@ -17,7 +17,7 @@ from tests.e2e import workloads
 from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.pod_processes import works_below
-from tests.pace import measure_slowdown
+from tests.support.pace import measure_slowdown
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 

@@ -20,7 +20,7 @@ from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import IMAGE, build_busybox_archive, require_docker
 from tests.e2e.ordinary import ROOT, ordinary_user
 from tests.e2e.podman_machine import start_podman_machine
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.e2e
 

@@ -15,8 +15,8 @@ from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import SECONDS, Members
 from tests.e2e.releases import extract_release, run_python
-from tests.polling import block_until
 from tests.store.etcd import run_etcd
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 OUTDATED = "missed a rotation.*token create --control-plane"

@@ -12,7 +12,7 @@ import pytest
 
 from tests.diagnostics import beginners
 from tests.e2e.daemon import CommandFailed, Daemon
-from tests.grants import build_binding
+from tests.support.grants import build_binding
 
 pytestmark = pytest.mark.e2e
 NEEDS_CONNECTION = ("exposed-on-another-port", "declared-port-is-wrong")

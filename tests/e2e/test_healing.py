@@ -9,7 +9,7 @@ import pytest
 
 from tests.e2e import workloads
 from tests.e2e.space import NamespaceClient
-from tests.pace import measure_slowdown
+from tests.support.pace import measure_slowdown
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 

@@ -20,8 +20,8 @@ from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import NEAR, Machine, create_machines
 from tests.e2e.releases import extract_release
-from tests.polling import block_until
 from tests.store.etcd import find_etcd_binary
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.nightly
 

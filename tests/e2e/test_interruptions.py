@@ -15,7 +15,7 @@ import pytest
 from orchestrator.daemon.datadir import read_process_id, read_record
 from tests.e2e.daemon import COMMAND
 from tests.e2e.machines import create_machines
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(2400)]
 UP = "up --detach --runtime simulated --nodes 3"

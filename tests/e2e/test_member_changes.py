@@ -11,7 +11,7 @@ from orchestrator.daemon import datadir
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import SECONDS, members
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 __all__ = ["members"]  # a fixture
 

@@ -28,7 +28,7 @@ from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.cluster.config import ClusterConfig, document
 from orchestrator.cluster.keys import copy_shared_keys
 from orchestrator.daemon import datadir
-from tests.polling import block_until, wait_until
+from tests.support.polling import block_until, wait_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
 

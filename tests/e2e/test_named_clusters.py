@@ -16,7 +16,7 @@ from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ROOT, ordinary_user
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 

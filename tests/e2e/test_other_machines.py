@@ -13,7 +13,7 @@ from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, build_no
 from orchestrator.daemon import datadir
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.members import SECONDS, members  # noqa: F401
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 WATCH = "/api/v1/namespaces/default/services?watch=1"

@@ -12,7 +12,7 @@ from tests.e2e.daemon import COMMAND, CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
 from tests.e2e.releases import CURRENT_TREE, RELEASES, install_release
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1200)]
 BEFORE_INCARNATIONS, WITH_MAPPED_LOGS = "b3de7e72", "7b8cd725"

@@ -15,7 +15,7 @@ import pytest
 from orchestrator.daemon.datadir import read_record
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import Machine, create_machines
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 CLIENT = """

@@ -10,7 +10,7 @@ import pytest
 from orchestrator.pki import certificates
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import create_machines
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 SERVER = """

@@ -14,7 +14,7 @@ import yaml
 from orchestrator.version import __version__
 from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.separate_engine import BASE_IMAGE, ENGINE_ADDRESS, ENGINE_URL, ROOT, start_separate_engine
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 

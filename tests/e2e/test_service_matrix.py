@@ -21,7 +21,7 @@ from tests.e2e.hosts.probes import POD_PORT, PROBE, build_probe_pod
 from tests.e2e.joining import FIREWALL
 from tests.e2e.machine_engines import start_machine_engine
 from tests.e2e.machines import NEAR, Machine, add_ipv6_addresses, create_machines
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.nightly
 NODES = FIRST, SECOND, THIRD = ("node-1", "second", "third")

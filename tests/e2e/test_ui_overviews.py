@@ -18,8 +18,8 @@ from tests.e2e.browser import (
     list_accessibility_violations,
     open_page,
 )
-from tests.grants import build_binding, build_cluster_role
-from tests.object_names import PUNCTUATED_NAMES, build_role
+from tests.support.grants import build_binding, build_cluster_role
+from tests.support.object_names import PUNCTUATED_NAMES, build_role
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 

@@ -18,7 +18,7 @@ from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.daemon.datadir import read_record
 from tests.e2e.releases import CURRENT_TREE, RELEASES, extract_release, run_python
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
 

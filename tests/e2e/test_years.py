@@ -21,7 +21,7 @@ from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import COMMAND, Machine, create_machines
 from tests.pki.authorities import create_authority
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 YEAR = 365 * 86400

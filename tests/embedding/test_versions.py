@@ -12,7 +12,7 @@ from orchestrator.client.kinds import DEVICETAINTRULES
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.pki.certificates import make_ca
 from tests.embedding.manifests import WEB
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 SIGNALLED = """
 apiVersion: v1

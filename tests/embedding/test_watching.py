@@ -11,7 +11,7 @@ from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.embedding.watching import watch_changes
 from orchestrator.store.protocol import Refusal
-from tests.harness import InformerHarness
+from tests.support.harness import InformerHarness
 
 ALL = WatchQuery(CONFIGMAPS)
 

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from orchestrator.kubelet.runtime.oom_log import was_oom_killed
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerSize, RunState, SandboxConfig
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 MIB = 2**20
 POD_UID = "aaaaaaaa-0000-4000-8000-000000000001"

@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from tests.engines.root import CACHE
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 DOCKER_29_DEFAULTS = """
 ulimit -Sn 1024; ulimit -Hn 8192

@@ -10,7 +10,7 @@ import pytest
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ordinary_user
 from tests.engines.kind_tools import TOOLS, prepare_kind_tools
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200)]
 PRELUDE = """

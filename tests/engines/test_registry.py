@@ -20,7 +20,7 @@ from tests.e2e import workloads
 from tests.e2e.containerd import allow_plain_http
 from tests.e2e.daemon import Daemon
 from tests.e2e.registry import MANIFEST, PASSWORD, USER, build_image, digest
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.engines, pytest.mark.parametrize("runtime", ["docker", "cri"], indirect=True, scope="module")]
 

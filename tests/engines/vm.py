@@ -20,7 +20,7 @@ from pathlib import Path
 
 from orchestrator.cluster.host.ports import find_free_port
 from tests.engines.root import CACHE, CHECKOUT, ROOT, build_root_command, ensure_root, list_shared_paths
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 DIRECTORY = CACHE / "vm"
 CONSOLE, SHELL_SOCKET, PORT_FILE, DISK = (DIRECTORY / name for name in ("console.log", "shell", "port", "disk"))

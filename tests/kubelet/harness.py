@@ -18,7 +18,7 @@ from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
-from tests.harness import FakeApiHarness
+from tests.support.harness import FakeApiHarness
 
 
 class KubeletHarness(FakeApiHarness):

@@ -28,7 +28,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
 )
 from orchestrator.kubelet.settings import LogRotation
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 UID = "aaaaaaaa-0000-4000-8000-000000000001"
 OTHER_UID = "aaaaaaaa-0000-4000-8000-000000000002"

@@ -22,10 +22,10 @@ from orchestrator.kubelet.static import manifests
 from orchestrator.kubelet.static.mirrors import MirrorPodManager
 from orchestrator.kubelet.status import writer
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
-from tests.degradations import read_causes
 from tests.kubelet.eviction.test_pressure import MIB, node  # noqa: F401 - a fixture
 from tests.kubelet.static.test_manifests import WEB
-from tests.planting import Plant, read_suspended
+from tests.support.degradations import read_causes
+from tests.support.planting import Plant, read_suspended
 
 pytestmark = pytest.mark.medium
 KUBELET = "nodes/node-1"

@@ -10,12 +10,12 @@ from orchestrator.client.kinds import PODS
 from orchestrator.kubelet.runtime.errors import ImageInUse, RuntimeFailure
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.settings import ImagePolicy
-from tests.degradations import read_causes, run_in_actor
 from tests.kubelet.eviction.test_pressure import RefreshingVolumeManager
 from tests.kubelet.garbage.test_collector import engine, make_collector, use_images  # noqa: F401 - a fixture
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.holding_node import Node
 from tests.kubelet.pod_builders import container, manifest
+from tests.support.degradations import read_causes, run_in_actor
 
 CAUSE = "the cause of the test"
 

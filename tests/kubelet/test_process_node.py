@@ -34,7 +34,7 @@ from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.client.fake import FakeApi
 from tests.kubelet.pod_builders import container, manifest
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 

@@ -10,11 +10,11 @@ from aiohttp import web
 
 from orchestrator.client.kinds import SECRETS, SERVICES
 from orchestrator.pki.certificates import make_ca
-from tests.harness import InformerHarness
 from tests.http.test_http2 import make_certificate_and_key
 from tests.network.ingress.test_forwarder import run_server
 from tests.network.suspensions import list_warned_objects
-from tests.polling import wait_until
+from tests.support.harness import InformerHarness
+from tests.support.polling import wait_until
 
 ALLOWED_NETWORKS = [ip_network("127.0.0.1/32")]
 

@@ -19,7 +19,7 @@ from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import load_kubeconfig
 from tests.e2e.daemon import COMMAND, CommandFailed
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 NETWORK = "192.168.77"
 COMMAND_SECONDS = 240

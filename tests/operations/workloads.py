@@ -10,7 +10,7 @@ from typing import Any
 
 from orchestrator.cli.remote.connection import ApiError
 from tests.operations.machine import API_ERRORS, Machine
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 Object = dict[str, Any]
 PODS = "/api/v1/namespaces/default/pods"

@@ -23,7 +23,7 @@ from orchestrator.client.kinds import (
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Identity, Request, Response
 from orchestrator.scheduler.actor import Scheduler
-from tests.harness import FakeApiHarness
+from tests.support.harness import FakeApiHarness
 
 Object = dict[str, Any]
 

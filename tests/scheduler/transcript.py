@@ -26,7 +26,7 @@ from orchestrator.scheduler.outcome import Assignment, CycleOutcome
 from orchestrator.scheduler.pod_info import read_pod_info
 from orchestrator.scheduler.volumes.info import read_claim_info, read_class_info, read_volume_info
 from orchestrator.scheduler.waiting.victims import DisruptionBudget
-from tests import transcripts
+from tests.support import transcripts
 
 FOLDER = Path(__file__).parent / "testdata"
 Object = dict[str, Any]

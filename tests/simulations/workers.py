@@ -12,8 +12,8 @@ from importlib import import_module
 from itertools import islice
 from multiprocessing import get_context
 
-from tests.contained_exceptions import forbid_contained_exceptions
 from tests.simulations.catalog import Simulation
+from tests.support.contained_exceptions import forbid_contained_exceptions
 
 
 @dataclass(frozen=True, slots=True)

@@ -18,7 +18,7 @@ from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, DEFAULT_RETEN
 from orchestrator.store.protocol import Batch, Change, Compact, Get, MemberAdd, Range, SetQuota, StoreStatus, Txn
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.store import Store
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 
 @asynccontextmanager

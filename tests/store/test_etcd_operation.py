@@ -28,9 +28,9 @@ from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.mvcc.retention import Retention
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, StoreStatus, Txn
-from tests.degradations import read_causes
-from tests.polling import wait_until
 from tests.store.etcd import run_etcd, run_etcd_cluster
+from tests.support.degradations import read_causes
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
 

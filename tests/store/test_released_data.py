@@ -12,7 +12,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.apiserver.authorization.rbac import PolicyRule, find_uncovered_permissions
 from orchestrator.apiserver.bootstrap.roles import build_roles_and_bindings
-from tests.archives import extract_archive
+from tests.support.archives import extract_archive
 
 ARCHIVE = Path(__file__).with_name("released") / "format-3.tar.xz"
 VOLATILE_METADATA = {"resourceVersion", "generation", "annotations"}

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from orchestrator.client.metrics.components import list_components
 from orchestrator.controllers.framework.reconciler import Reconciler
 from orchestrator.testing import run
-from tests.contained_exceptions import forbid_contained_exceptions
+from tests.support.contained_exceptions import forbid_contained_exceptions
 from tests.sweep.calls import Call, CallLog
 from tests.sweep.stories import STORIES
 from tests.sweep.story_cluster import StoryCluster

@@ -14,7 +14,7 @@ from tests.kubelet.volumes.test_certificates import signer  # noqa: F401
 from tests.network.gateway_api.test_failing_objects import KINDS, GatewayHarness
 from tests.network.ingress.test_failing_objects import start_router
 from tests.network.routers import ALLOWED_NETWORKS
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 from tests.sweep.calls import describe_request
 from tests.sweep.required import REAL_TIME_WRITES
 

@@ -12,7 +12,7 @@ import pytest
 from orchestrator.cluster.errors import ConfigError
 from podium import Cluster
 from tests.kubelet.runtime.machine import NAMESPACES, select_means
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 IN_CLUSTER_CLIENT = """
 from kubernetes import client, config

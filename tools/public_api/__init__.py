@@ -1,4 +1,4 @@
-"""Lists the public API, one entry a line, and compares it with the released API in ``tests/public_api.txt``.
+"""Lists the public API, one entry a line, and compares it with the released API in ``tests/policy/public_api.txt``.
 
 ``python -m tools.public_api`` reports incompatible changes; with ``--add`` it adds the new entries to the list. It
 describes the source tree from which ``orchestrator`` is imported.

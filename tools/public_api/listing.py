@@ -12,12 +12,12 @@ from tools.public_api.python_names import describe_pytest_plugins, describe_pyth
 from tools.public_api.routes import describe_routes
 from tools.public_api.settings import describe_environment_variables, describe_settings
 
-LIST_FILE = Path(__file__).parents[2] / "tests" / "public_api.txt"
+LIST_FILE = Path(__file__).parents[2] / "tests/policy/public_api.txt"
 HEADER = (
     "# The released API. `python -m tools.public_api --add` adds new entries; tools/public_api explains the format."
 )
 ADVICE = (
-    "Programs, stored data or members of an earlier release depend on these entries of tests/public_api.txt. Keep the "
+    "Programs, stored data or members of an earlier release depend on these entries of public_api.txt. Keep the "
     "old name as a deprecated alias, restore the changed default, or give the new argument or field a default. "
     "To list new API, run `python -m tools.public_api --add`."
 )

@@ -16,7 +16,7 @@ from tools.runner.step import Step, Suite
 TESTS = Path(__file__).parents[2] / "tests"
 PYTEST = 'python -m pytest -q --junitxml="$JUNIT"'
 EXAMPLES = (
-    f"{PYTEST} -m '' -p tests.timeouts -p no:hypothesispytest"
+    f"{PYTEST} -m '' -p tests.support.timeouts -p no:hypothesispytest"
     " -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning"
 )
 NIGHTLY_OPTIONS = {"e2e-outages": " -n 4"}

@@ -4,7 +4,7 @@ import signal
 from contextlib import suppress
 from pathlib import Path
 
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 
 def block_until_deleted(path):

@@ -14,7 +14,7 @@ import pytest
 from actors import Actor, Ask, AskTimeout, Down, JobRules, Jobs, Limits, PoolSize, Refused, System, child, submit
 from actors.remoting.limits import limits_silence_of_workers
 from tests.actors.remoting.processes import block_until_deleted, is_running
-from tests.polling import block_until, wait_until
+from tests.support.polling import block_until, wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

@@ -26,7 +26,7 @@ from actors import (
     child,
     submit,
 )
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 NODES = ["one", "two"]

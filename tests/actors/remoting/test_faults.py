@@ -16,8 +16,8 @@ import pytest
 from actors import ActorError, Down, Limits, Ref, System
 from tests.actors.remoting.nodes import SECRET, Look, Server, Watcher
 from tests.actors.remoting.sink import Books, Item, WatchMe, read_resident_bytes
-from tests.pace import measure_slowdown
-from tests.polling import wait_until
+from tests.support.pace import measure_slowdown
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

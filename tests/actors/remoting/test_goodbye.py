@@ -12,7 +12,7 @@ from actors.testing import MemoryNetwork
 from tests.actors.remoting.certificates import Authority
 from tests.actors.remoting.nodes import ADDRESS, SECRET, Echo, Note, Server, two_nodes
 from tests.actors.remoting.processes import block_until_deleted
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 
 @pytest.mark.real_loop

@@ -15,7 +15,7 @@ import pytest
 from actors import Actor, Ask, JobRules, Jobs, JobState, Pool, PoolSize, Refused, System, child, submit
 from actors.supervision import Backoff
 from tests.actors.remoting.processes import block_until_deleted, is_running
-from tests.polling import block_until, wait_until
+from tests.support.polling import block_until, wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

@@ -20,8 +20,8 @@ from actors.remoting.limits import MAX_HANDSHAKES
 from actors.remoting.security import SecretProver
 from tests.actors.cast import Add, Counter, Total
 from tests.actors.remoting.nodes import SECRET
-from tests.pace import measure_slowdown
-from tests.polling import wait_until
+from tests.support.pace import measure_slowdown
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

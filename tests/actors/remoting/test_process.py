@@ -18,7 +18,7 @@ from actors.testing import Probe
 from tests.actors.cast import Add, Counter, Crash, Total
 from tests.actors.circle import Member, Pass
 from tests.actors.remoting.nodes import SECRET, Greet, Look, Note, Server, Watcher, WhoAmI
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

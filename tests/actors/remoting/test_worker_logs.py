@@ -7,7 +7,7 @@ import pytest
 from structlog.testing import capture_logs
 
 from actors import Actor, Ask, Down, System, temporary
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow, pytest.mark.usefixtures("unconfigured")]
 logger = logging.getLogger("shop")

@@ -15,7 +15,7 @@ from tests.actors.durable.test_postgres import url  # noqa: F401
 from tests.actors.encoding.test_mixed_versions import CURRENT_TREE, trees  # noqa: F401
 from tests.actors.restarts.accounts import KEYS, Account, ListEntries, check_entries
 from tests.e2e.binaries import needs_program
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytest.importorskip("asyncpg")
 from actors.durable.postgres import PostgresStore

@@ -16,7 +16,7 @@ import pytest
 
 from tests.actors.durable import postgres
 from tests.e2e.binaries import needs_program
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.slow, needs_program("initdb", postgres.find_binary)]
 

@@ -12,7 +12,7 @@ import httpx
 import pytest
 
 from tests.e2e.releases import CURRENT_TREE
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.nightly
 

@@ -25,7 +25,7 @@ from actors import (
 )
 from tests.actors.cast import Add, Counter, Crash, Total
 from tests.actors.remoting.nodes import SECRET
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.medium
 

@@ -23,8 +23,8 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.client.protocol import Identity, Target, Verb
 from orchestrator.pki.certificates import make_ca, make_client_cert, make_serving_cert
 from tests.apiserver.harness import ApiServerHarness
-from tests.grants import build_binding, build_cluster_role
 from tests.pki.serving import build_server_tls_context
+from tests.support.grants import build_binding, build_cluster_role
 
 pytestmark = pytest.mark.real_loop
 LOOPBACK = "127.0.0.1"

@@ -4,8 +4,8 @@ import pytest
 
 from tests.apiserver.http.route_access import make_audited_config, read_events
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.grants import build_binding
 from tests.http.limits.clients import settle
+from tests.support.grants import build_binding
 
 pytestmark = pytest.mark.real_loop
 BINDINGS = "/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings"

@@ -15,8 +15,8 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.webhook_service import load_webhook_kubeconfig
 from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import ApiServerHarness, config_map, start_api_server
-from tests.degradations import read_causes
-from tests.polling import wait_until
+from tests.support.degradations import read_causes
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 POLICY = """

@@ -12,7 +12,7 @@ from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.uids import new_uid
 from orchestrator.client.protocol import Verb
 from tests.apiserver.harness import ApiServerHarness, request
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 
 class Publisher(Actor):

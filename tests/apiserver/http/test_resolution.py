@@ -6,7 +6,7 @@ from orchestrator.apiserver.writes.delete_options import UNSAFE_OPTION
 from orchestrator.client.protocol import Request, Target, Verb
 from tests.apiserver.harness import config_map, encode, start_api_server
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.grants import build_binding, build_cluster_role
+from tests.support.grants import build_binding, build_cluster_role
 
 pytestmark = pytest.mark.real_loop
 MISPLACED_NODE = "/api/v1/namespaces/default/nodes/node-1"

@@ -18,7 +18,7 @@ from orchestrator.store.backup import restore_snapshot, save_offline
 from orchestrator.store.protocol import Batch, Change, Get
 from orchestrator.ui.reasons import build_chain_response, build_why_response
 from tests.apiserver.harness import ADMIN
-from tests.grants import BOB, build_binding, build_cluster_role
+from tests.support.grants import BOB, build_binding, build_cluster_role
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 DB, ALL_SECRETS, STAGING = SECRETS.target("staging", "db"), SECRETS.target("staging"), NAMESPACES.target("", "staging")

@@ -12,7 +12,7 @@ from tests.oracle.cases import Case
 from tests.oracle.generated.compare import prepare
 from tests.oracle.generated.episodes import establish_definition
 from tests.oracle.podium import serve_podium
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 PATH = "/apis/example.com/v1/namespaces/oracle/gadgets/g?fieldManager=me"

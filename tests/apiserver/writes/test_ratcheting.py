@@ -14,7 +14,7 @@ from orchestrator.cli.remote.access import load_access
 from orchestrator.cli.remote.connection import ApiConnection
 from tests.apiserver.writes.injector import build_injector
 from tests.e2e.releases import extract_release, run_python
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.slow
 STORE_OBJECTS = """

@@ -12,7 +12,7 @@ from orchestrator.cluster.incarnation.fence import IncarnationFence
 from orchestrator.cluster.incarnation.record import IncarnationRecord, read_incarnation_record, write_incarnation_record
 from orchestrator.cluster.keys import ensure_member_certificate
 from orchestrator.cluster.membership import load_member_tls
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 pytestmark = pytest.mark.real_loop
 

@@ -25,7 +25,7 @@ from orchestrator.store.etcd_backend.rollback import RollbackRecord
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, Get
 from orchestrator.store.store import Store
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 
 class Server:

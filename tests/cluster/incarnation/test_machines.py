@@ -12,8 +12,8 @@ from orchestrator.client.nodes.volumes import VolumeDirectory
 from orchestrator.cluster.incarnation.machines import AUDIT_SECONDS, NodeRecorder, VolumeAuditor
 from orchestrator.cluster.incarnation.record import read_incarnation_record, update_incarnation_record
 from tests.controllers.volume_builders import volume
-from tests.degradations import read_causes
-from tests.harness import InformerHarness
+from tests.support.degradations import read_causes
+from tests.support.harness import InformerHarness
 
 
 @pytest.fixture

@@ -15,7 +15,7 @@ from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import MemberAdd, MemberList, MemberPromote, MemberRemove
 from orchestrator.store.store import Store
 from tests.actors.remoting.nodes import SECRET
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 FOUNDERS = {member: f"tcp://podium-{member}:2380" for member in (1, 2, 3)}
 

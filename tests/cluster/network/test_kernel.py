@@ -20,7 +20,7 @@ from orchestrator.network.routes.kernel import KernelRoutes
 from orchestrator.network.routes.plan import Machine
 from tests.e2e.binaries import needs_program
 from tests.e2e.machines import require_namespaces
-from tests.leak_guard import refuse_stray_packets
+from tests.support.leak_guard import refuse_stray_packets
 
 pytestmark = pytest.mark.slow
 

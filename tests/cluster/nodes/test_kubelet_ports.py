@@ -10,7 +10,7 @@ from actors import System
 from orchestrator.cluster.host.ports import find_free_port
 from orchestrator.cluster.nodes import kubelet_ports
 from orchestrator.cluster.nodes.kubelet_ports import KubeletPorts
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 
 async def test_a_node_without_a_usable_address_has_no_port_and_is_reported() -> None:

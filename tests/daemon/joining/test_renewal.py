@@ -35,8 +35,8 @@ from orchestrator.pki.certificates import CertKeyPair, load_key, make_ca, make_c
 from orchestrator.pki.inspection import is_issued_by
 from orchestrator.pki.recovery import create_recovery_token
 from tests.daemon.joining.test_certificates import grant_joining_permissions
-from tests.degradations import read_causes
-from tests.polling import wait_until
+from tests.support.degradations import read_causes
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 DAY = 86400

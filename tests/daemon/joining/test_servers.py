@@ -15,7 +15,7 @@ from orchestrator.client.requests import list_
 from orchestrator.daemon.joining.servers import MAX_DISCOVERED, list_server_urls, merge_server_urls
 from orchestrator.store.protocol import WatchEnded, WatchFrame
 from tests.controllers.views import view
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 
 def test_a_node_on_another_machine_learns_all_servers_except_those_on_the_loopback():

@@ -10,8 +10,8 @@ from orchestrator.daemon.log.observers import MemberObserver, NodeObserver
 from orchestrator.embedding.verbs import get_runtime
 from orchestrator.store.protocol import MemberList, MemberReply, StatusReply
 from podium.faults import PowerOn
-from tests.occurrences import occurrences as occurrences
-from tests.occurrences import select_fields
+from tests.support.occurrences import occurrences as occurrences
+from tests.support.occurrences import select_fields
 
 
 @pytest.mark.slow

@@ -34,13 +34,13 @@ from orchestrator.cluster.nodes.runtimes.host import PodBridge
 from orchestrator.health import list_lasting_failures
 from orchestrator.kubelet.runtime.process.bridge import BridgeNetwork
 from orchestrator.network import restorer
-from tests.contained_exceptions import forbid_contained_exceptions
 from tests.e2e.failed_calls.faults import Injector, Report
 from tests.e2e.failed_calls.kernel_calls import SkippingLoop, intercept_kernel_calls
 from tests.e2e.outages.sandbox import CLONE_NEWNET
-from tests.harness import InformerHarness
 from tests.network import removals
 from tests.network.removals import run_script
+from tests.support.contained_exceptions import forbid_contained_exceptions
+from tests.support.harness import InformerHarness
 
 CLONE_NEWNS = 0x20000
 STEP_SECONDS = 60

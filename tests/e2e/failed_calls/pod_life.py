@@ -25,13 +25,13 @@ from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.apiserver.harness import start_api_server
-from tests.contained_exceptions import forbid_contained_exceptions
 from tests.e2e.containerd import start_containerd
 from tests.e2e.dockerd import start_dockerd
 from tests.e2e.failed_calls.engine_calls import FailingContainerd, FailingDocker
 from tests.e2e.failed_calls.faults import Injector, Report
 from tests.e2e.images import IMAGE, require_docker
-from tests.polling import wait_until
+from tests.support.contained_exceptions import forbid_contained_exceptions
+from tests.support.polling import wait_until
 
 PARALLEL_RUNS = 6
 MAX_DELAY_SECONDS = 60

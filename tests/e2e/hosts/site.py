@@ -18,7 +18,7 @@ from tests.e2e.hosts.servers import SERVERS
 from tests.e2e.hosts.table import VPN_GATEWAY
 from tests.e2e.machine_engines import start_machine_engine
 from tests.e2e.machines import Machine, require_namespaces
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 PORT = 2222
 """The host and the router answer with their names on this port."""

@@ -8,7 +8,7 @@ from pathlib import Path
 from grpclib.exceptions import GRPCError, StreamTerminatedError
 
 from tests.kubelet.devices.plugin import FakeDevicePlugin
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 
 async def serve(folder: Path) -> None:

@@ -10,8 +10,8 @@ from orchestrator.daemon import datadir
 from tests.e2e.machines import Machine
 from tests.e2e.outages.sandbox import find_process
 from tests.e2e.outages.site import Site
-from tests.polling import block_until
 from tests.store.etcd import find_etcd_binary
+from tests.support.polling import block_until
 
 FIREWALL = """
 table bridge outage {

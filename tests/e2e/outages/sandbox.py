@@ -7,7 +7,7 @@ import subprocess
 from pathlib import Path
 
 from tests.e2e.machines import Machine
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 CLONE_NEWNET = 0x40000000
 UNSHARE = ("unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "--kill-child", "tini", "--")

@@ -20,7 +20,7 @@ from tests.e2e.images import require_docker
 from tests.e2e.machines import create_machines
 from tests.e2e.outages.relay import Relay
 from tests.e2e.outages.sandbox import enter_machine, prepare_sandbox
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 WAIT_SECONDS = 240
 """Longer than the time after which a silent watch is opened again, and than a container's first few back-offs."""

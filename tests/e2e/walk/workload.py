@@ -17,7 +17,7 @@ from tests.e2e.walk.contents import build_ingress, build_route, build_secret, ge
 from tests.e2e.walk.entries import Refused, Writer, build, build_pod, build_service
 from tests.e2e.walk.recorded import WORKLOADS
 from tests.oracle.cases import NAMESPACE
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 SHOP = "shop"
 WAIT_SECONDS = 180

@@ -10,7 +10,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.embedding import VirtualClock
 from tests.embedding.manifests import POD, WEB
-from tests.pace import measure_slowdown
+from tests.support.pace import measure_slowdown
 
 pytestmark = pytest.mark.real_loop
 

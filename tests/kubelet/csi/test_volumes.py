@@ -44,10 +44,10 @@ from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from tests.csi.driver import NAME, TOPOLOGY, DirectoryDriver, fake_mount
-from tests.degradations import read_causes, run_in_actor
-from tests.harness import InformerHarness
 from tests.kubelet.lossy_relay import start_lossy_relay
-from tests.polling import wait_until
+from tests.support.degradations import read_causes, run_in_actor
+from tests.support.harness import InformerHarness
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 NODE = "n1"

@@ -26,7 +26,7 @@ from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
 from tests.kubelet.devices.plugin import RESOURCE, FakeDevicePlugin
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.lossy_relay import start_lossy_relay
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 

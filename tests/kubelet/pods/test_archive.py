@@ -25,10 +25,10 @@ from orchestrator.kubelet.probes.prober import SimulatedProber
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Behaviours, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
-from tests.degradations import read_causes
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.pod_builders import container, manifest
 from tests.kubelet.slow_runtime import SlowRuntime
+from tests.support.degradations import read_causes
 
 RULES = (
     Rule(Behaviour(run_seconds=1.0), image="once"),

@@ -10,7 +10,7 @@ from orchestrator.kubelet.runtime.runtime import ContainerConfig, LogOptions
 from tests.e2e.containerd import start_containerd
 from tests.e2e.images import require_docker
 from tests.kubelet.runtime_conformance import UID, RuntimeKit, create_sandbox, read_log, start_runtime
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 
 def test_only_the_names_of_podium_are_built_in():

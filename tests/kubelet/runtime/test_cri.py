@@ -32,7 +32,7 @@ from tests.kubelet.runtime_conformance import (
     start_runtime,
     wait_for_state,
 )
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.runtime.cri.runtime import CriRuntime

@@ -18,7 +18,7 @@ from tests.e2e.images import IMAGE
 from tests.kubelet.lossy_relay import start_lossy_relay
 from tests.kubelet.runtime.docker_image import import_busybox_image
 from tests.kubelet.runtime_conformance import UID, RuntimeKit, create_sandbox, run_container, wait_for_state
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 

@@ -31,7 +31,7 @@ from tests.kubelet.runtime_conformance import (
     run_container,
     wait_for_state,
 )
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.e2e
 

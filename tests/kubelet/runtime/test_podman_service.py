@@ -12,7 +12,7 @@ from orchestrator.kubelet.runtime.docker.address import EngineAddress, probe_soc
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect
 from orchestrator.kubelet.runtime.docker.podman import PodmanService, may_use_podman
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.medium
 

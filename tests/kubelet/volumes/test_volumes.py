@@ -22,8 +22,8 @@ from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from orchestrator.kubelet.volumes.volumes import PodVolumes
-from tests.harness import FakeApiHarness
 from tests.kubelet.pod_builders import container, manifest, view
+from tests.support.harness import FakeApiHarness
 
 pytestmark = pytest.mark.real_loop
 

@@ -7,9 +7,9 @@ import pytest
 from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.network.dns import names, zone_feed
 from orchestrator.network.dns.server import DnsServer
-from tests.harness import InformerHarness
 from tests.network.dns.wire import ask_server, list_answers
 from tests.network.suspensions import describe_failures, list_warned_objects, plant_exception
+from tests.support.harness import InformerHarness
 
 
 class DnsHarness(InformerHarness):

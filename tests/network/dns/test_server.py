@@ -24,9 +24,9 @@ from orchestrator.network.dns.server import (
     DnsServer,
     DnsStatus,
 )
-from tests.harness import InformerHarness
 from tests.http.limits.clients import ManualTime, RawClients, require_descriptors, run_until, settle
 from tests.network.dns.wire import ask_server, list_answers
+from tests.support.harness import InformerHarness
 
 pytestmark = pytest.mark.real_loop
 QUESTION = make_query("absent.default.svc.cluster.local", "A").to_wire()

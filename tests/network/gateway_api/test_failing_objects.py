@@ -11,7 +11,7 @@ from orchestrator.network.gateway_api.servers import GatewayServers, gateway_add
 from orchestrator.network.gateway_api.status import build_gateway_status
 from tests.network.routers import ALLOWED_NETWORKS, RouterHarness
 from tests.network.suspensions import describe_failures, plant_exception
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 KINDS = {

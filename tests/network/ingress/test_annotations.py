@@ -28,7 +28,7 @@ from orchestrator.pki.certificates import make_ca
 from tests.apiserver.harness import ApiServerHarness
 from tests.http.test_http2 import make_certificate_and_key
 from tests.network.ingress.test_forwarder import run_server
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 API = "/api(/|$)(.*)"

@@ -10,7 +10,7 @@ from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.network.ingress import router, table
 from tests.network.routers import ALLOWED_NETWORKS, RouterHarness
 from tests.network.suspensions import describe_failures, plant_exception
-from tests.polling import wait_until
+from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

@@ -23,8 +23,8 @@ from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.forwarding import KernelForwarding
 from orchestrator.network.proxy.node_ports import PortReservations
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ProxyLocation
-from tests.harness import FakeApiHarness
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
+from tests.support.harness import FakeApiHarness
 
 FRONTEND = Frontend("TCP", "127.96.0.9", 80)
 

@@ -16,11 +16,11 @@ from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.worker import DRY_RUN
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
-from tests.harness import InformerHarness
 from tests.network.proxy.nftables.loading import FakeKernel
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
 from tests.network.proxy.test_actor import RecordingAddresses, start_proxy
 from tests.network.proxy.test_dnat_installer import FakeBridgeNetfilter
+from tests.support.harness import InformerHarness
 
 pytestmark = [pytest.mark.medium, pytest.mark.parametrize("seed", range(2))]
 MACHINE = "192.0.2.1"

@@ -14,9 +14,9 @@ from orchestrator.client.recorder import EventRecorder
 from orchestrator.network.proxy.actor import ServiceProxy
 from orchestrator.network.proxy.status import DELETION_TAINT, MAX_SYNC_SECONDS, ProxyStatusServer, StatusPorts
 from orchestrator.network.proxy.topology import ProxyLocation
-from tests.harness import FakeApiHarness
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.polling import wait_until
+from tests.support.harness import FakeApiHarness
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 MACHINE, NODE_A, NODE_B = "127.0.0.1", "127.0.0.2", "127.0.0.3"

@@ -5,7 +5,7 @@ from functools import partial
 from orchestrator.client.kinds import NODES
 from orchestrator.health import list_lasting_failures
 from orchestrator.network.routes.actor import NodeRouter
-from tests.harness import FakeApiHarness
+from tests.support.harness import FakeApiHarness
 
 
 async def test_refused_routes_are_reported_until_the_kernel_accepts_them():

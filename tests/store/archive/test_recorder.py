@@ -27,8 +27,8 @@ from orchestrator.store.protocol import Batch, Change, Compact, Get, GetKeyChang
 from orchestrator.store.raft.config import decode_config
 from orchestrator.store.raft.entry import HardState, LogEntry
 from orchestrator.store.store import Store
-from tests.degradations import read_causes
-from tests.polling import wait_until
+from tests.support.degradations import read_causes
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 

@@ -15,7 +15,7 @@ import pytest
 from orchestrator.store.archive.files import ArchiveFiles
 from orchestrator.store.archive.retention import ArchiveRetention
 from orchestrator.store.protocol import Range
-from tests.archives import extract_archive
+from tests.support.archives import extract_archive
 
 RELEASED = Path(__file__).parent.parent / "released"
 WEB = "apps/deployments/default/web"

@@ -11,7 +11,7 @@ from orchestrator.cli.store import status
 from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 pytestmark = pytest.mark.real_loop
 

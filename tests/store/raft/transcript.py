@@ -11,8 +11,8 @@ from pathlib import Path
 from orchestrator.store.raft.config import Membership, UnsafeMembershipChange
 from orchestrator.store.raft.core import NotLeader
 from orchestrator.store.raft.messages import RaftMessage
-from tests import transcripts
 from tests.store.raft.group import SteppedGroup, describe, describe_config
+from tests.support import transcripts
 
 FOLDER = Path(__file__).parent / "testdata"
 

@@ -18,7 +18,7 @@ from urllib.error import URLError
 import pytest
 
 from orchestrator.pki import certificates
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 pytestmark = pytest.mark.slow
 NOW = datetime.datetime.now(datetime.UTC)

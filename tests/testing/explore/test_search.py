@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 ROOT = Path(__file__).parents[3]
 EXAMPLE = ROOT / "examples/explore"

@@ -13,9 +13,9 @@ from dns.rcode import Rcode
 
 from orchestrator.client.kinds import ENDPOINTSLICES, NAMESPACES, SERVICES
 from orchestrator.network.dns.server import DnsServer, DnsStatus
-from tests.harness import InformerHarness
 from tests.network.dns.coredns.cases import DOMAIN, RECORD_TYPES, list_objects
-from tests.polling import wait_until
+from tests.support.harness import InformerHarness
+from tests.support.polling import wait_until
 
 RECORDING = Path(__file__).with_name("answers.json.xz")
 KINDS = {kind.kind: kind for kind in (NAMESPACES, SERVICES, ENDPOINTSLICES)}

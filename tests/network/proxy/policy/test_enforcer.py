@@ -19,7 +19,7 @@ from orchestrator.network.proxy.nftables.ruleset import Ruleset
 from orchestrator.network.proxy.nftables.union import RulesetUnion, RulesUpdate
 from orchestrator.network.proxy.policy.compiler import PolicyCompiler
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
-from tests.harness import FakeApiHarness
+from tests.support.harness import FakeApiHarness
 
 
 class RecordingFilter:

@@ -15,7 +15,7 @@ from orchestrator.embedding import Cluster
 
 pytestmark = pytest.mark.medium
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 UNTYPED_REF = re.compile(r"\bRef\[(?:Any|object)\]")
 USER_CONTROLLER_REF = re.compile(r"controller: type\[Controller\].*-> Ref\[Any\]")
 """The one exception: a user's controller may accept messages that Podium does not know."""

@@ -41,4 +41,4 @@ def test_a_source_tree_that_is_not_installed_is_named_by_its_path(monkeypatch):
         raise metadata.PackageNotFoundError(name)
 
     monkeypatch.setattr(metadata, "requires", raise_not_found)
-    assert shlex.split(extras.format_install_command("s3"))[-1] == f"{Path(__file__).parents[1]}[s3]"
+    assert shlex.split(extras.format_install_command("s3"))[-1] == f"{Path(__file__).parents[2]}[s3]"

@@ -28,7 +28,7 @@ def test_internal_packages_are_not_offered():
 
 
 def test_the_manual_and_the_examples_import_from_podium():
-    root = Path(__file__).parents[1]
+    root = Path(__file__).parents[2]
     files = [root / "README.md", *root.glob("docs/g*/*.md"), *root.glob("examples/**/*.py")]
     assert [path for path in files if re.search(r"^ *(from|import) orchestrator", path.read_text(), re.MULTILINE)] == []
 
@@ -44,7 +44,7 @@ def test_an_import_names_the_module_that_hides_a_package_without_running_that_mo
 
 
 def test_only_a_version_with_a_dated_changelog_entry_lacks_the_development_suffix():
-    heading = re.search(r"^## (.*)", (Path(__file__).parents[1] / "CHANGELOG.md").read_text(), re.MULTILINE)[1]
+    heading = re.search(r"^## (.*)", (Path(__file__).parents[2] / "CHANGELOG.md").read_text(), re.MULTILINE)[1]
     if podium.__version__.endswith(".dev0"):
         assert heading == "Unreleased"
     else:

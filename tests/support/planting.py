@@ -2,7 +2,7 @@
 
 import inspect
 
-from tests.degradations import read_causes
+from tests.support.degradations import read_causes
 
 
 class PlantedError(Exception):

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 TASK_CONSTRUCTORS = {"create_task", "ensure_future", "Task"}
 
 

@@ -10,8 +10,8 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import renew_keys
 from orchestrator.embedding.verbs import get_runtime
 from podium.faults import PowerOn
-from tests.occurrences import occurrences as occurrences
-from tests.occurrences import select_fields
+from tests.support.occurrences import occurrences as occurrences
+from tests.support.occurrences import select_fields
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ import pytest
 
 pytestmark = pytest.mark.slow
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 HEADER = "import asyncio, contextlib, time, pytest\n"
 HANGING_TESTS = {
     "blocked": "def test_hang(): time.sleep(600)",
@@ -25,7 +25,7 @@ HANGING_TESTS = {
 def test_a_hanging_test_fails(case, tmp_path):
     (tmp_path / "pytest.ini").write_text("[pytest]\nasyncio_mode = auto\ntimeout = 0.5\n")
     (tmp_path / "test_hang.py").write_text(HEADER + HANGING_TESTS[case])
-    plugins = ["pytest_timeout", "pytest_asyncio.plugin", "actors.testing.plugin", "tests.timeouts"]
+    plugins = ["pytest_timeout", "pytest_asyncio.plugin", "actors.testing.plugin", "tests.support.timeouts"]
     process = subprocess.run(
         [sys.executable, "-m", "pytest", "-q", *(f"-p{plugin}" for plugin in plugins)],
         cwd=tmp_path,

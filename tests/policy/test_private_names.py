@@ -13,7 +13,7 @@ from aiohttp import web
 
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 DOCUMENTED_NAMES = {"_asdict", "_asyncio_future_blocking", "_exit", "_fields", "_replace"}
 USES = {
     # Ordinary tasks take over: tests/embedding/test_patched_asyncio.py.

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from tests.polling import block_until, wait_until
+from tests.support.polling import block_until, wait_until
 
 
 async def test_a_wait_returns_the_first_true_result():

@@ -8,7 +8,7 @@ import pytest
 
 from orchestrator.machine_network.netlink import read_routes
 from orchestrator.machine_network.usage import Usage, read_used_networks
-from tests.polling import block_until
+from tests.support.polling import block_until
 
 POOLS = "10.80.0.0/12, 10.96.0.0/12, 10.112.0.0/12"
 IPV6_POOL = "fd00:10::/32"

@@ -11,7 +11,7 @@ from tools.public_api.messages import import_message_classes
 from tools.public_api.python_names import describe_python_names
 from tools.public_api.routes import describe_routes
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 
 
 @pytest.mark.medium

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 IMPORT = re.compile(r"^[ \t]*((?:from \.|(?:from|import) orchestrator\b)[^\n(]*(?:\([^)]*\))?)", re.MULTILINE)
 """An import statement. Parsing these alone is eight times as fast as parsing whole files."""
 

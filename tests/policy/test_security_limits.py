@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[1]
-SOURCES = tomllib.loads((ROOT / "tests/security_limits.toml").read_text())
+ROOT = Path(__file__).parents[2]
+SOURCES = tomllib.loads((ROOT / "tests/policy/security_limits.toml").read_text())
 UNITS = {"KiB": 2**10, "MiB": 2**20, "GiB": 2**30, "ms": 0.001, "min": 60, "h": 3600}
 """The factor of each unit. Any other word after the number, such as "s" or "levels", has the factor 1."""
 

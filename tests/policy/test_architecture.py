@@ -9,7 +9,7 @@ import pytest
 
 from orchestrator.apiserver.writes.write import Write
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 RECIPES = "docs/development/recipes.md"
 PAGES = ["ARCHITECTURE.md", RECIPES, "docs/reference/glossary.md", "docs/designs/0001-interfaces.md"]
 MAX_MODULES_PER_FOLDER = 25

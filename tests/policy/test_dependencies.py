@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[1]
+ROOT = Path(__file__).parents[2]
 NEWER_STANDARD_MODULES = {"annotationlib"}
 IMPORT = re.compile(r"^[ \t]*(?:from (\w+)[\w.]* import [\w(]|import (\w+)[\w.]*(?: as \w+)?(?:  #.*)?$)", re.MULTILINE)
 """An import statement, with the top-level module in one of two groups."""
