@@ -14,9 +14,10 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - Programs without an event loop: ``threaded/``.
 - Observability: ``log``, ``statistics``, ``metrics`` (Prometheus), ``spans`` (OpenTelemetry), ``watchdog`` (blocked
   event loop).
-- Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs`` with ``job``
+- Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs/``
   (stored jobs), ``blocking`` (threads and processes).
-- For tests of applications: ``testing/``. For compatibility with older releases: ``deprecation/``, ``compiled``.
+- For tests of applications: ``testing/``. For compatibility with older releases: ``deprecation/``, ``compiled``,
+  ``job``.
 
 Two groups of modules import each other, partly for types only. ``tests/actors/test_imports.py`` allows no other cycles:
 
@@ -95,8 +96,8 @@ from actors.trace import Trace
 from actors.watchdog import Hold, Holds, HoldStatistics, Watchdog
 
 if TYPE_CHECKING:
-    from actors.job import Job, JobRules, JobState, JobStatus, list_jobs, submit
-    from actors.jobs import Jobs
+    from actors.jobs.job import Job, JobRules, JobState, JobStatus, list_jobs, submit
+    from actors.jobs.queue import Jobs
     from actors.threaded.system import BlockingRef, BlockingSystem
 
 __all__ = [
@@ -209,15 +210,15 @@ _PATTERN_MODULES = ("groups", "machine", "many", "pool", "stream", "topic")
 sys.meta_path.append(MovedModules({f"actors.{name}": f"actors.patterns.{name}" for name in _PATTERN_MODULES}))
 
 _LAZY_MODULES = {
-    "Jobs": "jobs",
-    **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "list_jobs", "submit"), "job"),
+    "Jobs": "jobs.queue",
+    **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "list_jobs", "submit"), "jobs.job"),
     **dict.fromkeys(("BlockingRef", "BlockingSystem"), "threaded.system"),
 }
 """The module of each rarely used name. The module is imported only when the name is first used."""
 
 
 def __getattr__(name: str) -> object:
-    if name in _PATTERN_MODULES:
+    if name in _PATTERN_MODULES or name == "job":
         return import_module(f"{__name__}.{name}")
     if name not in _LAZY_MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

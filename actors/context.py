@@ -32,7 +32,7 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors.durable.saver import StateSaver
-    from actors.patterns.job_handler import JobHandler
+    from actors.jobs.handler import JobHandler
     from actors.supervision import Args, ChildOptions, M, Params, Receives, Tree
     from actors.system import System
 

@@ -29,9 +29,9 @@ from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
 from actors.errors import UNHANDLED, Refused
 from actors.exit import Exit
+from actors.jobs.timing import JobLedger
 from actors.log import log, warn_once
 from actors.message import Message, find_class_name
-from actors.patterns.job_time import JobLedger
 from actors.ref import Ref
 from actors.spans import Spans
 

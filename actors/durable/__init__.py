@@ -7,7 +7,7 @@ Modules in reading order:
   ``state`` (snapshots and events), ``initial`` (the values of a new actor),
   ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
   ``lookalikes`` (warns about declarations that store nothing).
-- Stored work: ``schedule`` (due times on the wall clock), ``reminders``, ``job_store`` (the records of ``Jobs``),
+- Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
   database), ``wakeups`` (starts the keys whose stored work is due).

@@ -22,9 +22,9 @@ from actors.codec import Frame
 from actors.encoding.report import Report
 from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
+from actors.jobs.handler import JobHandler
+from actors.jobs.timing import JobLedger, JobRun
 from actors.message import Ask, Message, Progress, Tell
-from actors.patterns.job_handler import JobHandler
-from actors.patterns.job_time import JobLedger, JobRun
 from actors.ref import Down, Ref
 from actors.remoting.placement import Placed
 from actors.supervision import ChildSpec, Intensity, Keyed, child, omit_key, temporary

@@ -11,7 +11,7 @@ Users enter by ``System.listen``, ``System.connect`` and ``System.spawn_node``; 
   (messages waiting for credit), ``remote_ask``, ``watches``, ``chase`` (detects ask cycles over several nodes).
 - Worker processes: ``process`` (starts one), ``worker`` (its main program), ``placement`` (runs actors there),
   ``factories`` (the import names of their classes), ``worker_logs`` (passes log records to the parent),
-  ``worker_probe`` (finds out which actor blocks a worker), and the package ``jobs`` (times and ends their jobs).
+  ``worker_probe`` (finds out which actor blocks a worker).
 - Shared stores: the package ``keys`` (forwards messages to the node that holds a key, and moves keys at a stop).
 - ``errors`` and ``statistics``.
 """

@@ -32,8 +32,8 @@ from actors.trace import Trace
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors._core.runtime import Runtime
+    from actors.jobs.ledger import ProcessLedger
     from actors.remoting.connection import NodeConnection
-    from actors.remoting.jobs.ledger import ProcessLedger
 
 STATUSES = (OK, REFUSED, DOWN, TIMEOUT, FULL, CYCLE)
 SUPPLEMENT_VERSION = 4

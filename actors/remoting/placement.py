@@ -27,8 +27,8 @@ from actors.actor import Actor
 from actors.codec import Frame, frame_size
 from actors.errors import ActorError, AskTimeout, MailboxFull, NameTaken, Refused, StartFailed
 from actors.exit import CRASHED, KILLED, MISSING, NORMAL, SHUTDOWN, Exit
+from actors.jobs.timing import JobLedger
 from actors.message import Ask, Progress, Turn, find_class_name
-from actors.patterns.job_time import JobLedger
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge
 from actors.remoting.factories import NotImportable as NotImportable

@@ -28,7 +28,7 @@ from actors.remoting.worker_logs import LogReceiver
 from actors.remoting.worker_probe import BLOCKED_SECONDS, WorkerProbe
 
 if TYPE_CHECKING:
-    from actors.remoting.jobs.ledger import ProcessLedger
+    from actors.jobs.ledger import ProcessLedger
 
 START_SECONDS = 30.0
 """Deadline for the process to connect, and for its setup if its silence is limited. Imports can take long."""
@@ -192,7 +192,7 @@ class NodeProcess(Actor):
     def _kill_programs_of_jobs(self, process: asyncio.subprocess.Process) -> None:
         """If the process has run the workers of a pool, kill it and all programs that it has started."""
         if self._jobs is not None and self._jobs.has_workers:
-            from actors.remoting.jobs.programs import kill_process_tree
+            from actors.jobs.programs import kill_process_tree
 
             kill_process_tree(process.pid)
 
@@ -233,8 +233,8 @@ class NodeProcess(Actor):
     @contextlib.contextmanager
     def _open_job_channel(self) -> Iterator[tuple[int, int]]:
         """Yields the worker's descriptors."""
-        from actors.remoting.jobs.channel import StepMarker, create_marker_file  # Most programs have no processes.
-        from actors.remoting.jobs.ledger import ProcessLedger
+        from actors.jobs.channel import StepMarker, create_marker_file  # Most programs have no processes.
+        from actors.jobs.ledger import ProcessLedger
 
         parent_socket, child_socket = socket.socketpair()
         with child_socket, open(create_marker_file(), "rb") as marker_file:

@@ -20,8 +20,8 @@ from typing import Any
 
 import msgspec
 
-from actors.remoting.jobs.monitor import JobMonitor
-from actors.remoting.jobs.programs import kill_process_tree
+from actors.jobs.monitor import JobMonitor
+from actors.jobs.programs import kill_process_tree
 from actors.remoting.placement import SPAWNER, Spawner, find_factory
 from actors.remoting.process import START_SECONDS, WorkerSettings
 from actors.remoting.security import Secret

@@ -21,10 +21,10 @@ import msgpack
 from actors._core.abandon import ABANDONED
 from actors._core.cell import Cell
 from actors.errors import Refused
+from actors.jobs import channel
+from actors.jobs.handler import JobHandler, walk_interrupted_frames, was_waiting_for_thread
+from actors.jobs.programs import JobPrograms, shield_program_start
 from actors.message import Progress
-from actors.patterns.job_handler import JobHandler, walk_interrupted_frames, was_waiting_for_thread
-from actors.remoting.jobs import channel
-from actors.remoting.jobs.programs import JobPrograms, shield_program_start
 from actors.remoting.worker_probe import find_task_owner, track_task_owners
 from actors.system import System
 

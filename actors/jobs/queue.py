@@ -17,14 +17,13 @@ from actors._core.call import PLAIN, read_call
 from actors._core.cell import State
 from actors._core.lifecycle import wait_until_done
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
-from actors.durable.job_store import JobStore
 from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.schedule import Schedule, ScheduleTimer
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import split_record, unwrap, wrap
 from actors.errors import ActorError, Refused, StoreFailed
 from actors.exit import MOVED, SHUTDOWN, Exit, describe_error
-from actors.job import (
+from actors.jobs.job import (
     Cancel,
     Discard,
     Inspect,
@@ -37,8 +36,9 @@ from actors.job import (
     Retry,
     Submit,
 )
+from actors.jobs.store import JobStore
+from actors.jobs.timing import JobRun
 from actors.message import Ask, Progress, Tell, find_type
-from actors.patterns.job_time import JobRun
 from actors.patterns.pool import MIN_SECONDS, Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down, Ref
 from actors.supervision import ChildSpec, omit_key

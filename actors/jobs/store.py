@@ -18,7 +18,7 @@ from actors.durable.stranded import (
 from actors.durable.wakeups import Wakeup, WakeupMark
 from actors.errors import StoreFailed
 from actors.exit import CRASHED, Exit
-from actors.job import JobRecord
+from actors.jobs.job import JobRecord
 
 RATE_PREFIX = "//rate/"
 """Precedes the key under which a ``Jobs`` actor with a rate limit stores when its last job began."""

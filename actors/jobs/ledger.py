@@ -11,9 +11,9 @@ import msgpack
 
 from actors._core.runtime import Runtime
 from actors.encoding.supplement import split_record
+from actors.jobs import channel
+from actors.jobs.timing import JobLedger, JobRun
 from actors.message import Progress
-from actors.patterns.job_time import JobLedger, JobRun
-from actors.remoting.jobs import channel
 
 SILENCE_SECONDS = 2.0
 """How long an overdue job is spared while its process does not report, and no other job is known to be the cause."""

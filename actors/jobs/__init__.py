@@ -1,0 +1,23 @@
+"""The jobs of ``Jobs`` and ``Pool``. ``actors`` exports the public names. Modules in reading order:
+
+- The queue: ``job`` (handles, rules and messages), ``queue`` (the actor ``Jobs``), ``store`` (the stored records).
+- A running job: ``timing`` (its time limit), ``handler`` (observes a worker's jobs).
+- Worker processes, where a job may block the event loop that would report on the job: ``channel`` (how the two
+  processes communicate without that loop), ``monitor`` (the worker's side), ``ledger`` (the parent's side),
+  ``programs`` (ends the programs that a job has started).
+"""
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from actors.jobs.queue import AGAIN, CRASH, Begin, Due, Forget, Jobs
+
+__all__ = ["AGAIN", "CRASH", "Begin", "Due", "Forget", "Jobs"]
+"""The names of the released module ``actors.jobs``. They are imported late, because the core imports ``timing``."""
+
+
+def __getattr__(name: str) -> object:
+    if name not in __all__:
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return getattr(import_module("actors.jobs.queue"), name)
