@@ -7,9 +7,10 @@ TEST := $(VENV)/.installed-test
 DEV := $(VENV)/.installed-dev
 # tools/runner sets JUNIT.
 PYTEST = $(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml="$(JUNIT)")
+UNIT_TESTS = $(PYTEST) -p tests.support.medium -p tests.support.quick
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference medium-list docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -19,8 +20,10 @@ up: install ## start a cluster in the background and run examples/web.yaml on it
 down: ## stop the cluster
 	@if [ -x $(BIN)/podium ]; then $(BIN)/podium down; else echo "Podium is not installed here, so it is not running"; fi
 
-test: $(TEST) ## run the quick unit tests on up to eight cores; ARGS are passed to pytest, which then uses one core
-	@$(PYTEST) -p tests.support.quick $(or $(ARGS),--numprocesses auto --maxprocesses 8 --dist worksteal)
+TEST_ARGS = $(or $(ARGS),--quick --numprocesses auto --maxprocesses 8 --dist worksteal)
+
+test: $(if $(filter --quick,$(TEST_ARGS)),$(TEST),$(DEV)) ## run the quick unit tests on up to eight cores; ARGS=PATH runs all unit tests of that path on one core
+	@$(UNIT_TESTS) $(TEST_ARGS)
 
 check: $(DEV) ## check format, lint, types and import rules
 	@$(BIN)/ruff format --check .
@@ -166,6 +169,9 @@ cri: ## regenerate the messages for container runtimes, device plugins and CSI d
 reference: $(DEV) ## regenerate the manual's pages on commands and settings, and the members of the blocking cluster
 	@$(BIN)/python -m tools.proxy_members
 	@$(BIN)/python -m tools.docs reference
+
+medium-list: $(DEV) ## measure the unit tests, or those of ARGS=PATH, and update the list of those that `make test` leaves out
+	@$(UNIT_TESTS) --update-medium $(ARGS)
 
 docs: $(DEV) ## build the documentation site into .cache/docs/site
 	@$(BIN)/python -m tools.docs build

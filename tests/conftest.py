@@ -14,6 +14,7 @@ settings.load_profile("podium")
 
 pytest_plugins = [
     "actors.testing.plugin",
+    "tests.support.medium",
     "tests.support.sampling",
     "tests.support.timeouts",
     "tests.support.leak_guard",

@@ -14,7 +14,7 @@ from urllib3.exceptions import HTTPError
 from orchestrator.embedding import blocked_loop
 from podium import Cluster
 
-pytestmark = [pytest.mark.medium, pytest.mark.real_loop, pytest.mark.slow]
+pytestmark = [pytest.mark.dev_packages, pytest.mark.real_loop, pytest.mark.slow]
 
 
 @pytest.fixture(autouse=True)

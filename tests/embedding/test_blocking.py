@@ -18,7 +18,7 @@ from orchestrator.client.kinds import NODES
 from orchestrator.embedding.faults import Compact
 from tests.embedding.manifests import POD, WEB
 
-pytestmark = pytest.mark.medium
+pytestmark = pytest.mark.dev_packages
 
 UNVERIFIED = ssl._create_unverified_context()
 

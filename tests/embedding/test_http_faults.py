@@ -16,7 +16,7 @@ from orchestrator import Cluster
 from orchestrator.embedding.blocking import BlockingCluster
 from orchestrator.embedding.faults import Compact, Late
 
-pytestmark = [pytest.mark.medium, pytest.mark.slow]
+pytestmark = [pytest.mark.dev_packages, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")

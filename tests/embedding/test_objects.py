@@ -15,7 +15,7 @@ from orchestrator.embedding.fields import wrap_object
 from podium import Cluster, StatusError, Unmet
 from tests.embedding.manifests import POD, WEB
 
-pytestmark = pytest.mark.medium
+pytestmark = pytest.mark.dev_packages
 
 SETTINGS = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"a": "1", "b": "2"}}
 DEFINITION = """

@@ -15,7 +15,7 @@ from orchestrator.embedding.injection import usual_delays
 from tests.cluster.objects import deployment, is_rolled_out
 from tests.differential.delays import POLL_SECONDS, measure_delays
 
-pytestmark = pytest.mark.medium
+pytestmark = pytest.mark.dev_packages
 
 RANGES = {
     "service_account": usual_delays.CONTROLLER_SECONDS,

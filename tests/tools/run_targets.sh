@@ -29,5 +29,6 @@ make lock
 make ui
 git diff --exit-code
 
+make medium-list ARGS=tests/terminal
 make clean
 test ! -e .venv

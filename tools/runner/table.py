@@ -108,7 +108,7 @@ def build_python_step(version: str, suite: Suite) -> Step:
     python = f"python{version}"
     require_python = f"{python} --version || {{ echo 'no {python} on the PATH'; exit 77; }}"
     make = f"make PYTHON={python} VENV=.venv-pythons/{version}"
-    sample = "tests/actors tests/client tests/embedding tests/http tests/testing"
+    sample = "--quick tests/actors tests/client tests/embedding tests/http tests/testing"
     run_tests = f"{make} test ARGS='{sample}'" if suite == "ci" else f"{make} test && {make} test-medium JUNIT="
     return Step(f"python-{version}", suite, f"{require_python}; {run_tests}")
 
