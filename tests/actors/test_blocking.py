@@ -43,7 +43,6 @@ def die() -> None:
     os._exit(7)
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_no_more_than_the_workers_run_at_once_and_never_in_the_thread_of_the_loop() -> None:
     """SEMANTICS 18.1"""
@@ -83,7 +82,6 @@ def count_call() -> None:
     calls += 1
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_job_that_nobody_waits_for_any_more_is_given_up() -> None:
     """SEMANTICS 18.3"""
@@ -100,7 +98,6 @@ async def test_a_job_that_nobody_waits_for_any_more_is_given_up() -> None:
         assert calls == 0, "none of them was begun"
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_job_that_is_given_up_says_nothing_to_its_asker(monkeypatch: pytest.MonkeyPatch) -> None:
     """SEMANTICS 8.2: a reply could arrive before the asker's own timeout and hide it."""
@@ -203,7 +200,6 @@ def gape() -> None:
     time.sleep(0.12)
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_handler_that_holds_the_loop_is_reported_with_its_stack() -> None:
     """SEMANTICS 18.4"""
@@ -219,7 +215,6 @@ async def test_a_handler_that_holds_the_loop_is_reported_with_its_stack() -> Non
             assert await provoke_hold("rude: busy", probe, lambda: rude.tell(Busy())), "an owned task is named too"
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_place_is_reported_once_in_a_while_and_counted_always() -> None:
     """SEMANTICS 18.5"""

@@ -146,7 +146,6 @@ async def test_one_actor_is_drained_while_others_are_busy() -> None:
         assert system.clock.monotonic() < 3.1
 
 
-@pytest.mark.medium
 async def test_a_drain_waits_for_messages_sent_ahead_to_a_placed_actor() -> None:
     """SEMANTICS 7.8"""
     async with two_nodes_with_spawner() as (a, _):

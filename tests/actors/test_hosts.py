@@ -36,7 +36,6 @@ async def run_scenario() -> int:
     return total
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("loop", LOOPS.values(), ids=LOOPS)
 def test_it_lives_on_this_loop(loop: Callable[[], asyncio.AbstractEventLoop]) -> None:
     with asyncio.Runner(loop_factory=loop) as runner:

@@ -6,8 +6,6 @@ import ast
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[2]
 ALLOWED = [
     [
@@ -74,7 +72,6 @@ def find_reachable(graph: dict[str, set[str]], start: str) -> set[str]:
     return visited
 
 
-@pytest.mark.medium
 def test_only_the_listed_modules_import_each_other() -> None:
     known = parse_modules("actors")
     graph = {name: set(iter_imports(tree, known)) - {name} for name, tree in known.items()}

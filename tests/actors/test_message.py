@@ -124,7 +124,6 @@ async def test_the_message_in_hand_at_a_crash_is_not_handled_again() -> None:
         assert system.statistics().crashes == 1
 
 
-@pytest.mark.medium
 async def test_messages_of_one_sender_keep_their_order() -> None:
     """SEMANTICS 1.6"""
     received: list[list[int]] = []

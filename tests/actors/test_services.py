@@ -43,7 +43,6 @@ class Browser:
         await self._task
 
 
-@pytest.mark.medium
 async def test_the_shop_shows_a_cart_on_each_websocket_and_skips_for_a_slow_one(tmp_path: Path) -> None:
     async with web.visit(tmp_path / "shop.db") as client:
         await client.post("/carts/ann/fig")

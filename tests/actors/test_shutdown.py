@@ -25,7 +25,6 @@ class Saving(Actor):
         self.saved.append(self.key)
 
 
-@pytest.mark.medium
 async def test_keys_and_workers_stop_at_the_same_time() -> None:
     """SEMANTICS 7.2"""
     saved: list[str] = []

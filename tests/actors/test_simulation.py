@@ -8,7 +8,6 @@ from tests.actors.ledger import Ledger, Violation, check_ledger
 from tests.actors.simulation import simulate
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(6))
 def test_the_promises_hold_for_a_seed(seed: int) -> None:
     """SEMANTICS 1.5, 1.6, 6.2, 7.4, 9.1"""
@@ -18,7 +17,6 @@ def test_the_promises_hold_for_a_seed(seed: int) -> None:
     assert ledger.delivered
 
 
-@pytest.mark.medium
 def test_a_seed_repeats_its_run() -> None:
     """SEMANTICS 11.4"""
     assert simulate(4) == simulate(4)

@@ -51,7 +51,6 @@ async def test_creates_and_updates_get_warnings_only_for_the_built_in_router(con
             assert (response.code // 100, len(response.warnings)) == (2, count)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("class_name", "annotations", "text"),
     [
@@ -72,7 +71,6 @@ async def test_why_names_what_the_built_in_router_ignores(cluster, class_name, a
     assert answer.startswith(text) if text else answer == ""
 
 
-@pytest.mark.medium
 async def test_an_older_canary_leaves_the_route_to_the_stable_ingress_and_why_says_so(cluster):
     for manifest in (workload(), service()):
         await cluster.apply(manifest)

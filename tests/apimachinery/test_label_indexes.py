@@ -1,14 +1,11 @@
 import random
 
-import pytest
-
 from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex
 from orchestrator.apimachinery.selectors import NOTHING, Selector, parse_label_selector
 
 REQUIREMENTS = ("{}=1", "{}==2", "{}=", "{}!=1", "{} in (1,2)", "{} notin (2,3)", "{}", "!{}", "{}>1", "{}<3")
 
 
-@pytest.mark.medium
 def test_both_indexes_agree_with_a_scan():
     rng = random.Random(1)
     label_index, selector_index, entries = LabelIndex(), SelectorIndex(), {}

@@ -48,7 +48,6 @@ def test_comparison_ignores_the_suffix_format() -> None:
     assert compare_quantities("1Ki", "1k") == 1
 
 
-@pytest.mark.medium
 @given(st.integers(-(10**12), 10**12), st.sampled_from(["m", "", "k", "Ki", "Mi", "e2"]))
 def test_the_canonical_text_means_the_same(number: int, suffix: str) -> None:
     quantity = Quantity.parse(f"{number}{suffix}")

@@ -30,7 +30,6 @@ async def fetch_managers(cluster: Embedded, kind: str, name: str) -> set[tuple[s
     return {(entry["manager"], entry.get("subresource", "")) for entry in entries}
 
 
-@pytest.mark.medium
 async def test_a_pod_belongs_to_the_controllers_and_its_status_to_the_kubelet() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         await cluster.apply(deployment(replicas=1))

@@ -39,7 +39,6 @@ async def test_a_get_follows_a_redirect(client, service):
     assert await request_with_redirect(client, service, "/keys") == {"keys": []}
 
 
-@pytest.mark.medium
 async def test_unsafe_and_endless_redirects_fail(client, service):
     with pytest.raises(CallError, match="does not use HTTPS"):
         await request_with_redirect(client, service, service.url.replace("https", "http"))

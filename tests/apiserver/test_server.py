@@ -2,8 +2,6 @@ from __future__ import annotations
 
 import asyncio
 
-import pytest
-
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECONDS
 from orchestrator.client.protocol import Options, Verb
 from tests.apiserver.harness import body_of, config_map, pod, request, start_api_server
@@ -26,7 +24,6 @@ async def test_what_was_created_is_read_back_with_uid_and_revision() -> None:
         assert len(stored["metadata"]["uid"]) == 36
 
 
-@pytest.mark.medium
 async def test_an_unknown_resource_is_a_status_404() -> None:
     async with start_api_server() as api:
         response = await api.ask(request(Verb.GET, "things", "x"))
@@ -75,7 +72,6 @@ async def test_an_unknown_field_is_refused_when_validation_is_strict() -> None:
         assert 'strict decoding error: unknown field "colour"' in body_of(response)["message"]
 
 
-@pytest.mark.medium
 async def test_an_event_is_forgotten_after_its_time() -> None:
     async with start_api_server() as api:
         about = {"kind": "Pod", "name": "p", "namespace": "default"}

@@ -25,7 +25,6 @@ def compare_on_machine(machine, work, seed):
     return run_pairs(lambda side: (work if side else 1) * MACHINES[machine](generator, next(runs)), 40, generator)[1]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("machine", MACHINES)
 def test_equal_configurations_differ_at_most_once_in_twenty_comparisons(machine):
     false_alarms = sum(compare_on_machine(machine, 1, seed).is_different for seed in range(COMPARISONS))

@@ -10,7 +10,7 @@ from orchestrator import Cluster
 from orchestrator.bench.cell import BenchmarkCell
 from orchestrator.bench.measure import measure_cell
 
-pytestmark = [pytest.mark.medium, pytest.mark.real_loop]
+pytestmark = pytest.mark.real_loop
 
 
 async def test_the_kubeconfig_of_a_running_cluster_stays(tmp_path: Path) -> None:

@@ -3,7 +3,6 @@ from __future__ import annotations
 from typing import Any
 
 import msgspec
-import pytest
 
 from actors import Actor, System
 from orchestrator.bench.memory_census import get_allocated_size, measure_actor_memory, measure_reachable
@@ -37,7 +36,6 @@ def test_an_object_that_is_reached_twice_counts_once() -> None:
     assert size == get_allocated_size([part, part]) + get_allocated_size(part) + get_allocated_size(Leaf(part))
 
 
-@pytest.mark.medium
 async def test_an_object_that_the_store_shares_counts_for_the_store() -> None:
     part = bytes(100_000)
     async with System("census") as system:

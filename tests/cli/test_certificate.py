@@ -35,7 +35,6 @@ def start(folder: Path, seconds_ago: float = 0.0) -> Pki:
     return pki
 
 
-@pytest.mark.medium
 def test_check_names_expired_and_damaged_files_and_rotate_renews_them(tmp_path: Path, capsys) -> None:
     start(tmp_path / "data", 2 * YEAR)
     (tmp_path / "data/pki/front-proxy-client.key").write_text("")
@@ -55,7 +54,6 @@ def test_a_cluster_can_be_founded_with_an_rsa_authority(tmp_path: Path) -> None:
     assert is_issued_by(pki.snapshot.admin.certificate, pki.ca_certificate)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("arguments", "message"),
     [
@@ -79,7 +77,6 @@ def test_bad_input_is_named_and_changes_nothing(tmp_path: Path, capsys, argument
     assert not (tmp_path / "data/pki/keyring.json").exists()
 
 
-@pytest.mark.medium
 def test_a_rotation_does_not_finish_while_pods_may_have_old_tokens(tmp_path: Path, capsys) -> None:
     start(tmp_path / "data")
     assert main(["certificate", "rotate", "service-account"]) == 0
@@ -88,7 +85,6 @@ def test_a_rotation_does_not_finish_while_pods_may_have_old_tokens(tmp_path: Pat
     assert len(start(tmp_path / "data").tokens.jwks()["keys"]) == 2
 
 
-@pytest.mark.medium
 def test_merged_copies_follow_a_renewal_and_other_clusters_stay(tmp_path: Path) -> None:
     start(tmp_path / "data", YEAR)
     assert main(["kubeconfig", "--merge"]) == 0

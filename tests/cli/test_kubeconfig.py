@@ -70,7 +70,6 @@ def edit_own_context(path, **changes):
     path.write_text(yaml.safe_dump(document))
 
 
-@pytest.mark.medium
 def test_a_merge_writes_through_a_symbolic_link(tmp_path, monkeypatch):
     link, target = tmp_path / "link", tmp_path / "target"
     target.write_text("users: [{name: other}]")
@@ -82,7 +81,6 @@ def test_a_merge_writes_through_a_symbolic_link(tmp_path, monkeypatch):
     assert target.stat().st_mode & 0o777 == 0o600
 
 
-@pytest.mark.medium
 def test_each_cluster_gets_its_own_context_and_a_reset_removes_only_that(tmp_path, user_file):
     directories = (tmp_path / "a", tmp_path / "b", get_data_dir("dev"), get_data_dir("default"))
     for port, data_dir in enumerate(directories, 1):
@@ -100,7 +98,6 @@ def test_each_cluster_gets_its_own_context_and_a_reset_removes_only_that(tmp_pat
     ]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("is_own_file", [False, True])
 def test_a_restart_on_another_port_keeps_what_the_user_has_set(tmp_path, user_file, is_own_file):
     merge(start(tmp_path / "a"))
@@ -112,7 +109,6 @@ def test_a_restart_on_another_port_keeps_what_the_user_has_set(tmp_path, user_fi
     assert read(path)["current-context"] == "mine"
 
 
-@pytest.mark.medium
 def test_an_address_that_the_user_has_set_stays(tmp_path, user_file):
     merge(start(tmp_path / "a"))
     user_file.write_text(user_file.read_text().replace("127.0.0.1:7001", "tunnel.test:9"))
@@ -120,7 +116,6 @@ def test_an_address_that_the_user_has_set_stays(tmp_path, user_file):
     assert read_servers(user_file)["podium"] == "9"
 
 
-@pytest.mark.medium
 def test_the_edited_kubeconfig_of_an_earlier_release_keeps_its_other_users(tmp_path):
     own_file = start(tmp_path / "a") / "kubeconfig"
     (tmp_path / "a/admin.kubeconfig").unlink()
@@ -130,7 +125,6 @@ def test_the_edited_kubeconfig_of_an_earlier_release_keeps_its_other_users(tmp_p
     assert (read(own_file)["users"][0], read_servers(own_file)) == (alice, {"podium": "7002"})
 
 
-@pytest.mark.medium
 def test_a_cluster_whose_directory_was_deleted_by_hand_takes_its_context_back(user_file):
     merge(start(get_data_dir("dev")))
     shutil.rmtree(get_data_dir("dev"))
@@ -139,7 +133,6 @@ def test_a_cluster_whose_directory_was_deleted_by_hand_takes_its_context_back(us
     assert read(user_file)["users"][1:] == read(get_data_dir("dev") / "kubeconfig")["users"]
 
 
-@pytest.mark.medium
 def test_a_copy_of_a_cluster_gets_its_own_context_but_a_moved_cluster_does_not(tmp_path, user_file):
     merge(start(tmp_path / "a"))
     merge(start(shutil.copytree(tmp_path / "a", tmp_path / "b"), 7002))
@@ -147,7 +140,6 @@ def test_a_copy_of_a_cluster_gets_its_own_context_but_a_moved_cluster_does_not(t
     assert read_servers(user_file) == {"work": "//work.test", "podium": "7003", "podium-b": "7002"}
 
 
-@pytest.mark.medium
 def test_nothing_is_merged_into_the_kubeconfig_of_another_cluster(tmp_path, user_file, monkeypatch):
     monkeypatch.setenv("KUBECONFIG", str(start(tmp_path / "a") / "kubeconfig"))
     merge(start(get_data_dir("dev")))
@@ -155,7 +147,6 @@ def test_nothing_is_merged_into_the_kubeconfig_of_another_cluster(tmp_path, user
     assert "podium-dev" in read_servers(user_file)
 
 
-@pytest.mark.medium
 def test_of_several_files_the_one_with_the_entries_is_updated(tmp_path, user_file, monkeypatch):
     merge(start(tmp_path / "a"))
     monkeypatch.setenv("KUBECONFIG", f"{tmp_path / 'first'}:{user_file}")
@@ -165,7 +156,6 @@ def test_of_several_files_the_one_with_the_entries_is_updated(tmp_path, user_fil
     assert read_servers(tmp_path / "first") == {"podium-b": "7002"}
 
 
-@pytest.mark.medium
 def test_simultaneous_merges_lose_no_entry_and_outlast_a_stale_lock(user_file, monkeypatch):
     monkeypatch.setattr(kubeconfig_editing, "LOCK_SECONDS", 0.0)
     user_file.with_name("config.lock").touch()
@@ -176,7 +166,6 @@ def test_simultaneous_merges_lose_no_entry_and_outlast_a_stale_lock(user_file, m
     assert [path.name for path in user_file.parent.iterdir()] == ["config"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("text", ["clusters: [", "a sentence", json.dumps({"users": [1]})])
 def test_a_damaged_kubeconfig_is_refused_and_left_alone(tmp_path, user_file, capsys, text):
     user_file.write_text(text)
@@ -186,7 +175,6 @@ def test_a_damaged_kubeconfig_is_refused_and_left_alone(tmp_path, user_file, cap
     assert user_file.read_text() == text
 
 
-@pytest.mark.medium
 def test_names_that_kubectl_would_read_as_numbers_or_booleans_keep_their_quotes(tmp_path, user_file):
     user_file.write_text('contexts: [{name: "y", context: {namespace: "1234e56"}}]')
     merge(start(tmp_path / "a"))

@@ -56,7 +56,6 @@ def test_a_get_imports_nothing_heavy() -> None:
     assert [name for name in HEAVY if name in loaded] == []
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("word", ["version", "help"])
 @pytest.mark.parametrize("mode", ["-u", "-E"], ids=["unbuffered", "buffered"])
 def test_output_that_cannot_be_written_is_one_line(mode: str, word: str) -> None:

@@ -39,7 +39,6 @@ def build_record(**changes):
     return replace(datadir.DaemonRecord(os.getpid(), ticks, "https://x", 1, "docker", "", "", 0.1), **changes)
 
 
-@pytest.mark.medium
 def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):  # noqa: F811
     monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
     for name in ("dev", "test", "dev"):
@@ -50,7 +49,6 @@ def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_fi
     assert read(user_file)["current-context"] == "podium-test"
 
 
-@pytest.mark.medium
 def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeypatch, capsys):
     monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
     monkeypatch.setenv("KUBECONFIG", str(create_cluster("default") / "kubeconfig"))
@@ -58,7 +56,6 @@ def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeyp
     assert f"the context podium-dev is in {Path.home()}/.kube/config" in capsys.readouterr().err
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("arguments", "namespace"),
     [
@@ -81,7 +78,6 @@ def test_a_selected_cluster_has_the_namespace_of_its_context(user_file, argument
         assert session.namespace == namespace
 
 
-@pytest.mark.medium
 def test_list_shows_each_cluster_until_its_reset(capsys):
     create_cluster("default")
     datadir.write_record(create_cluster("dev"), build_record(degradations=[DEGRADATION]))
@@ -93,7 +89,6 @@ def test_list_shows_each_cluster_until_its_reset(capsys):
     assert capsys.readouterr().out.splitlines()[1:] == ["dev"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("command", "message"),
     [
@@ -112,14 +107,12 @@ def test_a_wrong_selection_is_refused(capsys, command, message):
     assert message in capsys.readouterr().err
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("command", ["kubeconfig", "kubeconfig --merge", "certificate check", "logs --daemon"])
 def test_suggested_commands_reach_the_named_cluster(capsys, command):
     (create_cluster("dev") / "daemon.log").write_text("started\n")
     assert main(format_podium_command(command, get_data_dir("dev")).split()[1:]) == 0
 
 
-@pytest.mark.medium
 def test_a_cluster_keeps_its_port_while_the_port_is_free():
     data_dir, port = create_cluster("dev"), find_free_port()
     api_port.save_port(data_dir, port)
@@ -128,14 +121,12 @@ def test_a_cluster_keeps_its_port_while_the_port_is_free():
         assert api_port.choose_port(data_dir, "127.0.0.1") != port
 
 
-@pytest.mark.medium
 def test_the_usual_port_of_a_stopped_cluster_goes_to_no_other_cluster(tmp_path):
     assert api_port.choose_default_port(get_data_dir("dev"), "127.0.0.1") == 0
     api_port.save_port(create_cluster("default"), 6443)
     assert api_port.choose_default_port(tmp_path / "other", "127.0.0.1") == 0
 
 
-@pytest.mark.medium
 def test_a_named_cluster_takes_neither_the_default_range_nor_that_of_a_stopped_cluster():
     def choose_range():
         config = ClusterConfig(get_data_dir("dev"), runtime="docker", kernel=True, name="dev")
@@ -147,7 +138,6 @@ def test_a_named_cluster_takes_neither_the_default_range_nor_that_of_a_stopped_c
     assert len({DEFAULT_RANGE, first_range, choose_range()}) == 3
 
 
-@pytest.mark.medium
 def test_process_pods_do_not_see_the_keys_of_other_clusters():
     policy = build_isolation_policy(ClusterConfig(get_data_dir("dev"), name="dev"))
     assert get_data_dir("default") in policy.hidden
@@ -175,7 +165,6 @@ def test_doctor_gives_a_remedy_for_each_finding(tmp_path, monkeypatch, capsys):
     assert remedies["daemon"] == "read `podium logs --daemon --cluster dev`, then run `podium up dev`"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("line", "usage"),
     [
@@ -193,7 +182,6 @@ def test_a_command_without_a_name_points_to_the_named_clusters(line, usage, tmp_
     assert "no cluster yet" not in captured.out
 
 
-@pytest.mark.medium
 def test_other_clusters_are_not_mentioned_if_one_is_selected_or_the_default_one_is_deleted(capsys):
     create_cluster("dev")
     create_cluster("default")

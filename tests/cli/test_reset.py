@@ -30,7 +30,6 @@ def run_reset(folder: Path) -> int:
     return main(["reset", "--yes", "--data-dir", str(folder)])
 
 
-@pytest.mark.medium
 def test_only_what_a_cluster_creates_is_deleted(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     create_cluster_files(tmp_path)
     assert run_reset(tmp_path) == 0
@@ -38,7 +37,6 @@ def test_only_what_a_cluster_creates_is_deleted(tmp_path: Path, capsys: pytest.C
     assert capsys.readouterr().out == f"deleted the cluster in {tmp_path}\nkept in {tmp_path}: podium.yaml\n"
 
 
-@pytest.mark.medium
 def test_the_keys_that_a_restore_has_moved_aside_are_deleted(tmp_path, capsys):
     for name in ("replaced-20270115T030000Z-x1/pki", "replaced-by-me", "backups"):
         (tmp_path / name).mkdir(parents=True)
@@ -57,7 +55,6 @@ def start_with_key(data_dir: Path, key_file: Path) -> None:
     record_key_file(data_dir, key_file)
 
 
-@pytest.mark.medium
 def test_a_created_encryption_key_is_deleted_with_its_last_cluster(tmp_path, capsys):
     key_file = tmp_path / "etc/store.keys"
     for name in ("first", "second"):
@@ -69,7 +66,6 @@ def test_a_created_encryption_key_is_deleted_with_its_last_cluster(tmp_path, cap
     assert os.listdir(key_file.parent) == []
 
 
-@pytest.mark.medium
 def test_an_encryption_key_of_the_user_is_kept_and_named(tmp_path, capsys):
     load_keys(tmp_path / "store.keys")
     start_with_key(tmp_path / "data", tmp_path / "store.keys")
@@ -78,7 +74,6 @@ def test_an_encryption_key_of_the_user_is_kept_and_named(tmp_path, capsys):
     assert f"kept the encryption key {tmp_path}/store.keys" in capsys.readouterr().out
 
 
-@pytest.mark.medium
 def test_members_are_deleted_too(tmp_path: Path) -> None:
     (tmp_path / "member-1" / "store").mkdir(parents=True)
     create_cluster_files(tmp_path / "member-2")
@@ -101,7 +96,6 @@ def test_nothing_is_deleted_while_a_member_runs(tmp_path: Path, capsys: pytest.C
     assert f"Podium runs in {tmp_path}/member-2" in capsys.readouterr().err
 
 
-@pytest.mark.medium
 def test_files_of_another_user_are_named(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -131,7 +125,6 @@ def test_a_directory_without_a_cluster_keeps_entries_that_have_common_names(tmp_
     assert "there is no cluster" in capsys.readouterr().out
 
 
-@pytest.mark.medium
 def test_a_reset_that_has_failed_halfway_can_be_repeated(tmp_path, monkeypatch):
     create_cluster_files(tmp_path)
     remove = tool.try_remove_locally
@@ -142,7 +135,6 @@ def test_a_reset_that_has_failed_halfway_can_be_repeated(tmp_path, monkeypatch):
     assert os.listdir(tmp_path) == ["podium.yaml"]
 
 
-@pytest.mark.medium
 def test_a_mount_point_is_emptied_and_a_symbolic_link_is_not_followed(tmp_path, monkeypatch):
     data_dir = tmp_path / "data"
     create_cluster_files(data_dir)

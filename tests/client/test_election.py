@@ -6,8 +6,6 @@ from functools import partial
 from itertools import groupby
 from typing import Any
 
-import pytest
-
 from actors import Actor, System, child
 from orchestrator import Cluster
 from orchestrator.client.client import Client
@@ -23,8 +21,6 @@ from orchestrator.client.kinds import LEASES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.client.protocol import Request, Response
 from orchestrator.cluster.identities import ADMIN_IDENTITY
-
-pytestmark = pytest.mark.medium
 
 
 class Worker(Actor):

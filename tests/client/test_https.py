@@ -174,7 +174,6 @@ async def test_a_write_without_a_reply_is_not_repeated() -> None:
         await runner.cleanup()
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 @pytest.mark.parametrize("verb", ["get", "watch"])
 async def test_a_request_that_the_only_server_never_answers_fails_and_ends_the_watches(verb: str) -> None:

@@ -32,7 +32,6 @@ async def start_pods(count, **options):
         return [event for event in events if event.involvedObject.kind == "Pod" and event.reason != "Pulling"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("nodes", [1, 11])
 def test_the_events_of_a_pod_are_listed_in_their_order_and_named_by_their_time(nodes):
     events = run(start_pods(1, nodes=nodes), seed=1)
@@ -48,7 +47,6 @@ def test_no_event_is_lost_when_many_pods_start_at_once():
     assert Counter(event.reason for event in events) == dict.fromkeys(POD_START, 600)
 
 
-@pytest.mark.medium
 def test_a_setting_leaves_out_the_normal_events_of_kubelets():
     events = run(start_pods(1, nodes=1, normal_events=False), seed=1)
     assert [event.reason for event in events] == ["Scheduled"]
@@ -70,7 +68,6 @@ async def announce_role(cluster, name, value):
     return [event for event in await cluster.list("events") if event.reason == "Seen"]
 
 
-@pytest.mark.medium
 def test_an_object_whose_name_does_not_fit_gets_an_event_named_by_a_uuid():
     async def main():
         async with Cluster(nodes=0, clock="virtual") as cluster:
@@ -81,7 +78,6 @@ def test_an_object_whose_name_does_not_fit_gets_an_event_named_by_a_uuid():
     assert UUID(event.metadata.name).version == 4
 
 
-@pytest.mark.medium
 def test_a_repetition_is_counted_and_recreates_an_event_that_has_expired():
     async def main():
         async with Cluster(nodes=0, clock="virtual") as cluster:
@@ -123,7 +119,6 @@ def build_workload(kind, api_version="apps/v1", **pod_spec):
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": kind.lower()}, "spec": spec}
 
 
-@pytest.mark.medium
 def test_an_event_names_its_controller_or_the_node_of_its_kubelet():
     workloads = [build_workload(kind) for kind in ("Deployment", "DaemonSet", "StatefulSet")]
     events = run(list_events_after([*workloads, build_workload("Job", "batch/v1", restartPolicy="Never")], 10), seed=1)
@@ -144,7 +139,6 @@ def test_every_named_event_source_belongs_to_a_controller():
     assert EVENT_SOURCES.keys() <= {entry.name for entry in CONTROLLERS}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("container", "expected_events"),
     [
@@ -177,7 +171,6 @@ def test_each_attempt_to_get_a_missing_image_has_the_events_of_kubernetes(contai
         assert (event.reason, event.message[: len(message)], event["count"]) == (reason, message, 2)
 
 
-@pytest.mark.medium
 def test_the_events_of_an_ephemeral_container_name_its_field():
     async def debug_pod():
         async with Cluster(nodes=1, clock="virtual") as cluster:

@@ -60,7 +60,6 @@ async def test_a_rollout_of_100_pods_survives_a_random_kill_every_50_ms(seed: in
         assert cluster.system.statistics().restarts >= KILLS // 2
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("path", ["server/store", "server/apiserver", "server"])
 async def test_a_crash_of_the_server_is_noticed_at_once(path: str) -> None:
     """A change made right after the crash reaches all watchers long before the timeout for silent watches."""

@@ -35,7 +35,6 @@ async def test_an_hour_of_a_cluster_takes_little_cpu_time() -> None:
         assert is_rolled_out(await cluster.find("deployment/web"))
 
 
-@pytest.mark.medium
 async def test_a_stopped_cluster_leaves_no_task() -> None:
     before = asyncio.all_tasks()
     async with Cluster(nodes=3, seed=1) as cluster:
@@ -45,7 +44,6 @@ async def test_a_stopped_cluster_leaves_no_task() -> None:
     assert asyncio.all_tasks() == before
 
 
-@pytest.mark.medium
 async def test_a_recording_has_the_frames_in_order_with_their_virtual_time() -> None:
     recording = Recording()
     async with Cluster(nodes=1, seed=1, tap=recording.note) as cluster:

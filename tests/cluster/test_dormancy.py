@@ -32,7 +32,6 @@ async def roll_out(cluster):
     await cluster.wait("deployment/web", is_rolled_out)
 
 
-@pytest.mark.medium
 async def test_the_first_object_starts_the_informer_and_the_controller_of_its_kind():
     async with Cluster(nodes=1) as cluster:
         await cluster.advance(minutes=5)
@@ -44,7 +43,6 @@ async def test_the_first_object_starts_the_informer_and_the_controller_of_its_ki
         assert "control-plane/controllers/cronjob" in list_dormant_controllers(cluster)
 
 
-@pytest.mark.medium
 async def test_dormant_and_running_controllers_report_the_same_metrics():
     async with Cluster(nodes=1) as cluster:
         samples = {metrics.path: metrics.samples for metrics in collect_local_metrics(cluster.system)}
@@ -52,7 +50,6 @@ async def test_dormant_and_running_controllers_report_the_same_metrics():
     assert len({tuple(sample.metric for sample in each) for each in of_controllers}) == 1
 
 
-@pytest.mark.medium
 async def test_each_controllers_actor_has_the_kind_of_its_class():
     async with Cluster(nodes=1) as cluster:
         await roll_out(cluster)
@@ -60,7 +57,6 @@ async def test_each_controllers_actor_has_the_kind_of_its_class():
             assert cluster.system.cells[f"control-plane/controllers/{entry.name}"].kind == entry.controller.__name__
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("path", [INFORMER, CONTROLLER, "kinds", "informers", "server/store", "server/apiserver"])
 async def test_the_first_object_is_reconciled_after_a_crash(path):
     async with Cluster(nodes=1) as cluster:
@@ -69,14 +65,12 @@ async def test_the_first_object_is_reconciled_after_a_crash(path):
         await roll_out(cluster)
 
 
-@pytest.mark.medium
 async def test_an_object_that_appears_while_the_monitor_restarts_is_reconciled():
     async with Cluster(nodes=1) as cluster:
         assert cluster.system.kill("kinds")
         await roll_out(cluster)
 
 
-@pytest.mark.medium
 async def test_all_informers_start_when_a_snapshot_ends_the_watch_of_the_monitor():
     async with Cluster(nodes=1) as cluster:
         await cluster.system.ref("kinds").tell(WatchEnded(0, "", Refusal.COMPACTED, "this member got a snapshot"))
@@ -96,13 +90,11 @@ async def test_the_objects_of_an_earlier_run_start_their_controller():
         assert CONTROLLER not in list_dormant_controllers(second)
 
 
-@pytest.mark.medium
 async def test_a_fault_reaches_the_watch_of_an_empty_kind():
     async with Cluster(nodes=1) as cluster:
         assert await cluster.faults.do(CutWatches(resource="cronjobs"))
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("fault", [Lag(seconds=1e9, kind="deploy*"), CutWatches(resource="deployments", silent=True)])
 async def test_a_faulty_watch_holds_back_the_first_object(fault):
     async with Cluster(nodes=1, seed=1) as cluster:
@@ -112,7 +104,6 @@ async def test_a_faulty_watch_holds_back_the_first_object(fault):
         assert await cluster.list("replicasets") == []
 
 
-@pytest.mark.medium
 async def test_the_start_of_an_informer_does_not_use_up_a_fault():
     async with Cluster(nodes=1) as cluster:
         await cluster.faults.do(Refuse(code=500, verb="list", path="deployments", times=1))
@@ -120,7 +111,6 @@ async def test_the_start_of_an_informer_does_not_use_up_a_fault():
         assert not get_runtime(cluster).links.is_healthy
 
 
-@pytest.mark.medium
 async def test_a_controller_sees_the_first_object_of_a_kind_before_it_reconciles_a_later_change():
     secret_counts = []
 
@@ -146,7 +136,6 @@ async def test_a_controller_sees_the_first_object_of_a_kind_before_it_reconciles
     assert secret_counts == [1]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("policy", ["Orphan", "Background", "Foreground"])
 async def test_the_first_object_of_a_kind_follows_the_immediate_deletion_of_its_owner(policy):
     async with Cluster(nodes=1) as cluster:
@@ -161,7 +150,6 @@ async def test_the_first_object_of_a_kind_follows_the_immediate_deletion_of_its_
         assert (await cluster.find("secret/first") is not None) == (policy == "Orphan")
 
 
-@pytest.mark.medium
 async def test_the_cache_of_an_empty_kind_catches_up_on_request():
     async with Cluster(nodes=1) as cluster:
         runtime = get_runtime(cluster)

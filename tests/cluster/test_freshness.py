@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from actors.testing import Probe, SimulatedClock
 from orchestrator.client.kinds import CONFIGMAPS, NODES, SERVICES
 from orchestrator.client.workqueue import MAX_CAUSES, WorkQueue
@@ -38,7 +36,6 @@ def test_put_off_causes_are_bounded() -> None:
     assert item.causes == tuple(range(MAX_CAUSES))
 
 
-@pytest.mark.medium
 async def test_a_credit_of_nothing_asks_a_watch_for_progress() -> None:
     async with Cluster(nodes=0, seed=1) as cluster:
         probe = await Probe.spawn(cluster.system)
@@ -50,7 +47,6 @@ async def test_a_credit_of_nothing_asks_a_watch_for_progress() -> None:
         assert frame.revision > granted.revision
 
 
-@pytest.mark.medium
 async def test_a_progress_request_updates_a_cache_though_nothing_of_its_kind_changes() -> None:
     async with Cluster(nodes=0, seed=1) as cluster:
         cache = await cluster._runtime.informers.synced(NODES)

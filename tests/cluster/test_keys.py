@@ -34,7 +34,6 @@ print(any(name.startswith("cryptography") for name in sys.modules), len(pki.toke
 """
 
 
-@pytest.mark.medium
 def test_members_that_start_together_share_one_certificate_authority(tmp_path: Path) -> None:
     at_once = Barrier(MEMBERS)
 

@@ -4,7 +4,7 @@ import pytest
 
 from orchestrator.testing.swarm.cluster import MemberCluster
 
-pytestmark = [pytest.mark.medium, pytest.mark.parametrize("latency_seconds", [0, 0.01], ids=["inline", "tasks"])]
+pytestmark = pytest.mark.parametrize("latency_seconds", [0, 0.01], ids=["inline", "tasks"])
 
 
 def start_cluster(latency_seconds):

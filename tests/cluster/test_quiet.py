@@ -2,14 +2,10 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator import Cluster, Controller
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from tests.cluster.test_day import autoscaled_objects
-
-pytestmark = pytest.mark.medium
 
 RENEWALS, STATUSES = 30, 1
 """A node renews its lease every ten seconds, and writes its status every five minutes."""

@@ -50,7 +50,6 @@ def writes(monkeypatch: pytest.MonkeyPatch) -> Counter[str]:
     return counts
 
 
-@pytest.mark.medium
 async def test_a_cluster_at_rest_writes_nothing(writes: Counter[str]) -> None:
     async with Cluster(nodes=3, seed=1) as cluster:
         for name in FILES:
@@ -63,7 +62,6 @@ async def test_a_cluster_at_rest_writes_nothing(writes: Counter[str]) -> None:
         assert dict(writes) == {}
 
 
-@pytest.mark.medium
 async def test_the_status_of_a_new_pod_is_written_once_and_kept_as_it_is(
     writes: Counter[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

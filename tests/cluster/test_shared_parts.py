@@ -4,14 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 from orchestrator import Cluster
 from orchestrator.client.kinds import PODS
 from orchestrator.kubelet.kubelet import Kubelet
 from tests.cluster.objects import deployment, is_rolled_out
-
-pytestmark = pytest.mark.medium
 
 
 def get_kubelet_pod_parts(cluster: Any) -> dict[str, tuple[bytes, ...]]:

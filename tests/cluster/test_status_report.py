@@ -1,7 +1,5 @@
 from __future__ import annotations
 
-import pytest
-
 from actors import System
 from orchestrator.cli.status_view import render_status
 from orchestrator.cluster.config import ClusterConfig
@@ -16,7 +14,6 @@ from orchestrator.cluster.status_report import (
 )
 
 
-@pytest.mark.medium
 async def test_a_report_has_the_node_counts_and_every_actor() -> None:
     async with ClusterRuntime(ClusterConfig(nodes=2, runtime="simulated")) as cluster:
         await cluster.system.clock.sleep(2.0)

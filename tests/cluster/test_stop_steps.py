@@ -7,7 +7,6 @@ from orchestrator.cluster.runtime import ClusterRuntime
 STEPS = ["node_factory.stop_pods", "network.release", "node_factory.release"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("failing_step", STEPS)
 async def test_a_stop_runs_all_steps_and_then_raises_the_failure(failing_step, monkeypatch):
     cluster, calls = await ClusterRuntime().__aenter__(), []

@@ -2,15 +2,11 @@
 
 from functools import partial
 
-import pytest
-
 from orchestrator.client.kinds import PODS
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.nodes import system_pods
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.specs import build_component_spec
-
-pytestmark = pytest.mark.medium
 
 
 async def list_ready_components(cluster):

@@ -83,7 +83,6 @@ async def create_owner(harness: ControllerHarness) -> Object:
     return {"apiVersion": "v1", "kind": "ConfigMap", "name": "owner", "uid": owner["metadata"]["uid"]}
 
 
-@pytest.mark.medium
 async def test_a_namespace_is_removed_after_its_aggregated_objects() -> None:
     async with start_with_flunders(NamespaceController) as (harness, server):
         server.add("plain", "team")
@@ -106,7 +105,6 @@ async def test_a_namespace_is_removed_after_its_aggregated_objects() -> None:
         assert not (await harness.client.get(NAMESPACES, "team"))["spec"].get("finalizers")
 
 
-@pytest.mark.medium
 async def test_aggregated_objects_are_deleted_after_their_owners() -> None:
     async with start_with_flunders(GarbageCollector) as (harness, server):
         child = server.add("child", ownerReferences=[await create_owner(harness)])
@@ -119,7 +117,6 @@ async def test_aggregated_objects_are_deleted_after_their_owners() -> None:
         assert list(server.objects) == ["unrelated"]
 
 
-@pytest.mark.medium
 async def test_an_aggregated_object_that_no_poll_has_seen_is_orphaned() -> None:
     async with start_with_flunders(GarbageCollector) as (harness, server):
         reference = await create_owner(harness)
@@ -131,7 +128,6 @@ async def test_an_aggregated_object_that_no_poll_has_seen_is_orphaned() -> None:
         assert "ownerReferences" not in server.objects["child"]
 
 
-@pytest.mark.medium
 async def test_dependents_outlive_an_outage_of_the_server_of_their_owner_but_not_the_owner() -> None:
     async with start_with_flunders(GarbageCollector) as (harness, server):
         metadata = {"name": "child", "namespace": "default", "ownerReferences": [server.add("owner")]}

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator.api.groups.apiregistration import build_local_api_service
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import APISERVICES, CUSTOMRESOURCEDEFINITIONS
@@ -58,7 +56,6 @@ async def test_that_of_a_custom_kind_comes_and_goes_with_its_definition() -> Non
         assert "v1.example.com" not in await get_api_services(harness)
 
 
-@pytest.mark.medium
 async def test_one_that_a_user_made_stays() -> None:
     async with start_control_plane(*CONTROLLERS) as harness:
         spec = {"group": "mine", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 100}

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import (
@@ -70,7 +68,6 @@ async def test_a_volume_is_attached_to_the_node_of_its_pod() -> None:
         assert attachment["metadata"]["name"] == attachment_name("disk-1", DRIVER, "n1")
 
 
-@pytest.mark.medium
 async def test_a_driver_that_does_not_attach_gets_no_attachment() -> None:
     async with ControllerHarness.start() as harness:
         await create_nodes_and_claim(harness, required=False)
@@ -78,7 +75,6 @@ async def test_a_driver_that_does_not_attach_gets_no_attachment() -> None:
         assert await list_attached_nodes(harness) == []
 
 
-@pytest.mark.medium
 async def test_a_volume_of_one_node_waits_until_the_other_has_unmounted_it() -> None:
     async with ControllerHarness.start() as harness:
         await create_nodes_and_claim(harness)
@@ -178,7 +174,6 @@ async def test_a_volume_is_attached_without_any_driver_object() -> None:
         assert await list_attached_nodes(harness) == ["n1"]
 
 
-@pytest.mark.medium
 async def test_the_result_of_an_attachment_shows_in_events_and_in_the_node() -> None:
     async def get_attached_volumes():
         return (await harness.client.get(NODES, "n1")).get("status", {}).get("volumesAttached")

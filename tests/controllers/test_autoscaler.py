@@ -311,7 +311,6 @@ async def get_replicas(client: Client) -> int:
     return int((await client.get(DEPLOYMENTS, "web", "default"))["spec"]["replicas"])
 
 
-@pytest.mark.medium
 async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 100
@@ -326,7 +325,6 @@ async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:
         assert conditions["ScalingActive"] == ("True", "ValidMetricFound")
 
 
-@pytest.mark.medium
 async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 1
@@ -336,7 +334,6 @@ async def test_an_idle_deployment_is_scaled_down_after_five_minutes() -> None:
         assert await get_replicas(client) == 1
 
 
-@pytest.mark.medium
 async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50
@@ -354,7 +351,6 @@ async def test_an_autoscaler_at_rest_follows_each_change_at_once() -> None:
         assert await get_replicas(client) == 3
 
 
-@pytest.mark.medium
 async def test_an_autoscaler_at_rest_counts_a_new_pod_and_a_scale_by_hand() -> None:
     async with start_autoscaler([HALF_CPU_METRIC]) as (system, client, load):
         load.milli = 50
@@ -364,7 +360,6 @@ async def test_an_autoscaler_at_rest_counts_a_new_pod_and_a_scale_by_hand() -> N
         assert await get_replicas(client) == 10
 
 
-@pytest.mark.medium
 async def test_autoscalers_at_rest_are_compared_together_and_not_evaluated() -> None:
     reconciled_keys: list[str] = []
 

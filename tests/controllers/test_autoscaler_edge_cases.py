@@ -121,7 +121,6 @@ async def test_a_target_that_changes_during_each_evaluation_is_still_scaled() ->
         assert await get_replicas(client) == 4
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("code", [403, 409, 500])
 async def test_a_scale_that_is_refused_in_several_evaluations_is_written_afterwards(code: int) -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:

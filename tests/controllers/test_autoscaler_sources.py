@@ -134,7 +134,6 @@ async def test_only_a_target_that_an_autoscaler_emptied_is_scaled_up_from_zero()
     assert plan_scale(raised, empty_target, [], {}, ScalingHistory(), NOW, readings, idle=True).replicas == 5
 
 
-@pytest.mark.medium
 async def test_a_deployment_follows_its_queue_to_zero_and_back() -> None:
     adapter = FakeMetricsAdapter(a="0")
     async with start_autoscaler([HALF_CPU_METRIC], read_metrics=adapter) as (system, client, _):

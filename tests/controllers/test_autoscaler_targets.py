@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS
@@ -26,7 +24,6 @@ async def get_active_reason(cluster: Cluster, name: str) -> str:
     return next(condition["reason"] for condition in status["conditions"] if condition["type"] == "ScalingActive")
 
 
-@pytest.mark.medium
 async def test_autoscalers_that_share_pods_stop_until_one_is_deleted(cluster: Cluster) -> None:
     pod = {"containers": [build_container(cpu="100m")]}
     await cluster.apply([build_workload("Deployment", pod=pod), build_autoscaler()])
@@ -40,7 +37,6 @@ async def test_autoscalers_that_share_pods_stop_until_one_is_deleted(cluster: Cl
     await cluster.wait("hpa/web", "ScalingActive")
 
 
-@pytest.mark.medium
 async def test_the_requests_of_sidecars_count_towards_utilization(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(cpu_millis=60), image="app:*"))
     sidecar = build_container("proxy", cpu="100m") | {"restartPolicy": "Always"}
@@ -50,7 +46,6 @@ async def test_the_requests_of_sidecars_count_towards_utilization(cluster: Clust
     assert autoscaler.status.currentMetrics[0].resource.current.averageUtilization == 60
 
 
-@pytest.mark.medium
 async def test_a_custom_target_is_found_by_its_definition(cluster: Cluster) -> None:
     await cluster.apply([build_scalable_definition(), build_object("example.com/v1", "Proxy", replicas=1)])
     await cluster.apply(build_autoscaler(kind="Proxy", api_version="example.com/v1", minReplicas=2))

@@ -1,11 +1,7 @@
 """The Events of a disruption budget whose expected pods cannot be counted."""
 
-import pytest
-
 from orchestrator.client.kinds import EVENTS
 from orchestrator.embedding import Cluster
-
-pytestmark = pytest.mark.medium
 
 MANIFEST = """
 apiVersion: batch/v1

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import JOBS, PODDISRUPTIONBUDGETS, PODS, REPLICASETS, RESOURCEQUOTAS
@@ -47,7 +45,6 @@ async def test_a_budget_allows_evictions_down_to_min_available() -> None:
         assert status["conditions"][0]["reason"] == "SufficientPods"
 
 
-@pytest.mark.medium
 async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)
@@ -58,7 +55,6 @@ async def test_a_percentage_refers_to_the_size_of_the_workloads() -> None:
         assert (status["expectedPods"], status["desiredHealthy"], status["disruptionsAllowed"]) == (4, 2, 2)
 
 
-@pytest.mark.medium
 async def test_pods_without_a_workload_are_not_among_the_expected_pods() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)
@@ -74,7 +70,6 @@ async def test_pods_without_a_workload_are_not_among_the_expected_pods() -> None
         assert status["disruptionsAllowed"] > 0
 
 
-@pytest.mark.medium
 async def test_an_evicted_pod_counts_as_unhealthy_for_two_minutes() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(DisruptionController)

@@ -134,7 +134,6 @@ async def test_other_requests_are_left_alone(kind: str, signer: str) -> None:
         assert "certificate" not in status
 
 
-@pytest.mark.medium
 async def test_a_request_is_deleted_an_hour_after_it_was_signed() -> None:
     async with start_control_plane("certificate-signing", sign=partial(sign_request_spec, make_authority())) as harness:
         await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())
@@ -164,7 +163,6 @@ async def test_a_decision_changes_nothing_else_and_is_final() -> None:
             await add_decision(harness.client, "Denied")
 
 
-@pytest.mark.medium
 async def test_a_decision_needs_the_permission_for_the_signer() -> None:
     async with start_control_plane() as harness:
         await harness.client.create(CERTIFICATESIGNINGREQUESTS, signing_request())

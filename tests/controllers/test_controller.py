@@ -114,7 +114,6 @@ async def test_a_killed_controller_does_not_reconcile_a_key_that_changed_meanwhi
         assert [instance is killed for instance in instances] == [True, False]
 
 
-@pytest.mark.medium
 async def test_with_a_pace_a_burst_of_changes_causes_two_reconciles() -> None:
     class PacedController(RecordingController, kind=CONFIGMAPS):
         pace_seconds = 1.0

@@ -86,7 +86,6 @@ async def test_a_schedule_for_each_minute_creates_exactly_its_jobs() -> None:
         assert minutes == list(range(minutes[0], minutes[0] + 1440, 10))
 
 
-@pytest.mark.medium
 async def test_a_job_has_its_scheduled_time_in_name_and_annotation() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -108,7 +107,6 @@ async def test_allow_lets_jobs_run_together() -> None:
         assert len((await get_cronjob_status(harness))["active"]) == 3
 
 
-@pytest.mark.medium
 async def test_forbid_waits_for_the_running_job_and_then_starts_one() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -140,7 +138,6 @@ async def test_a_suspended_cron_job_starts_nothing() -> None:
         assert await harness.objects(JOBS) == []
 
 
-@pytest.mark.medium
 async def test_times_before_the_starting_deadline_are_skipped() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -152,7 +149,6 @@ async def test_times_before_the_starting_deadline_are_skipped() -> None:
         assert len(await harness.objects(JOBS)) == (1 if seconds_into_hour < 60 else 0)
 
 
-@pytest.mark.medium
 async def test_the_newest_finished_jobs_are_kept() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -183,7 +179,6 @@ async def test_the_progress_of_a_job_is_no_work_for_its_cronjob() -> None:
         assert "active" not in await get_cronjob_status(harness)
 
 
-@pytest.mark.medium
 async def test_a_controller_killed_at_the_scheduled_time_starts_the_job_once() -> None:
     async with ControllerHarness.start() as harness:
         ref = await harness.start_controller(CronJobController)
@@ -211,7 +206,6 @@ def job(name: str, uid: str = "", annotations: dict[str, str] | None = None) -> 
     return {"apiVersion": "batch/v1", "kind": "Job", "metadata": metadata, "spec": JOB_SPEC}
 
 
-@pytest.mark.medium
 async def test_earlier_times_of_a_new_schedule_are_not_missed() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -236,7 +230,6 @@ async def test_a_job_delayed_by_forbid_causes_one_event() -> None:
         assert await count_events(harness, "JobAlreadyActive") == 1
 
 
-@pytest.mark.medium
 async def test_a_missed_deadline_causes_one_event() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -250,7 +243,6 @@ async def test_a_missed_deadline_causes_one_event() -> None:
         assert await count_events(harness, "MissSchedule") == 1
 
 
-@pytest.mark.medium
 async def test_an_every_schedule_keeps_its_interval_when_jobs_end() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -275,7 +267,6 @@ async def test_no_job_is_started_if_its_name_is_taken() -> None:
         assert harness.requests["create jobs"] == before + 1
 
 
-@pytest.mark.medium
 async def test_a_manual_job_causes_an_event_and_does_not_block_the_schedule() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -303,7 +294,6 @@ async def test_a_job_created_just_before_a_crash_appears_in_the_status() -> None
         assert harness.requests["create jobs"] == before
 
 
-@pytest.mark.medium
 async def test_the_annotation_of_a_job_has_the_offset_of_the_time_zone() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(CronJobController)
@@ -315,7 +305,6 @@ async def test_the_annotation_of_a_job_has_the_offset_of_the_time_zone() -> None
         assert parse_time(text) == parse_time((await get_cronjob_status(harness))["lastScheduleTime"])
 
 
-@pytest.mark.medium
 async def test_after_a_hundred_missed_times_one_job_starts_with_a_warning() -> None:
     async with ControllerHarness.start() as harness:
         await harness.client.create(CRONJOBS, cronjob())

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONTROLLERREVISIONS, DAEMONSETS, NODES, PODS
 from orchestrator.controllers.workloads.daemonset import DaemonSetController
@@ -77,7 +75,6 @@ async def test_the_pod_of_a_removed_node_is_deleted() -> None:
         assert await list_target_nodes(harness) == ["n1"]
 
 
-@pytest.mark.medium
 async def test_pods_follow_the_node_selector_as_labels_change() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_nodes(harness, 2)
@@ -92,7 +89,6 @@ async def test_pods_follow_the_node_selector_as_labels_change() -> None:
         assert await list_target_nodes(harness) == []
 
 
-@pytest.mark.medium
 async def test_a_taint_that_is_not_tolerated_keeps_pods_away_but_only_no_execute_removes_them() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_nodes(harness, 2)
@@ -139,7 +135,6 @@ async def test_the_status_counts_nodes_and_their_pods() -> None:
         }
 
 
-@pytest.mark.medium
 async def test_a_rolling_update_keeps_all_but_one_available() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_nodes(harness, 3)
@@ -156,7 +151,6 @@ async def test_a_rolling_update_keeps_all_but_one_available() -> None:
         assert (await get_daemonset_status(harness))["numberAvailable"] == 3
 
 
-@pytest.mark.medium
 async def test_with_surge_the_old_pod_stays_until_the_new_one_is_ready() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_nodes(harness, 2)
@@ -191,7 +185,6 @@ async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
         assert await list_images(harness) == ["web:2"]
 
 
-@pytest.mark.medium
 async def test_a_rollback_during_an_update_keeps_pods_of_the_old_revision() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_nodes(harness, 3)

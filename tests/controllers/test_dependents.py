@@ -71,7 +71,6 @@ def read_summary(summary, revision):
     return {name: list(value) if isinstance(value, RangeSet) else value for name, value in fields.items()}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("create", ARGUMENTS)
 def test_a_refreshed_summary_equals_a_new_summary(create):
     random, cache, now, backup = Random(1), MutableCache(PODS), NOW, []

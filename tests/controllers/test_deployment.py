@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS, PODS, REPLICASETS
 from orchestrator.controllers.workloads.deployment import DeploymentController, build_change_patch
@@ -41,7 +39,6 @@ async def set_image(harness: ControllerHarness, image: str) -> None:
     await harness.client.patch(DEPLOYMENTS, "web", "default", change)
 
 
-@pytest.mark.medium
 async def test_a_deployment_creates_one_replicaset_and_becomes_available() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=3))
@@ -54,7 +51,6 @@ async def test_a_deployment_creates_one_replicaset_and_becomes_available() -> No
         assert rs["metadata"]["labels"]["pod-template-hash"] == rs["metadata"]["name"].removeprefix("web-")
 
 
-@pytest.mark.medium
 async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
     async with ControllerHarness.start() as harness:
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}
@@ -72,7 +68,6 @@ async def test_a_rolling_update_stays_within_surge_and_unavailable() -> None:
         assert (await get_deployment(harness))["metadata"]["annotations"][REVISION] == "2"
 
 
-@pytest.mark.medium
 async def test_a_stale_replicaset_status_does_not_break_max_unavailable() -> None:
     """The ReplicaSet controller does not run, so the old status still counts the pod that was scaled away."""
     async with ControllerHarness.start() as harness:
@@ -99,7 +94,6 @@ async def test_a_stale_replicaset_status_does_not_break_max_unavailable() -> Non
         assert await read_sizes() == {old_name: 3, new_name: 5}
 
 
-@pytest.mark.medium
 async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
     """The patch requires the generation that was read; otherwise it would revert the scaling in between."""
     async with ControllerHarness.start() as harness:
@@ -122,7 +116,6 @@ async def test_a_late_write_does_not_apply_to_a_newer_spec() -> None:
         assert rs["metadata"]["annotations"] == {"a/b": "c"}
 
 
-@pytest.mark.medium
 async def test_recreate_creates_no_new_pod_before_the_last_old_one_has_ended() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2, strategy={"type": "Recreate"}))
@@ -134,7 +127,6 @@ async def test_recreate_creates_no_new_pod_before_the_last_old_one_has_ended() -
         assert images == {"web:2"}
 
 
-@pytest.mark.medium
 async def test_a_rollback_uses_the_old_replicaset_with_a_new_revision() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2))
@@ -149,7 +141,6 @@ async def test_a_rollback_uses_the_old_replicaset_with_a_new_revision() -> None:
         assert by_revision["3"]["spec"]["replicas"] == 2
 
 
-@pytest.mark.medium
 async def test_a_paused_deployment_scales_but_does_not_roll() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2))
@@ -165,7 +156,6 @@ async def test_a_paused_deployment_scales_but_does_not_roll() -> None:
         assert {pod["spec"]["containers"][0]["image"] for pod in await harness.objects(PODS)} == {"web:2"}
 
 
-@pytest.mark.medium
 async def test_a_rollout_without_progress_exceeds_its_deadline() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=2, progressDeadlineSeconds=30))
@@ -174,7 +164,6 @@ async def test_a_rollout_without_progress_exceeds_its_deadline() -> None:
         assert get_condition(await get_deployment(harness), "Progressing")["reason"] == "ProgressDeadlineExceeded"
 
 
-@pytest.mark.medium
 async def test_history_beyond_the_limit_is_deleted_oldest_first() -> None:
     async with ControllerHarness.start() as harness:
         await start_with_deployment(harness, deployment(replicas=1, revisionHistoryLimit=1))
@@ -186,7 +175,6 @@ async def test_history_beyond_the_limit_is_deleted_oldest_first() -> None:
         assert revisions == ["3", "4"]
 
 
-@pytest.mark.medium
 async def test_scaling_during_a_rollout_is_proportional() -> None:
     async with ControllerHarness.start() as harness:
         strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 3, "maxUnavailable": 2}}

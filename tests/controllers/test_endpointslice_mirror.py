@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import ENDPOINTS, ENDPOINTSLICES, SERVICES
 from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
@@ -39,7 +37,6 @@ async def list_slice_addresses(harness: ControlPlaneHarness) -> list[list[str]]:
     )
 
 
-@pytest.mark.medium
 async def test_endpoints_by_hand_appear_in_a_slice() -> None:
     async with start_control_plane(MIRROR) as harness:
         await harness.client.create(SERVICES, service())
@@ -74,7 +71,6 @@ async def test_each_address_family_has_a_slice_and_follows_its_endpoints() -> No
         assert await list_slice_addresses(harness) == []
 
 
-@pytest.mark.medium
 async def test_only_endpoints_without_another_owner_are_copied() -> None:
     async with start_control_plane(MIRROR) as harness:
         await harness.client.create(ENDPOINTS, endpoints("10.0.0.1"))

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import CONFIGMAPS, EVENTS, PERSISTENTVOLUMES, PODS, REPLICASETS, SECRETS, Kind
 from orchestrator.controllers.api.garbage_collector import GarbageCollector
@@ -35,7 +33,6 @@ async def list_names(harness: ControllerHarness, kind: Kind = CONFIGMAPS) -> lis
     return sorted(obj["metadata"]["name"] for obj in await harness.objects(kind))
 
 
-@pytest.mark.medium
 async def test_dependents_are_deleted_after_their_owner() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -48,7 +45,6 @@ async def test_dependents_are_deleted_after_their_owner() -> None:
         assert await harness.objects(PODS) == []
 
 
-@pytest.mark.medium
 async def test_foreground_deletion_waits_for_blocking_dependents() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -66,7 +62,6 @@ async def test_foreground_deletion_waits_for_blocking_dependents() -> None:
         assert child["metadata"]["uid"] != owner["metadata"]["uid"]
 
 
-@pytest.mark.medium
 async def test_orphaned_dependents_stay_without_the_owner_reference() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -79,7 +74,6 @@ async def test_orphaned_dependents_stay_without_the_owner_reference() -> None:
         assert not (await harness.client.get(CONFIGMAPS, "child", "default"))["metadata"].get("ownerReferences")
 
 
-@pytest.mark.medium
 async def test_an_object_with_another_owner_stays_and_loses_the_dangling_reference() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -93,7 +87,6 @@ async def test_an_object_with_another_owner_stays_and_loses_the_dangling_referen
         assert [reference["name"] for reference in references] == ["two"]
 
 
-@pytest.mark.medium
 async def test_an_owner_that_never_existed_is_absent() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -104,7 +97,6 @@ async def test_an_owner_that_never_existed_is_absent() -> None:
         assert await list_names(harness, SECRETS) == []
 
 
-@pytest.mark.medium
 async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -116,7 +108,6 @@ async def test_an_owner_of_the_same_name_and_another_uid_is_absent() -> None:
         assert await list_names(harness) == ["owner"]
 
 
-@pytest.mark.medium
 async def test_an_owner_recreated_during_an_interrupted_watch_is_absent() -> None:
     interrupted = False
 
@@ -145,7 +136,6 @@ async def test_an_owner_recreated_during_an_interrupted_watch_is_absent() -> Non
         assert await list_names(harness) == ["owner"]
 
 
-@pytest.mark.medium
 async def test_a_cluster_scoped_object_with_a_namespaced_owner_stays() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -157,7 +147,6 @@ async def test_a_cluster_scoped_object_with_a_namespaced_owner_stays() -> None:
         assert await list_names(harness, PERSISTENTVOLUMES) == ["volume"]
 
 
-@pytest.mark.medium
 async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_event() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -173,7 +162,6 @@ async def test_an_object_whose_owner_is_in_another_namespace_is_deleted_with_an_
         ]
 
 
-@pytest.mark.medium
 async def test_a_cycle_of_blocking_owners_is_deleted() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)
@@ -188,7 +176,6 @@ async def test_a_cycle_of_blocking_owners_is_deleted() -> None:
         assert await list_names(harness) == []
 
 
-@pytest.mark.medium
 async def test_a_waiting_owner_loses_its_non_blocking_and_its_new_dependents() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(GarbageCollector)

@@ -78,7 +78,6 @@ def test_indexes_are_formatted_and_parsed(text: str) -> None:
     assert job_indexes.format_indexes(job_indexes.parse_indexes(text)) == text
 
 
-@pytest.mark.medium
 async def test_a_job_runs_as_many_pods_as_its_parallelism_until_all_succeeded() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -113,7 +112,6 @@ async def test_without_completions_no_pod_starts_after_the_first_success() -> No
         assert "Complete" in await get_true_conditions(harness)
 
 
-@pytest.mark.medium
 async def test_failures_are_retried_with_doubled_delay_until_the_limit() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -142,7 +140,6 @@ async def test_a_job_past_its_deadline_fails_and_its_pods_are_deleted() -> None:
         assert (await get_true_conditions(harness))["Failed"] == "DeadlineExceeded"
 
 
-@pytest.mark.medium
 async def test_a_suspended_job_has_no_pods_until_it_is_resumed() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -178,7 +175,6 @@ async def test_an_indexed_job_creates_one_pod_per_index() -> None:
         assert "Complete" in await get_true_conditions(harness)
 
 
-@pytest.mark.medium
 async def test_with_a_limit_per_index_other_indexes_complete() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -287,7 +283,6 @@ async def test_a_success_policy_completes_the_job_early(stated: Object) -> None:
         assert (await get_true_conditions(harness))["Complete"] == "SuccessPolicy"
 
 
-@pytest.mark.medium
 async def test_with_replacement_policy_failed_a_pod_is_replaced_after_its_end() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -319,7 +314,6 @@ async def test_a_pod_deleted_by_its_kubelet_without_a_final_phase_counts_as_ende
         assert [pod["metadata"]["finalizers"] for pod in await harness.objects(PODS)] == [[HOLD_FINALIZER]]
 
 
-@pytest.mark.medium
 async def test_pods_deleted_by_lower_parallelism_are_not_counted() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(JobController)
@@ -358,7 +352,6 @@ async def test_pods_of_a_deleted_job_lose_their_finalizer() -> None:
         assert not any(pod["metadata"].get("finalizers") for pod in await harness.objects(PODS))
 
 
-@pytest.mark.medium
 async def test_each_ended_pod_is_counted_once_although_the_controller_is_killed() -> None:
     async with ControllerHarness.start() as harness:
         ref = await harness.start_controller(JobController)

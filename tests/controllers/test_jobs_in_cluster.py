@@ -24,7 +24,6 @@ async def change_job(cluster: Cluster, **spec: object) -> None:
     await cluster.advance(seconds=5)
 
 
-@pytest.mark.medium
 async def test_a_suspended_job_can_be_moved_and_gets_a_new_deadline(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(play=run_until_stopped), image="app:*"))
     await cluster.apply(build_job(activeDeadlineSeconds=60))
@@ -50,7 +49,6 @@ def finish_first_pod(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(play=play), image="app:*"))
 
 
-@pytest.mark.medium
 async def test_pods_that_a_success_policy_ends_do_not_count_as_failed(cluster: Cluster) -> None:
     finish_first_pod(cluster)
     policy = {"rules": [{"succeededCount": 1}]}
@@ -58,7 +56,6 @@ async def test_pods_that_a_success_policy_ends_do_not_count_as_failed(cluster: C
     assert "failed" not in (await cluster.wait("job/web", "Complete")).status
 
 
-@pytest.mark.medium
 async def test_a_scaled_down_job_forgets_the_indexes_that_are_out_of_range(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(play=run_until_stopped), image="app:*"))
     await cluster.apply(build_job(completionMode="Indexed", completions=3, parallelism=3))
@@ -70,7 +67,6 @@ async def test_a_scaled_down_job_forgets_the_indexes_that_are_out_of_range(clust
     assert (status.get("active"), status.get("completedIndexes")) == (1, None)
 
 
-@pytest.mark.medium
 async def test_ignored_failures_are_retried_with_back_off(cluster: Cluster) -> None:
     started = []
 
@@ -86,13 +82,11 @@ async def test_ignored_failures_are_retried_with_back_off(cluster: Cluster) -> N
     assert len(started) == 2
 
 
-@pytest.mark.medium
 async def test_a_pod_that_loses_its_job_loses_the_finalizer(cluster: Cluster) -> None:
     await cluster.apply(build_pod() | {"metadata": {"name": "web", "finalizers": ["batch.kubernetes.io/job-tracking"]}})
     await cluster.wait("pod/web", lambda pod: "finalizers" not in pod.metadata)
 
 
-@pytest.mark.medium
 async def test_the_pod_of_a_job_with_a_long_name_keeps_its_index_in_its_name(cluster: Cluster) -> None:
     await cluster.apply(build_job("j" * 60, completionMode="Indexed", completions=1))
     await cluster.advance(seconds=1)
@@ -105,7 +99,6 @@ def test_a_schedule_that_kubernetes_refuses_is_invalid(schedule: str, message: s
     assert message in find_schedule_error(schedule)
 
 
-@pytest.mark.medium
 async def test_the_crashed_sidecar_of_a_finished_pod_is_terminated(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(run_seconds=3), image="proxy:*"), Rule(Behaviour(run_seconds=20), image="app:*"))
     sidecar = build_container("proxy", "proxy:1") | {"restartPolicy": "Always"}

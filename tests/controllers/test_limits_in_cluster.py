@@ -27,7 +27,6 @@ async def get_settled_usage(cluster: Cluster) -> Object:
     return dict((await cluster.get("resourcequota/web")).status.used)
 
 
-@pytest.mark.medium
 async def test_a_recount_keeps_what_admission_charged(cluster: Cluster) -> None:
     used = {"requests.cpu": "800m", "services.nodeports": "2", "count/proxies.example.com": "1", "hugepages-2Mi": "2Mi"}
     await cluster.apply([build_scalable_definition(), build_object("v1", "ResourceQuota", hard=used)])
@@ -42,7 +41,6 @@ async def test_a_recount_keeps_what_admission_charged(cluster: Cluster) -> None:
     assert await get_settled_usage(cluster) == used | {"services.nodeports": "0", "count/proxies.example.com": "0"}
 
 
-@pytest.mark.medium
 async def test_every_container_must_specify_a_limited_resource(cluster: Cluster) -> None:
     await cluster.apply(build_object("v1", "ResourceQuota", hard={"cpu": "1"}))
     with pytest.raises(StatusError, match=r"must specify cpu for: setup$"):
@@ -93,7 +91,6 @@ def test_resources_that_are_still_allocated_are_charged() -> None:
     assert str(compute_quota_usage("persistentvolumeclaims", claim)["requests.storage"]) == "2Gi"
 
 
-@pytest.mark.medium
 async def test_a_budget_reads_the_scale_of_a_custom_owner(cluster: Cluster) -> None:
     _, owner = await cluster.apply([build_scalable_definition(), build_object("example.com/v1", "Proxy", replicas=2)])
     reference = {"apiVersion": "example.com/v1", "kind": "Proxy", "name": "web", "uid": owner.metadata.uid}
@@ -104,7 +101,6 @@ async def test_a_budget_reads_the_scale_of_a_custom_owner(cluster: Cluster) -> N
     assert (await cluster.wait("pdb/web", "DisruptionAllowed")).status.expectedPods == 2
 
 
-@pytest.mark.medium
 async def test_a_relative_budget_fails_for_an_owner_without_a_scale(cluster: Cluster) -> None:
     await cluster.apply([build_job(), build_object("policy/v1", "PodDisruptionBudget", maxUnavailable=1, selector={})])
     await cluster.advance(seconds=5)
@@ -112,7 +108,6 @@ async def test_a_relative_budget_fails_for_an_owner_without_a_scale(cluster: Clu
     assert condition.message == "jobs.batch does not implement the scale subresource"
 
 
-@pytest.mark.medium
 async def test_a_namespace_waits_for_an_unavailable_aggregated_api(cluster: Cluster) -> None:
     spec = {"group": "example.com", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 1}
     service = {"namespace": "default", "name": "absent"}

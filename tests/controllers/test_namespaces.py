@@ -73,7 +73,6 @@ async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
         assert (await harness.get("namespaces", "team"))["reason"] == "NotFound"
 
 
-@pytest.mark.medium
 async def test_the_events_of_a_deleted_namespace_are_deleted() -> None:
     """Otherwise a new namespace of the same name begins with them."""
     async with ControllerHarness.start() as harness:

@@ -9,7 +9,6 @@ from orchestrator import Cluster
 from orchestrator.controllers.services.network_policy import NetworkPolicyWarningController
 
 
-@pytest.mark.medium
 async def test_an_event_says_that_a_policy_is_not_enforced(cluster: Cluster) -> None:
     manifest = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "closed"}}
     await cluster.apply({**manifest, "spec": {"podSelector": {}}})

@@ -96,7 +96,6 @@ async def test_pods_stay_ready_on_a_node_that_reports_its_container_runtime_down
         assert pod["status"]["conditions"][0]["status"] == "True"
 
 
-@pytest.mark.medium
 async def test_a_stalled_controller_does_not_count_nodes_as_lost() -> None:
     async with ControllerHarness.start() as harness:
         for name in ("one", "two"):
@@ -234,7 +233,6 @@ async def count_evicting_nodes(harness: ControllerHarness) -> int:
     return sum((UNREACHABLE, "NoExecute") in get_taints(obj) for obj in await harness.objects(NODES))
 
 
-@pytest.mark.medium
 async def test_lost_nodes_are_tainted_one_at_a_time_and_not_while_all_are_lost() -> None:
     async with ControllerHarness.start() as harness:
         for name in "abc":
@@ -312,7 +310,6 @@ async def test_a_node_gets_the_deprecated_labels_of_its_platform() -> None:
         assert stored == labels | {"beta.kubernetes.io/os": "linux", "beta.kubernetes.io/arch": "arm64"}
 
 
-@pytest.mark.medium
 async def test_a_stale_cache_of_leases_does_not_make_a_node_unknown() -> None:
     async with ControllerHarness.start() as harness:
         harness.informers = harness.create_informers(lambda informer: delay_informer(informer, 500.0))
@@ -331,7 +328,6 @@ def test_the_taint_out_of_service_counts_only_on_an_unready_node(ready: str, is_
     assert (find_deletion_reason(view(pod), view(tainted), node_lost=False) is not None) is is_deleted
 
 
-@pytest.mark.medium
 async def test_a_deleted_pod_without_a_node_fails_while_a_finalizer_keeps_it() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(PodGarbageCollector)

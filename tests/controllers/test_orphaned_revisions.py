@@ -1,12 +1,8 @@
 """A StatefulSet that is deleted with the policy Orphan leaves the revisions of its pods."""
 
-import pytest
-
 from orchestrator.client.kinds import CONTROLLERREVISIONS, STATEFULSETS
 from orchestrator.client.requests import delete
 from orchestrator.embedding import Cluster
-
-pytestmark = pytest.mark.medium
 
 MANIFEST = """
 apiVersion: apps/v1

@@ -26,7 +26,6 @@ async def test_an_established_definition_does_not_serve_the_resource_in_another_
         assert (await api.ask(Request(Verb.LIST, Target(GROUP, "v9", PLURAL, "default")))).code == 404
 
 
-@pytest.mark.medium
 @pytest.mark.cluster(nodes=0)
 async def test_the_conflict_is_reported_and_the_deletion_spares_the_built_in_objects(cluster):
     await cluster.apply("{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: mine}, value: 1}")

@@ -1,7 +1,5 @@
 """Built-in controllers delay their work only under load."""
 
-import pytest
-
 from orchestrator import Cluster
 from orchestrator.controllers.framework.pace import Pace
 
@@ -25,7 +23,6 @@ def test_a_busy_controller_grants_no_burst():
     assert run_as_soon_as_allowed(Pace(1.0, 2), 3, is_busy=True) == [0, 1, 2]
 
 
-@pytest.mark.medium
 async def test_endpoints_list_each_pod_when_its_deployment_is_available():
     labels = {"app": "web"}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "web", "image": "web:1"}]}}

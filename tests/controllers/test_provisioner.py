@@ -67,7 +67,6 @@ async def list_warnings(harness):
     return {event["message"] for event in await harness.objects(EVENTS) if event["type"] == "Warning"}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("nodes", [("n1",), ("n1", "n2", "n3")])
 async def test_the_only_machine_holds_a_volume_from_its_creation_to_its_removal(harness, nodes):
     machine = Machine(*nodes)
@@ -102,7 +101,6 @@ async def test_among_several_machines_the_first_consumer_decides(harness):
     assert (second.directories, await harness.objects(PERSISTENTVOLUMES)) == ({}, [])
 
 
-@pytest.mark.medium
 async def test_a_replica_on_another_machine_is_deleted_when_the_volume_is_placed(harness):
     first, second = Machine("n1"), Machine("n2")
     await start_provisioner(harness, first, second)
@@ -170,7 +168,6 @@ async def test_a_legacy_volume_gets_the_machine_with_its_files(
     assert await list_warnings(harness) == (set() if expected else ambiguity)
 
 
-@pytest.mark.medium
 async def test_a_legacy_volume_waits_for_a_machine_that_may_hold_it(harness):
     first, second = Machine("n1"), Machine("n2")
     second.directories, second.error = {LEGACY_DIRECTORY: True}, "unreachable"
@@ -183,7 +180,6 @@ async def test_a_legacy_volume_waits_for_a_machine_that_may_hold_it(harness):
     assert await get_holders(harness) == ["n2"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("base", "phase"), [(BASE, "Running"), ("/before/the/move/claims", "Pending")])
 async def test_the_lost_directory_of_a_legacy_volume_is_not_created_again(harness, base, phase):
     machine = Machine("n1")
@@ -209,7 +205,6 @@ async def restore_unused_claim(harness, *, has_volume):
     return f"default-data-pvc-{created['metadata']['uid']}"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("has_volume", [True, False])
 @pytest.mark.parametrize("has_files", [True, False])
 async def test_after_a_restore_a_claim_waits_for_the_machine_that_may_have_its_files(harness, has_volume, has_files):
@@ -233,7 +228,6 @@ async def test_a_claim_from_after_the_start_waits_for_no_other_machine(harness):
     assert await get_holders(harness) == ["n1"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("has_volume", [True, False])
 async def test_after_a_restore_a_claim_waits_for_a_machine_that_joined_after_the_backup(harness, has_volume):
     first, late = Machine("n1"), Machine("late")
@@ -258,7 +252,6 @@ async def install_real_provisioner(harness, *args):
     await harness.client.create(DEPLOYMENTS, deployment("real", container, 1), "default")
 
 
-@pytest.mark.medium
 async def test_a_local_path_volume_grows_and_is_removed_even_after_the_real_provisioner_came(harness):
     machine = Machine("n1")
     await start_provisioner(harness, machine, serves_local_path=True)
@@ -273,7 +266,6 @@ async def test_a_local_path_volume_grows_and_is_removed_even_after_the_real_prov
     assert (await harness.objects(PERSISTENTVOLUMES), machine.directories) == ([], {})
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("args", "volumes"),
     [((), 0), ((f"--provisioner-name={LOCAL_PATH_PROVISIONER}",), 0), (("--provisioner-name", "a.test/b"), 1)],
@@ -288,7 +280,6 @@ async def test_local_path_claims_are_left_to_the_real_provisioner_while_it_is_in
     assert await get_holders(harness) == ["n1"]
 
 
-@pytest.mark.medium
 async def test_only_a_daemon_provisions_local_path_claims(harness):
     await start_provisioner(harness, Machine("n1"))
     await create_local_path_claim(harness)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import EVENTS, PODS, REPLICASETS
 from orchestrator.client.mailbox import MailboxTransport
@@ -14,7 +12,6 @@ from orchestrator.controllers.workloads.replicaset import ReplicaSetController
 from tests.controllers.harness import ControllerHarness, bare_pod, replicaset
 
 
-@pytest.mark.medium
 async def test_a_replicaset_creates_missing_pods() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
@@ -26,7 +23,6 @@ async def test_a_replicaset_creates_missing_pods() -> None:
         assert all(pod["metadata"]["name"].startswith("web-") for pod in pods)
 
 
-@pytest.mark.medium
 async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
@@ -36,7 +32,6 @@ async def test_a_thousand_pods_are_created_once_each_in_two_batches() -> None:
         assert len(await harness.objects(PODS)) == 1000
 
 
-@pytest.mark.medium
 async def test_scaling_down_deletes_pods_that_are_not_ready_first() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
@@ -66,7 +61,6 @@ async def test_the_status_counts_ready_and_available_pods() -> None:
         assert status["observedGeneration"] == 1
 
 
-@pytest.mark.medium
 async def test_a_matching_orphan_is_adopted_instead_of_a_new_pod() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(ReplicaSetController)
@@ -111,7 +105,6 @@ async def test_created_pods_have_events() -> None:
         assert events[0]["involvedObject"]["kind"] == "ReplicaSet"
 
 
-@pytest.mark.medium
 async def test_a_killed_controller_creates_no_surplus_pods() -> None:
     async with ControllerHarness.start() as harness:
         ref = await harness.start_controller(ReplicaSetController)

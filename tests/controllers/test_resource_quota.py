@@ -70,7 +70,6 @@ async def test_a_slow_commit_does_not_free_its_quota() -> None:
         assert sorted(response.code for response in responses) == [201, 403]
 
 
-@pytest.mark.medium
 async def test_a_late_cache_does_not_free_a_quota() -> None:
     async with ControlPlaneHarness.start() as api:
         await start_quota_controller(api, pod_lag_seconds=20)
@@ -103,7 +102,6 @@ async def test_a_dry_run_is_checked_but_not_charged() -> None:
         assert codes == [201, 201, 403]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("resource", "body"), [("pods", pod()), ("services", {"spec": {"ports": [{"port": 80}]}})])
 async def test_two_servers_fill_a_quota_exactly(resource, body) -> None:
     async with start_api_server() as api:

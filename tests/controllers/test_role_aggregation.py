@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object, encode
 from orchestrator.client.cache import MutableCache
 from orchestrator.controllers.accounts.role_aggregation import (
@@ -42,7 +40,6 @@ async def test_an_aggregated_role_has_the_rules_of_all_selected_roles() -> None:
         assert await list_aggregated_resources(harness) == ["pods"]
 
 
-@pytest.mark.medium
 async def test_a_role_that_loses_its_label_loses_its_rules_in_the_aggregate() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(RoleAggregationController)

@@ -3,15 +3,11 @@
 import random
 from contextlib import suppress
 
-import pytest
-
 from orchestrator.apimachinery.addresses import parse_address_pool
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import PODDISRUPTIONBUDGETS, PODS, RESOURCEQUOTAS, SERVICES
 from tests.controllers.control_plane import start_control_plane
 from tests.controllers.harness import bare_pod, ready_status, service
-
-pytestmark = pytest.mark.medium
 
 
 async def make_random_change(client, rng):

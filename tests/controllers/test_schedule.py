@@ -105,7 +105,6 @@ def test_searching_backwards_finds_the_same_times(zone: str) -> None:
         timestamp = following
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("line", ["*/7 * * * *", "0 3 * * *", "30 1,2 * * *", "15 3 29 2 *", "0 0 1 1 *"])
 @pytest.mark.parametrize("zone", ["", "Europe/Berlin"])
 def test_cached_intervals_change_no_result(line: str, zone: str) -> None:

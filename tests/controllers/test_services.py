@@ -31,7 +31,6 @@ def collect_addresses(slices: list[Object]) -> set[str]:
     }
 
 
-@pytest.mark.medium
 async def test_a_slice_has_at_most_a_hundred_endpoints() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)
@@ -70,7 +69,6 @@ async def test_the_empty_slice_gets_the_first_endpoints() -> None:
         assert len(endpoint_slice["endpoints"]) == 2
 
 
-@pytest.mark.medium
 async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)
@@ -88,7 +86,6 @@ async def test_a_pod_that_fails_its_readiness_is_not_ready_in_its_slice() -> Non
         assert ready == {"web-0": False, "web-1": True}
 
 
-@pytest.mark.medium
 async def test_a_burst_of_pods_causes_few_slice_writes() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(EndpointSliceController)
@@ -115,7 +112,6 @@ async def test_an_endpoint_has_the_zone_of_its_node() -> None:
         assert endpoint_slice["endpoints"][0]["nodeName"] == "node-1"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("distribution", "hints"),
     [
@@ -235,7 +231,6 @@ async def test_a_recreated_service_gets_slices_of_its_own_and_an_emptied_slice_h
         assert (endpoint_slice["endpoints"], endpoint_slice["ports"]) == ([], [])
 
 
-@pytest.mark.medium
 async def test_topology_aware_routing_follows_the_cpu_of_the_zones() -> None:
     async def add_node_and_list_hints(name: str, zone: str, cpu: str) -> list[str]:
         status = {"allocatable": {"cpu": cpu}, "conditions": [{"type": "Ready", "status": "True"}]}
@@ -279,7 +274,6 @@ def test_truncated_endpoints_keep_the_ready_addresses_first(monkeypatch) -> None
     assert endpoints["metadata"]["annotations"] == {"endpoints.kubernetes.io/over-capacity": "truncated"}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(3))
 async def test_endpoints_follow_any_sequence_of_changes(seed) -> None:
     generator, pods, selected = random.Random(seed), {}, "web"

@@ -66,7 +66,6 @@ async def test_a_pod_is_created_only_when_the_one_before_is_ready() -> None:
         assert await list_pod_names(harness) == ["web-0", "web-1", "web-2"]
 
 
-@pytest.mark.medium
 async def test_a_pod_has_its_stable_identity() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -89,7 +88,6 @@ async def test_parallel_management_creates_all_pods_at_once() -> None:
         assert await list_pod_names(harness) == ["web-0", "web-1", "web-2"]
 
 
-@pytest.mark.medium
 async def test_scaling_down_deletes_one_pod_at_a_time_from_the_highest() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -145,7 +143,6 @@ async def test_each_ordinal_has_claims_that_stay_when_the_set_shrinks() -> None:
         assert pod["spec"]["volumes"] == [{"name": "data", "persistentVolumeClaim": {"claimName": "data-web-0"}}]
 
 
-@pytest.mark.medium
 async def test_with_when_scaled_delete_a_claim_is_deleted_with_its_pod() -> None:
     policy = {"whenDeleted": "Retain", "whenScaled": "Delete"}
     async with ControllerHarness.start() as harness:
@@ -211,7 +208,6 @@ async def set_retention(harness: ControllerHarness, when_deleted: str) -> list[s
     return [claim["metadata"]["name"] for claim in claims if claim["metadata"].get("ownerReferences")]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "owned_claims"), [("OrderedReady", 1), ("Parallel", 3)])
 async def test_claims_get_an_owner_in_order_but_lose_it_at_once(policy: str, owned_claims: int) -> None:
     names = ["data-web-0", "data-web-1", "data-web-2"]
@@ -243,7 +239,6 @@ async def test_the_next_reconcile_restores_the_owner_of_a_changed_claim() -> Non
         assert await set_retention(harness, "Delete") == ["data-web-0"]
 
 
-@pytest.mark.medium
 async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -259,7 +254,6 @@ async def test_an_update_replaces_pods_from_the_highest_and_waits_for_each() -> 
         assert status["currentReplicas"] == status["updatedReplicas"] == 3
 
 
-@pytest.mark.medium
 async def test_pods_below_the_partition_keep_their_revision_even_when_replaced() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -275,7 +269,6 @@ async def test_pods_below_the_partition_keep_their_revision_even_when_replaced()
         assert (await get_set_status(harness))["currentRevision"] != (await get_set_status(harness))["updateRevision"]
 
 
-@pytest.mark.medium
 async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -289,7 +282,6 @@ async def test_with_on_delete_an_update_waits_for_manual_deletes() -> None:
         assert (await get_pod_images(harness))["web-0"] == "web:2"
 
 
-@pytest.mark.medium
 async def test_a_rollback_uses_the_old_revision_with_a_new_number() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -309,7 +301,6 @@ async def test_a_rollback_uses_the_old_revision_with_a_new_number() -> None:
         assert revisions[first] == 3
 
 
-@pytest.mark.medium
 async def test_the_history_is_no_longer_than_its_limit() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)
@@ -322,7 +313,6 @@ async def test_the_history_is_no_longer_than_its_limit() -> None:
         assert sorted(revision["revision"] for revision in await harness.objects(CONTROLLERREVISIONS)) == [4, 5]
 
 
-@pytest.mark.medium
 async def test_the_next_pod_waits_for_min_ready_seconds() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)

@@ -29,7 +29,6 @@ async def update_template(cluster, image, gates=None):
     await cluster.client.patch(STATEFULSETS, "web", "default", {"spec": {"template": {"spec": spec}}})
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "first_pods"), [("OrderedReady", 1), ("Parallel", 3)])
 async def test_no_new_pod_is_created_until_all_old_pods_are_gone(policy, first_pods):
     async with Cluster(clock="virtual", feature_gates=GATE_ON) as cluster:
@@ -53,7 +52,6 @@ async def test_no_new_pod_is_created_until_all_old_pods_are_gone(policy, first_p
         assert await read_progress(cluster) == [("Progressing", "False", "All pods recreated successfully")]
 
 
-@pytest.mark.medium
 async def test_the_strategy_is_refused_without_its_gate():
     async with Cluster(clock="virtual", feature_gates="StatefulSetRecreateStrategy=false") as cluster:
         with pytest.raises(StatusError, match="must be 'RollingUpdate' or 'OnDelete'"):

@@ -73,7 +73,6 @@ async def count_revisions(cluster, prefix):
     return sum(record.value.key.startswith(prefix) for record in await read_change_records(cluster))
 
 
-@pytest.mark.medium
 @pytest.mark.usefixtures("slow_writes")
 async def test_a_busy_cluster_writes_only_the_final_status_of_a_fast_rollout():
     async with Cluster(nodes=2, seed=1) as cluster:
@@ -87,7 +86,6 @@ async def test_a_busy_cluster_writes_only_the_final_status_of_a_fast_rollout():
         assert await count_revisions(cluster, "apps/statefulsets/") == 3
 
 
-@pytest.mark.medium
 @pytest.mark.usefixtures("slow_writes")
 async def test_a_busy_cluster_reports_a_workload_that_makes_no_progress():
     async with Cluster(nodes=2, seed=1) as cluster:

@@ -65,7 +65,6 @@ async def test_a_cancellation_reaches_the_measured_work():
     assert steps == ["cleaned up"]
 
 
-@pytest.mark.medium
 def test_each_worker_yields_between_two_objects():
     planned = []
 
@@ -86,7 +85,6 @@ def test_each_worker_yields_between_two_objects():
     assert run(main(), seed=1) <= 2 * Counter.workers  # The loop shuffles the callbacks of each iteration.
 
 
-@pytest.mark.medium
 def test_the_backlog_of_a_stuck_controller_is_reported():
     class Stuck(Controller, kind="configmaps"):
         async def reconcile(self, key):
@@ -124,7 +122,6 @@ def test_the_status_names_a_controller_that_is_behind():
     ]
 
 
-@pytest.mark.medium
 def test_a_status_is_written_only_when_it_changes_and_conditions_of_one_plan_add_up():
     status_writes = []
 

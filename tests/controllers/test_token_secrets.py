@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from base64 import b64decode
 
-import pytest
-
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.frontend_messages import Authenticate
 from orchestrator.client.kinds import SECRETS, SERVICEACCOUNTS
@@ -67,7 +65,6 @@ async def test_other_secrets_are_left_alone() -> None:
         assert "data" not in await harness.client.get(SECRETS, "mine", "default")
 
 
-@pytest.mark.medium
 async def test_a_server_without_a_key_leaves_the_secret_empty() -> None:
     async with start_control_plane("token-secrets", tokens=False) as harness:
         await make_account(harness)

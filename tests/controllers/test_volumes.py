@@ -77,7 +77,6 @@ async def test_a_claim_that_names_a_volume_waits_for_it() -> None:
         assert await get_claim_binding(harness) == ("Bound", "mine")
 
 
-@pytest.mark.medium
 async def test_of_two_claims_for_one_volume_one_is_bound() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(VolumeBinder)
@@ -126,7 +125,6 @@ async def test_a_retained_volume_is_released_and_not_bound_again() -> None:
         assert await get_claim_binding(harness) == ("Pending", "")
 
 
-@pytest.mark.medium
 async def test_a_claim_whose_volume_is_deleted_is_lost() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(VolumeBinder)
@@ -222,7 +220,6 @@ async def test_a_bound_volume_is_kept_until_its_claim_is_deleted() -> None:
         assert await harness.objects(PERSISTENTVOLUMES) == []
 
 
-@pytest.mark.medium
 async def test_a_volume_attributes_class_is_kept_until_no_claim_or_volume_names_it() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(AttributesClassProtectionController)

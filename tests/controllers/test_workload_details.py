@@ -40,7 +40,6 @@ def test_restarts_of_sidecars_rank_victims_but_those_of_init_containers_do_not()
     assert sort_by_progress(pods)[0].name == "b"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("allowed", "sent"), [(0, 8), (20, 72), (100, 100)])
 async def test_no_batch_of_pods_follows_a_refusal(cluster: Cluster, allowed: int, sent: int) -> None:
     await cluster.apply(build_object("v1", "ResourceQuota", hard={"pods": str(allowed)}))
@@ -50,7 +49,6 @@ async def test_no_batch_of_pods_follows_a_refusal(cluster: Cluster, allowed: int
     assert len(await create_pods(controller, "default/web", creates)) == sent
 
 
-@pytest.mark.medium
 async def test_the_start_time_of_a_running_job_is_immutable(cluster: Cluster) -> None:
     await cluster.apply(build_job())
     await cluster.wait("job/web", lambda job: "startTime" in job["status"])
@@ -91,7 +89,6 @@ def test_a_deleted_pod_fails_its_index_unless_the_job_has_failed(has_job_failed:
     assert (tally.failed, set(tally.failed_indexes)) == (1, failed_indexes)
 
 
-@pytest.mark.medium
 async def test_a_statefulset_releases_a_pod_with_a_foreign_name(cluster: Cluster) -> None:
     await cluster.apply(build_workload("StatefulSet"))
     reference = build_controller_reference(view(dict(await cluster.get("statefulset/web"))))
@@ -100,7 +97,6 @@ async def test_a_statefulset_releases_a_pod_with_a_foreign_name(cluster: Cluster
     await cluster.wait("pod/other", lambda pod: "ownerReferences" not in pod["metadata"])
 
 
-@pytest.mark.medium
 async def test_a_statefulset_reports_a_claim_with_another_controller(cluster: Cluster) -> None:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
     await cluster.apply(build_job("other", suspend=True))
@@ -114,7 +110,6 @@ async def test_a_statefulset_reports_a_claim_with_another_controller(cluster: Cl
     assert await list_events(cluster, "ConflictingController")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("is_name_taken", "owners"), [(False, ["web"]), (True, [])])
 async def test_a_statefulset_owns_the_claim_of_a_refused_pod(cluster: Cluster, is_name_taken: bool, owners) -> None:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
@@ -131,7 +126,6 @@ async def test_a_statefulset_owns_the_claim_of_a_refused_pod(cluster: Cluster, i
     assert [reference["name"] for reference in claim["metadata"].get("ownerReferences", [])] == owners
 
 
-@pytest.mark.medium
 async def test_a_pod_of_two_budgets_gets_a_warning(cluster: Cluster) -> None:
     for name in ("first", "second"):
         await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", name, selector={}, minAvailable=1))
@@ -140,7 +134,6 @@ async def test_a_pod_of_two_budgets_gets_a_warning(cluster: Cluster) -> None:
     assert [event["involvedObject"]["name"] for event in events] == ["web"]
 
 
-@pytest.mark.medium
 async def test_any_change_of_a_pod_refreshes_the_workload_size_in_a_budget(cluster: Cluster) -> None:
     await cluster.apply(build_object("v1", "ResourceQuota", hard={"pods": "1"}))
     await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", selector={}, maxUnavailable=1))
@@ -154,7 +147,6 @@ async def test_any_change_of_a_pod_refreshes_the_workload_size_in_a_budget(clust
     assert (status["expectedPods"], status["disruptionsAllowed"]) == (2, 0)
 
 
-@pytest.mark.medium
 async def test_a_schedule_without_any_date_is_invalid(cluster: Cluster) -> None:
     template = {"spec": build_job()["spec"]}
     await cluster.apply(build_object("batch/v1", "CronJob", schedule="0 0 30 2 *", jobTemplate=template))

@@ -30,7 +30,6 @@ async def list_images(cluster: Cluster) -> list[str]:
     return [pod.spec.containers[0].image for pod in await cluster.list("pods")]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("rolling_update", "images"),
     [
@@ -55,7 +54,6 @@ async def test_an_unavailable_pod_counts_against_max_unavailable(
     assert await list_images(cluster) == images
 
 
-@pytest.mark.medium
 async def test_the_claim_and_the_name_label_of_a_pending_pod_are_restored(cluster: Cluster) -> None:
     spec = {"storageClassName": "absent", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1"}}}
     await cluster.apply(
@@ -70,7 +68,6 @@ async def test_the_claim_and_the_name_label_of_a_pending_pod_are_restored(cluste
     await cluster.wait("pod/web-0", lambda pod: pod.metadata.labels.get(label) == "web-0")
 
 
-@pytest.mark.medium
 async def test_an_update_on_delete_completes(cluster: Cluster) -> None:
     await cluster.apply(build_workload("StatefulSet", updateStrategy={"type": "OnDelete"}))
     await cluster.wait("pod/web-0")
@@ -87,7 +84,6 @@ def test_a_daemon_pod_tolerates_an_unreachable_node_without_a_limit() -> None:
     assert [entry for entry in tolerations if entry["key"] == toleration["key"]] == [toleration]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("rolling_update", [{}, {"maxSurge": 1, "maxUnavailable": 0}])
 async def test_an_update_removes_the_old_pod_from_a_tainted_node(rolling_update: Object) -> None:
     async with Cluster(nodes=2, clock="virtual") as cluster:
@@ -99,7 +95,6 @@ async def test_an_update_removes_the_old_pod_from_a_tainted_node(rolling_update:
         assert await list_images(cluster) == ["app:2"]
 
 
-@pytest.mark.medium
 async def test_a_daemon_pod_that_a_finalizer_keeps_is_replaced(cluster: Cluster) -> None:
     await cluster.apply(build_workload("DaemonSet"))
     pod_count = len(await list_images(cluster))
@@ -109,7 +104,6 @@ async def test_a_daemon_pod_that_a_finalizer_keeps_is_replaced(cluster: Cluster)
     assert len(await list_images(cluster)) == pod_count + 1
 
 
-@pytest.mark.medium
 async def test_binding_clears_the_nominated_node(cluster: Cluster) -> None:
     await cluster.apply(build_pod(schedulerName="manual"))
     name = (await cluster.list("nodes"))[0].metadata.name
@@ -119,13 +113,11 @@ async def test_binding_clears_the_nominated_node(cluster: Cluster) -> None:
     assert "nominatedNodeName" not in (await cluster.wait("pod/web")).status
 
 
-@pytest.mark.medium
 async def test_the_replicaset_of_a_deployment_with_the_longest_name_has_a_valid_name(cluster: Cluster) -> None:
     await cluster.apply(build_workload("Deployment", "d" * 253))
     await cluster.wait("deployment/" + "d" * 253, "Available")
 
 
-@pytest.mark.medium
 async def test_an_owner_is_looked_up_when_its_kind_appears(cluster: Cluster) -> None:
     reference = {"apiVersion": "example.com/v1", "kind": "Proxy", "name": "absent", "uid": "0" * 32}
     await cluster.apply(build_pod() | {"metadata": {"name": "web", "ownerReferences": [reference]}})

@@ -1,7 +1,5 @@
 """The classes that a daemon adds at its start."""
 
-import pytest
-
 from orchestrator.api.ingress import CONTROLLER
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, STORAGECLASSES
 from orchestrator.daemon.manifests.classes import create_local_path_class, sync_ingress_classes
@@ -38,7 +36,6 @@ async def test_the_users_local_path_class_is_kept():
         assert (await api.client.list(STORAGECLASSES)).objects() == [own]
 
 
-@pytest.mark.medium
 async def test_an_embedded_cluster_gets_no_further_classes(cluster):
     assert [entry["metadata"]["name"] for entry in (await cluster.client.list(STORAGECLASSES)).objects()] == [
         "standard"

@@ -33,7 +33,6 @@ async def create_service(cluster, name, **spec):
     return await cluster.client.create(SERVICES, service, "kube-system")
 
 
-@pytest.mark.medium
 async def test_the_service_has_the_address_of_cluster_dns_and_is_created_once(cluster):
     assert not (await cluster.client.list(SERVICES, "kube-system")).items
     [service] = await start_creator(cluster)
@@ -41,20 +40,17 @@ async def test_the_service_has_the_address_of_cluster_dns_and_is_created_once(cl
     assert await start_creator(cluster) == [service]
 
 
-@pytest.mark.medium
 async def test_a_service_of_the_same_name_is_not_changed(cluster):
     own = await create_service(cluster, "kube-dns")
     assert await start_creator(cluster) == [own]
 
 
-@pytest.mark.medium
 async def test_the_name_is_an_alias_if_another_service_has_the_address(cluster):
     own = await create_service(cluster, "coredns", clusterIP=ADDRESS)
     first, alias = await start_creator(cluster)
     assert (first, alias["spec"]["externalName"]) == (own, "10-96-0-10.kube-system.pod.cluster.local")
 
 
-@pytest.mark.medium
 async def test_a_refused_service_is_created_later(cluster):
     quota = {"metadata": {"name": "none", "namespace": "kube-system"}, "spec": {"hard": {"services": "0"}}}
     await cluster.apply({"apiVersion": "v1", "kind": "ResourceQuota", **quota})

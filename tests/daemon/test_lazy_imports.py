@@ -43,7 +43,6 @@ def test_the_rules_of_every_group_module_are_found():
             assert find_rules(rules.group, rules.kind).columns is rules.columns, entry.name
 
 
-@pytest.mark.medium
 def test_the_trust_bundle_of_the_cluster_is_published_without_cryptography(monkeypatch):
     parsed_texts = []
     monkeypatch.setattr(pem_validation, "parse_certificates", lambda text: parsed_texts.append(text) or [])

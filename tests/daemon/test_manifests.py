@@ -59,7 +59,6 @@ async def read_data(cluster, namespace="default"):
     return (await cluster.client.get(CONFIGMAPS, "settings", namespace)).get("data")
 
 
-@pytest.mark.medium
 async def test_objects_may_come_before_their_namespace_and_definition(cluster, tmp_path):
     (tmp_path / "a.yaml").write_text(WIDGET)
     (tmp_path / "sub").mkdir()
@@ -70,7 +69,6 @@ async def test_objects_may_come_before_their_namespace_and_definition(cluster, t
     assert await cluster.find("widget/first", namespace="shop")
 
 
-@pytest.mark.medium
 async def test_a_pod_waits_for_the_service_account_of_its_new_namespace(cluster, tmp_path):
     pod = "apiVersion: v1\nkind: Pod\nmetadata: {name: web, namespace: shop}\nspec: {containers: [{name: a, image: a}]}"
     (tmp_path / "a.yaml").write_text(f"{NAMESPACE_SHOP}---\n{pod}")
@@ -79,7 +77,6 @@ async def test_a_pod_waits_for_the_service_account_of_its_new_namespace(cluster,
     assert await cluster.find("pod/web", namespace="shop")
 
 
-@pytest.mark.medium
 async def test_a_changed_file_is_applied_and_a_deleted_file_leaves_its_objects(cluster, tmp_path):
     file, events = tmp_path / "a.yaml", Events()
     file.write_text(CONFIG_MAP % ("default", "{a: one, b: two}"))
@@ -93,7 +90,6 @@ async def test_a_changed_file_is_applied_and_a_deleted_file_leaves_its_objects(c
     assert events == 2 * ["ManifestApplied"]
 
 
-@pytest.mark.medium
 async def test_a_problem_is_reported_once_and_does_not_stop_other_files(cluster, tmp_path):
     (tmp_path / "a.yaml").write_text("kind:\n\tPod")
     (tmp_path / "b.yaml").write_text(CONFIG_MAP % ("shop", "{a: late}"))
@@ -115,7 +111,6 @@ async def test_a_problem_is_reported_once_and_does_not_stop_other_files(cluster,
     assert problems == []
 
 
-@pytest.mark.medium
 async def test_a_missing_path_is_a_problem(cluster, tmp_path):
     problems = await start_applier(cluster, tmp_path / "gone", Events())
     assert problems == [f"{tmp_path}/gone: cannot read it: No such file or directory"]
@@ -127,7 +122,6 @@ def test_a_member_also_reads_the_folder_of_its_group(tmp_path):
     assert scan_files(list_default_folders(tmp_path), []) == {}
 
 
-@pytest.mark.medium
 async def test_the_local_registry_is_withdrawn_unless_a_user_has_published_it(cluster):
     await publish_local_registry(cluster.client, "localhost:5001")
     published = await cluster.client.get(CONFIGMAPS, NAME, NAMESPACE)

@@ -3,10 +3,6 @@ from __future__ import annotations
 import subprocess
 import sys
 
-import pytest
-
-pytestmark = pytest.mark.medium
-
 PROGRAM = """
 import resource
 from orchestrator.daemon.process import tune_process

@@ -48,7 +48,6 @@ async def get_only_pod_name(cluster: Cluster) -> str:
     return only.metadata.name
 
 
-@pytest.mark.medium
 @pytest.mark.cluster(nodes=1)
 async def test_a_crash_is_traced_to_the_change_of_the_image(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(run_seconds=0.5, exit_code=3), image="bad:*"))
@@ -69,7 +68,6 @@ async def test_a_crash_is_traced_to_the_change_of_the_image(cluster: Cluster) ->
     assert explanation.endswith("Why node-1: the only node")
 
 
-@pytest.mark.medium
 @pytest.mark.cluster(nodes=1)
 async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Cluster) -> None:
     await cluster.apply(workload())
@@ -89,7 +87,6 @@ async def test_a_removed_pod_is_traced_to_the_user_who_scaled_down(cluster: Clus
     assert "the kubelet of node-1 removed pod/web-R-P" in explanation
 
 
-@pytest.mark.medium
 @pytest.mark.cluster(nodes=4, cpu="4")
 async def test_filters_and_scores_are_those_at_the_time_of_the_binding(cluster: Cluster) -> None:
     await cluster.apply("{apiVersion: v1, kind: Node, metadata: {name: node-4}, spec: {unschedulable: true}}")
@@ -123,7 +120,6 @@ async def test_the_replay_agrees_with_the_scheduler_about_each_pod_of_a_burst(cl
         )
 
 
-@pytest.mark.medium
 @pytest.mark.cluster(nodes=1)
 async def test_a_user_learns_nothing_of_what_they_may_not_read(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(pull_error="denied"), image="app:*"))
@@ -183,7 +179,6 @@ def test_values_stay_text_on_a_terminal() -> None:
     assert list(format_chain({"steps": [step], "placement": None}, 0.0))[-1].strip() == "a: 1 -> \\x1b[2J\\nb"
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_the_server_compares_versions_outside_the_event_loop() -> None:
     admin, subject = Identity("admin", ("system:masters",)), Subject(CONFIGMAPS, "default", "settings")

@@ -16,7 +16,6 @@ from tests.diagnostics.test_chain import JANE, READS_PODS
 pytestmark = pytest.mark.cluster(nodes=1)
 
 
-@pytest.mark.medium
 async def test_a_refusal_is_not_reported_after_its_quota_is_gone(cluster: Cluster) -> None:
     await cluster.apply(QUOTA + "---" + workload(more="replicas: 2"))
     await cluster.advance(seconds=30)
@@ -27,14 +26,12 @@ async def test_a_refusal_is_not_reported_after_its_quota_is_gone(cluster: Cluste
     assert len(await cluster.list("pods")) == 1, "the dry run has created no pod"
 
 
-@pytest.mark.medium
 async def test_other_requests_get_the_unchanged_refusal(cluster: Cluster) -> None:
     with pytest.raises(StatusError) as refusal:
         await cluster.apply(pod(spec="priorityClassName: absent"))
     assert "causes" not in refusal.value.status["details"]
 
 
-@pytest.mark.medium
 async def test_a_user_who_may_not_create_pods_gets_the_dated_report_of_the_controller(cluster: Cluster) -> None:
     await cluster.apply(READS_PODS.replace('[""]', '["", apps]').replace("[pods,", "[deployments, replicasets, pods,"))
     await cluster.apply(workload(template="priorityClassName: absent"))
@@ -45,7 +42,6 @@ async def test_a_user_who_may_not_create_pods_gets_the_dated_report_of_the_contr
     assert "no PriorityClass with name absent" in response["sentence"]
 
 
-@pytest.mark.medium
 async def test_a_workload_that_is_ready_between_crashes_is_reported_until_it_recovers(cluster: Cluster) -> None:
     cluster.behave(Rule(Behaviour(run_seconds=20, exit_code=3), image="app:*"))
     await cluster.apply(workload("StatefulSet"))
@@ -58,7 +54,6 @@ async def test_a_workload_that_is_ready_between_crashes_is_reported_until_it_rec
     assert await cluster.why("statefulset/web") == await cluster.why("pod/web-0") == ""
 
 
-@pytest.mark.medium
 async def test_a_recreated_claim_is_told_how_to_free_its_retained_volume(cluster: Cluster) -> None:
     volume = """
         apiVersion: v1
@@ -90,7 +85,6 @@ def test_an_unfamiliar_failure_shows_the_conditions() -> None:
     assert cause.sentence.endswith("the cause is not known; its conditions are Ready=True; Degraded=True (one copy)")
 
 
-@pytest.mark.medium
 async def test_the_first_budget_is_diagnosed_after_its_controller_has_seen_it(cluster):
     await cluster.apply(workload(more="replicas: 2"))
     await cluster.settle()
@@ -99,7 +93,6 @@ async def test_the_first_budget_is_diagnosed_after_its_controller_has_seen_it(cl
     assert await cluster.why("pdb/web") == ""
 
 
-@pytest.mark.medium
 async def test_a_starting_pod_is_not_blamed_on_the_certificate_that_a_simulated_cluster_lacks(cluster):
     await cluster.faults.partition("node-1")
     await cluster.apply(workload())

@@ -29,7 +29,6 @@ async def start_first_job(cluster, image):
     return f"job/{first_job.metadata.name}"
 
 
-@pytest.mark.medium
 async def test_the_job_that_blocks_a_corrected_cronjob_is_to_be_deleted(cluster):
     old_job = await start_first_job(cluster, "app:typo")
     assert (await cluster.why(old_job)).endswith(f"Change the template of cronjob/backup, then delete {old_job}.")
@@ -41,14 +40,12 @@ async def test_the_job_that_blocks_a_corrected_cronjob_is_to_be_deleted(cluster)
         assert "Correct the name" not in answer
 
 
-@pytest.mark.medium
 async def test_a_corrected_cronjob_whose_last_job_failed_only_has_to_run_again(cluster):
     await start_first_job(cluster, "app:crash")
     await cluster.apply(build_cronjob("app:2"))
     assert (await cluster.why("cronjob/backup")).endswith("kubectl create job NAME --from=cronjob/backup")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("kind", "more", "advice"),
     [
@@ -69,7 +66,6 @@ async def test_a_pod_of_an_older_template_is_not_to_be_corrected_again(cluster, 
     assert (await cluster.why(title)).endswith(advice.format(pod=title))
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("manifest", "text"),
     [

@@ -43,7 +43,6 @@ CASES = [
 ]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("kind", "manifest", "text"), CASES, ids=[case[0].resource for case in CASES])
 async def test_the_missing_permission_is_named(cluster, kind, manifest, text):
     cluster.behave(
@@ -70,7 +69,6 @@ async def test_a_dry_run_names_a_limit_range_only_to_a_user_who_may_list_limit_r
             assert ("limitrange/bounds" in str(status)) is is_named
 
 
-@pytest.mark.medium
 async def test_the_log_is_quoted_only_for_a_user_who_may_read_it(cluster):
     cluster.behave(Rule(Behaviour(run_seconds=2, exit_code=1, log_lines=("error: no database",)), image="app:1"))
     for manifest in (pod(), build_cluster_role("reader", ["get"], ["pods"]), build_binding("reader")):

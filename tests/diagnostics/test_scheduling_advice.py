@@ -2,13 +2,9 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator import Cluster
 from orchestrator.client.kinds import NODES
 from tests.diagnostics.situations import pod, workload
-
-pytestmark = pytest.mark.medium
 
 LOCAL_VOLUME = """
 apiVersion: v1

@@ -8,8 +8,6 @@ from orchestrator import Cluster
 from tests.diagnostics.parts import object_
 from tests.diagnostics.situations import SITUATIONS, Situation, pod
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.mark.cluster(nodes=2)
 @pytest.mark.parametrize("situation", SITUATIONS, ids=lambda situation: situation.name.replace(" ", "-"))

@@ -13,7 +13,7 @@ from tests.diagnostics.parts import WEB_INGRESS, object_, probe
 from tests.diagnostics.situations import CRONJOB, claim, pod, service, workload
 from tests.support.grants import BOB, build_binding, build_cluster_role
 
-pytestmark = [pytest.mark.medium, pytest.mark.cluster(nodes=2)]
+pytestmark = pytest.mark.cluster(nodes=2)
 
 
 async def survey_after(cluster, *manifests, seconds=60, user=ADMIN_IDENTITY, namespace=""):

@@ -36,7 +36,6 @@ def build_backend(name, image, container=""):
     return pod(name, image, container).replace(f"app: {name}", "app: web")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("template", "obstacle"),
     [
@@ -51,14 +50,12 @@ async def test_a_daemon_set_names_the_nodes_that_it_skips(cluster, template, obs
     assert await cluster.why("namespace/default") == ""
 
 
-@pytest.mark.medium
 async def test_a_node_that_was_tainted_after_it_got_its_daemon_is_not_skipped(cluster):
     await apply_all(cluster, workload("DaemonSet"))
     await apply_all(cluster, TAINT)
     assert await cluster.why("daemonset/web") == ""
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("container", "text"),
     [
@@ -76,14 +73,12 @@ async def test_a_service_and_its_ingress_name_another_application_among_the_back
     assert text in await cluster.why("ingress/web")
 
 
-@pytest.mark.medium
 async def test_a_canary_is_a_fact_and_no_problem(cluster):
     await apply_all(cluster, workload(more="replicas: 2"), build_backend("canary", "app:2"), service())
     assert await cluster.why("service/web") == ""
     assert "it leads to deployment/web (2 pods), pod/canary;" in await cluster.why("service/web", chain=True)
 
 
-@pytest.mark.medium
 async def test_the_facts_of_each_kind_say_what_the_object_does(cluster):
     cluster.behave(Rule(Behaviour(run_seconds=inf), image="app:1"))
     container = "envFrom: [{configMapRef: {name: settings}}], resources: {requests: {cpu: 100m}}"
@@ -116,7 +111,6 @@ async def test_the_facts_of_each_kind_say_what_the_object_does(cluster):
         assert text in await summarize_facts(cluster._runtime.api, kind, name, "default" * kind.namespaced, 0.0)
 
 
-@pytest.mark.medium
 async def test_a_fact_that_the_user_may_not_read_is_left_out(cluster):
     role = build_cluster_role("reader", ["get"], ["pods"])
     await apply_all(cluster, pod(), service(), role, build_binding("reader"))
@@ -126,7 +120,6 @@ async def test_a_fact_that_the_user_may_not_read_is_left_out(cluster):
     assert "behind" not in facts
 
 
-@pytest.mark.medium
 async def test_a_workload_names_the_config_map_that_has_changed_since_its_start(cluster):
     settings = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "settings"}}
     manifest = workload(container="envFrom: [{configMapRef: {name: settings}}]")
@@ -137,14 +130,12 @@ async def test_a_workload_names_the_config_map_that_has_changed_since_its_start(
     assert "configmap/settings has changed" in await summarize_facts(cluster._runtime.api, kind, name, "default", 0.0)
 
 
-@pytest.mark.medium
 async def test_a_network_policy_on_simulated_nodes_needs_another_runtime(cluster):
     await apply_all(cluster, POLICY)
     await cluster.advance(5)
     assert "Next: The simulated runtime has no network" in await cluster.why("networkpolicy/web")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("used_mib", [90, 190], ids=["holds the replicas", "reaches the maximum"])
 async def test_an_autoscaler_names_the_metric_that_decides(cluster, used_mib):
     cluster.behave(Rule(Behaviour(cpu_millis=2, memory_bytes=used_mib * 2**20), image="*"))

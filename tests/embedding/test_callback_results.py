@@ -73,7 +73,6 @@ def test_any_other_result_of_a_plan_is_an_error(make_result, message):
         list_actions(make_result(), "Mine.plan")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("make_result", "is_valid"),
     [(lambda: [BACKUP, REQUEUE], True), (lambda: [BACKUP, "wait"], False), (return_later, False)],
@@ -100,7 +99,6 @@ async def test_the_finalizer_stays_and_an_invalid_cleanup_performs_nothing(make_
     assert ("Archiver.cleanup: expected" in capsys.readouterr().out) != is_valid
 
 
-@pytest.mark.medium
 async def test_the_earliest_requeue_counts_and_a_cleanup_without_a_finalizer_is_reported(capsys):
     calls = []
 
@@ -120,7 +118,6 @@ async def test_the_earliest_requeue_counts_and_a_cleanup_without_a_finalizer_is_
     assert "cleanup is never called without a finalizer" in capsys.readouterr().out
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("result", [None, REQUEUE])
 async def test_watches_keys_and_outcomes_of_a_reconciler_are_understood_or_refused(result, capsys):
     keys = set()
@@ -143,14 +140,12 @@ async def test_watches_keys_and_outcomes_of_a_reconciler_are_understood_or_refus
     )
 
 
-@pytest.mark.medium
 async def test_a_goal_that_is_a_coroutine_function_is_refused():
     async with Cluster(nodes=0, clock="virtual") as cluster:
         with pytest.raises(TypeError, match="use def instead of async def"):
             await cluster.wait("namespace/default", return_later)
 
 
-@pytest.mark.medium
 async def test_a_container_whose_coroutine_returns_no_exit_code_crashes():
     async with Cluster(clock="virtual", behaviours=[Rule(Behaviour(play=return_later))]) as cluster:
         await cluster.apply(POD)
@@ -158,7 +153,6 @@ async def test_a_container_whose_coroutine_returns_no_exit_code_crashes():
     assert pod.status.containerStatuses[0].state.terminated.exitCode == 1
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("wrap", [lambda block: block, lambda block: iter([block])])
 async def test_a_scheduler_plugin_may_return_lists_iterators_and_one_block(wrap):
     class Mine(Filter, Score):
@@ -193,7 +187,6 @@ def test_any_other_result_of_a_scheduler_plugin_is_an_error(method, function):
         getattr(plugin, method)(None, None)
 
 
-@pytest.mark.medium
 async def test_an_owned_object_in_another_namespace_is_refused():
     class Copier(Controller, kind="configmaps"):
         def plan(self, obj, observed, now):

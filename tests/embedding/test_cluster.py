@@ -33,13 +33,11 @@ async def cluster() -> AsyncIterator[Cluster]:
         yield started
 
 
-@pytest.mark.medium
 async def test_a_manifest_without_metadata_is_refused(cluster: Cluster) -> None:
     with pytest.raises(ManifestError, match="expected metadata with a name in the ConfigMap"):
         await cluster.apply("{apiVersion: v1, kind: ConfigMap}")
 
 
-@pytest.mark.medium
 async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster) -> None:
     (applied,) = await cluster.apply(WEB)
     assert applied.metadata.name == "web"
@@ -56,7 +54,6 @@ async def test_an_applied_object_can_be_read_listed_and_deleted(cluster: Cluster
     assert refused.value.code == 404
 
 
-@pytest.mark.medium
 async def test_manifests_are_text_files_folders_or_objects(cluster: Cluster, tmp_path: Path) -> None:
     (tmp_path / "web.yaml").write_text(WEB)
     cluster.folder = tmp_path
@@ -69,7 +66,6 @@ async def test_manifests_are_text_files_folders_or_objects(cluster: Cluster, tmp
         await cluster.apply("a: 1\n")
 
 
-@pytest.mark.medium
 async def test_a_pod_can_be_created_as_soon_as_the_cluster_has_started(cluster: Cluster) -> None:
     await cluster.apply(POD)
     running = await cluster.wait("pod/one", "phase=Running", timeout=5.0)
@@ -77,7 +73,6 @@ async def test_a_pod_can_be_created_as_soon_as_the_cluster_has_started(cluster: 
     assert len((await cluster.client.list(NODES)).items) == 3
 
 
-@pytest.mark.medium
 async def test_a_watch_sees_each_change_in_order_across_a_restart_of_the_server(cluster: Cluster) -> None:
     changes = cluster.watch("configmaps")
     config_map = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c"}}
@@ -102,7 +97,6 @@ async def test_a_watch_sees_each_change_in_order_across_a_restart_of_the_server(
     await changes.aclose()
 
 
-@pytest.mark.medium
 async def test_custom_kinds_are_found_by_their_names(cluster: Cluster) -> None:
     names = {"plural": "certificates", "singular": "certificate", "kind": "Certificate", "shortNames": ["cert"]}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
@@ -120,7 +114,6 @@ async def test_custom_kinds_are_found_by_their_names(cluster: Cluster) -> None:
         await cluster.kind("spaceship")
 
 
-@pytest.mark.medium
 async def test_errors_say_what_was_expected_and_found(cluster: Cluster) -> None:
     with pytest.raises(NoSuchNode, match="nodes node-1, node-2, node-3, found 'node-9'"):
         await cluster.kill("node-9")
@@ -132,7 +125,6 @@ async def test_errors_say_what_was_expected_and_found(cluster: Cluster) -> None:
         Cluster(clock="fast")
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_seeds_and_virtual_time_have_requirements() -> None:
     with pytest.raises(NotDeterministic, match=r"orchestrator.testing.run\(main, seed=7\)"):
@@ -144,7 +136,6 @@ async def test_seeds_and_virtual_time_have_requirements() -> None:
             await cluster.advance(hours=1)
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_the_next_start_finds_the_state_in_the_data_directory(tmp_path: Path) -> None:
     async with Cluster(data_dir=tmp_path) as cluster:
@@ -153,7 +144,6 @@ async def test_the_next_start_finds_the_state_in_the_data_directory(tmp_path: Pa
         assert (await cluster.get("configmap/kept")).metadata.name == "kept"
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_clusters_in_one_process_are_independent() -> None:
     async with Cluster(clock="virtual") as first, Cluster(clock="virtual") as second:
@@ -254,7 +244,6 @@ def count_open_descriptors() -> int:
     return len(os.listdir("/proc/self/fd"))
 
 
-@pytest.mark.medium
 async def test_a_failed_wait_raises_after_its_timeout(cluster: Cluster) -> None:
     began = cluster.system.clock.monotonic()
     with pytest.raises(Unmet) as unmet:
@@ -263,7 +252,6 @@ async def test_a_failed_wait_raises_after_its_timeout(cluster: Cluster) -> None:
     assert cluster.system.clock.monotonic() - began == pytest.approx(30.0, abs=0.1)
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_virtual_time_begins_now() -> None:
     async with Cluster(nodes=0, clock="virtual") as cluster:
@@ -272,7 +260,6 @@ async def test_virtual_time_begins_now() -> None:
         assert (await cluster.get("namespace/default")).metadata.creationTimestamp == "2027-01-01T00:00:00Z"
 
 
-@pytest.mark.medium
 async def test_virtual_time_can_begin_at_another_timestamp() -> None:
     begin = "2027-02-28T23:59:00Z"
     async with Cluster(nodes=0, seed=3, begin=begin) as cluster:
@@ -281,7 +268,6 @@ async def test_virtual_time_can_begin_at_another_timestamp() -> None:
         Cluster(nodes=0, clock="virtual", begin="tomorrow")
 
 
-@pytest.mark.medium
 async def test_the_scheduler_can_be_configured() -> None:
     profile = {"schedulerName": "other"}
     document = {"apiVersion": "kubescheduler.config.k8s.io/v1", "kind": "KubeSchedulerConfiguration"}
@@ -295,7 +281,6 @@ def test_only_virtual_time_can_begin_at_another_timestamp() -> None:
         Cluster(nodes=0, begin="2027-01-01T00:00:00Z")
 
 
-@pytest.mark.medium
 async def test_a_cluster_has_the_usual_system_pods_on_request() -> None:
     async with Cluster(nodes=2, system_pods=True) as cluster:
         pods = await cluster.list("pods", namespace="kube-system")

@@ -7,7 +7,6 @@ import pytest
 from orchestrator import Behaviour, Cluster, Rule
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("kind", "field", "reference"), [("ConfigMap", "data", "configMapRef"), ("Secret", "stringData", "secretRef")]
 )

@@ -6,7 +6,6 @@ from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.behaviour import read_rule
 from podium import Behaviour, Cluster, Rule
 
-pytestmark = pytest.mark.medium
 POD_NAME = {"name": "POD_NAME", "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
 EXEC_PROBE = {"exec": {"command": ["check"]}}
 PAGES = {"/healthz": (200, "ok")}

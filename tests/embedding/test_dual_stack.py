@@ -5,8 +5,6 @@ from __future__ import annotations
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-import pytest
-
 from orchestrator.embedding.cluster import Cluster
 
 DUAL_STACK_CIDR = "10.96.0.0/12,fd00:10:96::/112"
@@ -39,7 +37,6 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": {**port, **spec}}
 
 
-@pytest.mark.medium
 async def test_pods_have_both_addresses_of_their_node_and_services_lead_to_them() -> None:
     async with Cluster(nodes=2, clock="virtual", service_cidr=DUAL_STACK_CIDR) as cluster:
         await cluster.apply(WEB)
@@ -72,7 +69,6 @@ async def test_pods_have_both_addresses_of_their_node_and_services_lead_to_them(
         } < names
 
 
-@pytest.mark.medium
 async def test_without_the_second_range_nothing_has_a_second_address() -> None:
     async with Cluster(clock="virtual") as cluster:
         await cluster.apply(WEB)

@@ -11,8 +11,6 @@ from orchestrator.client.kinds import PODS
 from orchestrator.embedding.faults import Compact, CrashAfterWrite, CutWatches, Heal, Lag, Late
 from tests.embedding.manifests import POD, WEB
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:

@@ -47,7 +47,6 @@ def test_a_cluster_prints_nothing_and_logs_to_the_standard_logging() -> None:
     assert "orchestrator.kubelet: orphan removed pod=default/web-" in result.stderr
 
 
-@pytest.mark.medium
 async def test_requests_leave_nothing_for_the_garbage_collector() -> None:
     """A busy cluster rarely collects, so objects in reference cycles would pile up."""
 

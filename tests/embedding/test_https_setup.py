@@ -19,7 +19,6 @@ def test_keys_are_created_in_the_first_writable_folder(tmp_path: Path) -> None:
     assert https_setup.find_writable_folder([tmp_path / "none"]) is None
 
 
-@pytest.mark.medium
 def test_no_key_file_is_left_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(https_setup, "RAM_DIRECTORIES", (tmp_path,))
     pki = https_setup.prepare_pki(make_config())

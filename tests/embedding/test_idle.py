@@ -15,8 +15,6 @@ from orchestrator.keepalive import get_keep_alives
 from orchestrator.kubelet.node.objects import HEARTBEAT_SECONDS, LEASE_NAMESPACE
 from orchestrator.testing import run
 
-pytestmark = pytest.mark.medium
-
 
 def build_pod(name, **spec):
     spec["containers"] = [{"name": "a", "image": "a:1"}]

@@ -11,7 +11,6 @@ from tests.embedding.manifests import define_kind_with_object
 WIDGETS = define_kind_with_object("Widget", "widgets")
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 @pytest.mark.parametrize(("clock", "serve"), [("real", False), ("virtual", False), ("virtual", True)])
 async def test_a_definition_and_an_object_of_its_kind_are_applied_together(clock, serve) -> None:
@@ -20,14 +19,12 @@ async def test_a_definition_and_an_object_of_its_kind_are_applied_together(clock
         assert (await cluster.get("widget/first")).metadata.uid == widget.metadata.uid
 
 
-@pytest.mark.medium
 async def test_a_kind_can_be_listed_right_after_its_definition_is_applied() -> None:
     async with Cluster(nodes=0) as cluster:
         await cluster.apply(WIDGETS.partition("---")[0])
         assert await cluster.list("widgets") == []
 
 
-@pytest.mark.medium
 async def test_a_definition_that_is_not_accepted_is_named_as_the_cause() -> None:
     async with Cluster(nodes=0) as cluster:
         await cluster.apply(WIDGETS)
@@ -37,7 +34,6 @@ async def test_a_definition_that_is_not_accepted_is_named_as_the_cause() -> None
         assert caught.value.code == 404
 
 
-@pytest.mark.medium
 async def test_a_name_can_select_an_api_version() -> None:
     autoscaler = """
         apiVersion: autoscaling/v2

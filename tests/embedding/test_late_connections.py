@@ -13,7 +13,6 @@ from orchestrator import Cluster
 pytestmark = pytest.mark.real_loop
 
 
-@pytest.mark.medium
 async def test_a_connection_whose_handshake_ends_after_the_stop_is_closed():
     trusting = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE

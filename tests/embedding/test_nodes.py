@@ -11,8 +11,6 @@ from orchestrator import Cluster
 from orchestrator.embedding.errors import NoSuchNode
 from tests.embedding.manifests import POD
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.fixture
 async def cluster() -> AsyncIterator[Cluster]:

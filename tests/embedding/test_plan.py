@@ -37,7 +37,6 @@ def test_an_unknown_kind_of_fault_is_refused() -> None:
         Plan(7, kinds=("flood",)).steps(NODES)
 
 
-@pytest.mark.medium
 async def test_a_cluster_is_healthy_after_a_plan() -> None:
     frames: list[str] = []
     tap: Tap = lambda *frame: frames.append(repr(frame))  # noqa: E731
@@ -54,7 +53,6 @@ async def test_a_cluster_is_healthy_after_a_plan() -> None:
     assert any("PowerOff" in frame or "Partition" in frame or "Drop" in frame for frame in frames)
 
 
-@pytest.mark.medium
 async def test_a_plan_is_reproducible_on_equal_clusters() -> None:
     async def run_plan() -> list[str]:
         async with Cluster(nodes=3, seed=1) as cluster:

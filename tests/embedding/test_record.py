@@ -6,7 +6,6 @@ from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.embedding.faults import CrashAfterWrite, Lag
 from orchestrator.embedding.verbs import get_runtime
 
-pytestmark = pytest.mark.medium
 JOB_LABEL = {"batch.kubernetes.io/job-name": "migrate"}
 FAILING = {"name": "main", "image": "app", "command": ["sh", "-c"], "args": ["exit 1"]}
 UNRUN = "`sh -c 'exit 1'` of the image app"

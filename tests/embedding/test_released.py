@@ -38,7 +38,6 @@ def test_a_new_member_of_the_runtime_is_not_a_member_of_the_cluster() -> None:
         assert not hasattr(cluster, name)
 
 
-@pytest.mark.medium
 async def test_each_deprecated_member_warns_and_no_other_member_does() -> None:
     deprecated = find_deprecated_members(*Cluster.__mro__)
     async with Cluster(seed=1) as cluster:
@@ -59,7 +58,6 @@ def test_reading_the_members_of_the_class_does_not_warn() -> None:
     assert isinstance(members["store"], DeprecatedAttribute)
 
 
-@pytest.mark.medium
 async def test_the_runtime_calls_the_overrides_of_a_subclass() -> None:
     calls = []
 
@@ -139,7 +137,6 @@ def set_plugins_on_the_class(monkeypatch):
         return Cluster(seed=1)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("create", [set_plugins_in_mixin, set_plugins_before_the_constructor, set_plugins_on_the_class])
 async def test_the_api_server_uses_the_plugins_of_the_program(create, monkeypatch) -> None:
     async with create(monkeypatch) as cluster:
@@ -147,7 +144,6 @@ async def test_the_api_server_uses_the_plugins_of_the_program(create, monkeypatc
             await cluster.apply(CONFIG_MAP)
 
 
-@pytest.mark.medium
 async def test_a_patch_of_a_running_cluster_applies_until_it_is_undone() -> None:
     injected = []
 

@@ -11,8 +11,6 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import EVENTS, PODS
 from orchestrator.client.protocol import PatchType
 
-pytestmark = pytest.mark.medium
-
 RESIZE_CONDITIONS = ("PodResizePending", "PodResizeInProgress")
 
 

@@ -17,7 +17,6 @@ async def get_wait_failure(cluster: Cluster, reference: str = "deployment/web", 
     return re.sub(r"-[a-z0-9]{8,10}\b|-[a-z0-9]{5}\b", "-#", re.sub(r"revision \d+", "revision N", str(unmet.value)))
 
 
-@pytest.mark.medium
 async def test_a_pod_that_fits_on_no_node_is_explained_with_amounts_and_causes() -> None:
     async with Cluster(nodes=3, cpu="600m", seed=1) as cluster:
         cluster.replay = "pytest test_web.py::test_it --seed 7"
@@ -37,7 +36,6 @@ async def test_a_pod_that_fits_on_no_node_is_explained_with_amounts_and_causes()
     )
 
 
-@pytest.mark.medium
 async def test_an_image_that_cannot_be_pulled_is_named() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         await cluster.fail_pull("nginx:*", "manifest unknown")
@@ -48,7 +46,6 @@ async def test_an_image_that_cannot_be_pulled_is_named() -> None:
     assert 'failed to pull image "nginx:1": manifest unknown' in text
 
 
-@pytest.mark.medium
 async def test_a_quota_that_forbids_the_pods_is_reported() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         quota = {
@@ -65,7 +62,6 @@ async def test_a_quota_that_forbids_the_pods_is_reported() -> None:
     assert "exceeded quota: none" in text
 
 
-@pytest.mark.medium
 async def test_other_kinds_are_explained_by_their_condition() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         await cluster.power_off("node-1")
@@ -76,7 +72,6 @@ async def test_other_kinds_are_explained_by_their_condition() -> None:
     )
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("spec", "cause"),
     [
@@ -99,7 +94,6 @@ async def test_a_failed_wait_gives_the_reason_of_why(spec: Object, cause: str) -
         assert reason in await cluster.why("pod/p")
 
 
-@pytest.mark.medium
 async def test_a_failed_wait_explains_an_object_without_pods() -> None:
     spec = {"storageClassName": "fast", "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
     async with Cluster(nodes=1, seed=1) as cluster:

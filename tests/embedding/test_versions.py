@@ -52,7 +52,6 @@ spec: {minReplicas: 3, maxReplicas: 4, scaleTargetRef: {apiVersion: apps/v1, kin
 """
 
 
-@pytest.mark.medium
 async def test_clusters_with_different_versions_and_gates_share_a_process():
     async with (
         Cluster(version="1.34") as earlier,
@@ -64,7 +63,6 @@ async def test_clusters_with_different_versions_and_gates_share_a_process():
     assert ["lifecycle" in spec["containers"][0] for spec in specs] == [False, True, False]
 
 
-@pytest.mark.medium
 async def test_a_resource_of_a_later_version_is_not_served():
     async with Cluster(version="1.36") as cluster:
         for request in (lambda: cluster.apply(TAINT_RULE % ("v1", [])), lambda: cluster.list("devicetaintrules")):
@@ -143,7 +141,6 @@ async def test_an_object_of_a_beta_api_is_kept_by_an_upgrade(tmp_path):
         assert (await cluster.get("devicetaintrule/r"))["apiVersion"] == "resource.k8s.io/v1"
 
 
-@pytest.mark.medium
 async def test_a_cluster_runs_without_optional_groups():
     async with Cluster(runtime_config="api/all=false,api/v1=true,apps/v1=true") as cluster:
         await cluster.apply(WEB)
@@ -155,7 +152,6 @@ def test_an_unknown_version_names_the_argument():
         Cluster(version="1.20")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("version", "generation"), [("1.37", None), ("1.38", 1)])
 async def test_a_trust_bundle_has_a_generation_from_1_38_on(version, generation):
     spec = {"trustBundle": make_ca(datetime.datetime.now(datetime.UTC)).certificate.decode()}

@@ -9,7 +9,7 @@ from aiohttp import web
 
 from orchestrator import Cluster, StatusError
 
-pytestmark = [pytest.mark.medium, pytest.mark.real_loop]
+pytestmark = pytest.mark.real_loop
 
 
 async def deny_admission(request: web.BaseRequest) -> web.Response:

@@ -16,8 +16,6 @@ from orchestrator.client.nodes.sessions import Input, OpenExec, OpenLog, OpenPor
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.stage import Stage
 
-pytestmark = pytest.mark.medium
-
 POD_METRICS = Kind("metrics.k8s.io", "v1beta1", "pods", "PodMetrics")
 
 

@@ -12,7 +12,6 @@ from orchestrator.apimachinery.gotemplate.budget import MAX_STEPS
 from orchestrator.apimachinery.selectors import MAX_CHARACTERS, MAX_TERMS, SelectorError, parse_label_selector
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("parse", [parse_label_selector, parse_field_selector])
 def test_the_terms_and_the_length_of_a_selector_are_limited(parse):
     terms = ",".join(f"k{number}!=v" for number in range(MAX_TERMS))
@@ -35,7 +34,6 @@ def test_a_selector_of_many_terms_matches_if_each_term_matches():
         assert parse_label_selector(",".join(terms + padding)).matches(labels) is expected
 
 
-@pytest.mark.medium
 def test_the_steps_of_a_template_are_limited():
     loop = Template("{{ range . }}{{ end }}", {})
     assert loop.render(MAX_STEPS - 1) == loop.render(MAX_STEPS, max_steps=None) == ""
@@ -67,7 +65,6 @@ def test_a_runaway_or_malformed_template_is_an_error(text):
         Template(text, {}).render({})
 
 
-@pytest.mark.medium
 def test_the_values_that_a_jsonpath_visits_are_limited():
     limit = jsonpath.BASE_VISITS + 2 * jsonpath.VISITS_PER_VALUE
     assert len(jsonpath.find(f"[{','.join('0' * limit)}]", [1])) == limit

@@ -10,8 +10,6 @@ from tests.histories.edits import KINDS, THEMES, Edit, end_faults, perform_edit
 from tests.histories.objects import ZONE
 from tests.histories.simulation import find_differences
 
-pytestmark = pytest.mark.medium
-
 
 def apply(resource, name="a", metadata=(), **fields):
     kind = KINDS[resource]

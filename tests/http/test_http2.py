@@ -194,7 +194,6 @@ async def test_a_client_that_does_not_read_stops_the_server() -> None:
         await stream.cancel()
 
 
-@pytest.mark.medium
 async def test_many_calls_share_a_connection() -> None:
     async with start_routed_grpc(EchoService()) as (channel, server):
         sent = [b"%d" % number for number in range(100)]
@@ -217,7 +216,6 @@ async def handle_backend_request(request: web.BaseRequest) -> web.StreamResponse
     return web.json_response({"path": request.raw_path, "size": size, "headers": received_headers}, status=201)
 
 
-@pytest.mark.medium
 async def test_clients_of_http2_reach_backends_of_http1() -> None:
     async def generate_chunks() -> AsyncIterator[bytes]:
         for _ in range(64):
@@ -322,7 +320,6 @@ async def test_clients_of_grpc_get_the_error_of_the_router_as_a_status() -> None
     assert (failed.value.status, failed.value.message) == (Status.UNAVAILABLE, "service/web has no endpoint")
 
 
-@pytest.mark.medium
 async def test_tls_offers_http2_and_a_new_certificate_has_clients_connect_again() -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)

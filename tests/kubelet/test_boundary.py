@@ -27,7 +27,6 @@ from tests.kubelet.static.test_manifests import WEB
 from tests.support.degradations import read_causes
 from tests.support.planting import Plant, read_suspended
 
-pytestmark = pytest.mark.medium
 KUBELET = "nodes/node-1"
 
 

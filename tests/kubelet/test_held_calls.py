@@ -99,7 +99,6 @@ async def test_during_a_pull_the_sandbox_is_reported_as_ready(node):
     assert (await node.status("big"))["containerStatuses"][0]["state"] == {"waiting": {"reason": "ContainerCreating"}}
 
 
-@pytest.mark.medium
 async def test_a_sidecar_is_probed_during_the_pull_of_another_container(node):
     node.runtime.held = ("ensure_image", "big:1")
     sidecar = container("proxy", restartPolicy="Always", readinessProbe=TCP_PROBE)

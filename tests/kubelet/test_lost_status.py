@@ -2,11 +2,7 @@
 
 from itertools import count
 
-import pytest
-
 from tests.diagnostics.situations import pod
-
-pytestmark = pytest.mark.medium
 
 
 async def test_a_pod_becomes_ready_after_a_lost_write(cluster):

@@ -7,8 +7,6 @@ from orchestrator.kubelet.pods import executor
 from tests.differential.refusals.cases import OBJECTS
 from tests.differential.refusals.play import build_pod
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.fixture
 async def cluster():

@@ -155,7 +155,6 @@ async def test_a_pod_that_was_removed_by_hand_runs_again(node: SlowRuntimeHarnes
     assert (await node.restarts("one"), await node.restarts("two")) == (1, 0)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("step", [-86400.0, 86400.0], ids=["back", "ahead"])
 async def test_pods_do_not_notice_that_the_clock_is_set(node: SlowRuntimeHarness, step: float) -> None:
     await node.create("steady")

@@ -39,7 +39,6 @@ def make_authority_without_key_usage() -> CertKeyPair:
     return CertKeyPair(certificate.public_bytes(serialization.Encoding.PEM), key_pem(key))
 
 
-@pytest.mark.medium
 def test_only_one_function_creates_the_contexts_of_clients():
     sources = (path for package in ("actors", "orchestrator", "podium") for path in (ROOT / package).rglob("*.py"))
     found = {path.relative_to(ROOT).as_posix() for path in sources if OWN_CONTEXT.search(path.read_text("utf-8"))}
@@ -58,7 +57,6 @@ def test_an_authority_without_key_usage_is_trusted(tmp_path):
         connect(server, context)
 
 
-@pytest.mark.medium
 def test_the_authority_and_the_name_of_a_server_are_verified_unless_that_is_turned_off():
     authority, other = make_ca(NOW), make_ca(NOW, "other")
     server, trusted = make_serving_cert(authority, NOW, ["localhost"]), authority.certificate.decode()

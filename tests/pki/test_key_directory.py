@@ -54,7 +54,6 @@ def test_a_clock_that_is_unset_or_set_back_changes_no_file(tmp_path: Path) -> No
     assert {path: path.read_bytes() for path in tmp_path.iterdir()} == files
 
 
-@pytest.mark.medium
 def test_a_first_start_in_1970_needs_no_new_authority(tmp_path: Path) -> None:
     renew(tmp_path, 10.0)
     authority = CertKeyPair.load(tmp_path, "ca")
@@ -62,7 +61,6 @@ def test_a_first_start_in_1970_needs_no_new_authority(tmp_path: Path) -> None:
     assert CertKeyPair.load(tmp_path, "ca") == authority
 
 
-@pytest.mark.medium
 def test_other_names_and_another_authority_lead_to_a_new_certificate(tmp_path: Path) -> None:
     renew(tmp_path)
     renamed = CertificateSpec("serving-1", "server", "api", hosts=("example.test",))
@@ -89,7 +87,6 @@ def test_a_damaged_shared_key_is_named_and_left_alone(tmp_path: Path, name: str)
     assert (tmp_path / name).read_bytes() == b""
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("completed_writes", range(12))
 def test_a_crash_at_any_write_of_a_rotation_loses_no_key(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, completed_writes: int
@@ -115,7 +112,6 @@ def test_a_crash_at_any_write_of_a_rotation_loses_no_key(
     assert not list(tmp_path.glob("*.next"))
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("issuer", ["", "root"])
 def test_an_authority_is_extended_before_it_ends_and_old_clients_still_connect(tmp_path: Path, issuer: str) -> None:
     create_authority(tmp_path, "root")
@@ -130,7 +126,6 @@ def test_an_authority_is_extended_before_it_ends_and_old_clients_still_connect(t
     assert connect(new_pair, (tmp_path / "root.crt").read_text() if issuer else own.certificate.decode())
 
 
-@pytest.mark.medium
 def test_the_issuer_of_an_intermediate_authority_cannot_authenticate_clients(tmp_path: Path) -> None:
     root = create_authority(tmp_path, "root")
     create_authority(tmp_path / "pki", "ca", issuer="../root")
@@ -141,7 +136,6 @@ def test_the_issuer_of_an_intermediate_authority_cannot_authenticate_clients(tmp
         connect(pki.tls, pki.ca_certificate, client=outsider)
 
 
-@pytest.mark.medium
 def test_servers_trust_both_authorities_until_the_rotation_finishes(tmp_path: Path) -> None:
     config, directory = configure(tmp_path), KeyDirectory(tmp_path / "pki")
     pki = load_or_create_pki(config, URL, NOW)

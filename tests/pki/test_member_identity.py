@@ -50,7 +50,6 @@ async def test_members_admit_each_other(keys):
         assert (await second.connect(address, load_member_tls(keys, 2))).node == "podium-1"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("signer", "subject", "usages"),
     [

@@ -60,7 +60,6 @@ def test_a_star_import_includes_the_released_names() -> None:
     assert namespace["Ambush"] is namespace["CrashAfterWrite"]
 
 
-@pytest.mark.medium
 async def test_faults_are_recorded_under_their_released_names() -> None:
     async with Cluster(nodes=1, seed=1) as cluster:
         with expect_deprecation("Cluster.suffer is deprecated; use run_plan instead"):

@@ -28,7 +28,6 @@ def read_code_spans(page):
     return re.findall(r"`([^`]+)`", (ROOT / page).read_text())
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("page", PAGES)
 def test_each_path_exists(page):
     known = "\n".join(f"{path}/" for path in list_modules("actors", "orchestrator", "tests"))

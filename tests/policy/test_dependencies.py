@@ -38,7 +38,6 @@ def find_imported_modules(package):
     }
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("pyproject", "packages"),
     [("pyproject.toml", ["actors", "orchestrator", "pytest_podium"]), ("actors/pyproject.toml", ["actors"])],

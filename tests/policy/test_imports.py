@@ -7,8 +7,6 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[2]
 IMPORT = re.compile(r"^[ \t]*((?:from \.|(?:from|import) orchestrator\b)[^\n(]*(?:\([^)]*\))?)", re.MULTILINE)
 """An import statement. Parsing these alone is eight times as fast as parsing whole files."""
@@ -63,7 +61,6 @@ def find_reachable(edges: dict[str, set[str]], start: str) -> set[str]:
     return reachable
 
 
-@pytest.mark.medium
 def test_no_two_files_import_each_other_in_a_circle() -> None:
     assert sorted(find_modules_in_cycles(build_import_graph())) == []
 

@@ -13,8 +13,6 @@ from actors import Actor, Ask, Refused
 from actors._core.accepted import read_annotated_types
 from orchestrator.embedding import Cluster
 
-pytestmark = pytest.mark.medium
-
 ROOT = Path(__file__).parents[2]
 UNTYPED_REF = re.compile(r"\bRef\[(?:Any|object)\]")
 USER_CONTROLLER_REF = re.compile(r"controller: type\[Controller\].*-> Ref\[Any\]")

@@ -33,7 +33,6 @@ def test_the_manual_and_the_examples_import_from_podium():
     assert [path for path in files if re.search(r"^ *(from|import) orchestrator", path.read_text(), re.MULTILINE)] == []
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("statement", ["from podium import Cluster", "import podium.faults"])
 @pytest.mark.parametrize("file", ["orchestrator.py", "orchestrator/__init__.py", "actors.py", "actors/__init__.py"])
 def test_an_import_names_the_module_that_hides_a_package_without_running_that_module(tmp_path, file, statement):

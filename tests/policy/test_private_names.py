@@ -127,7 +127,6 @@ def test_virtual_time_passes_on_a_loop_without_the_internals_of_asyncio():
         assert runner.run(sleep_for_a_day()) == 86_400
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("preparation", "module"), [("", "_socket"), ("sys.modules['_socket'] = None", "socket")])
 def test_the_shim_accepts_connections_with_either_socket_module(preparation, module):
     program = f"""

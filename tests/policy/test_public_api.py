@@ -14,7 +14,6 @@ from tools.public_api.routes import describe_routes
 ROOT = Path(__file__).parents[2]
 
 
-@pytest.mark.medium
 def test_no_released_entry_is_missing_or_newly_required():
     released = read_entries()
     assert len(released) > 4000
@@ -22,7 +21,6 @@ def test_no_released_entry_is_missing_or_newly_required():
         pytest.fail("\n".join([*incompatibilities, ADVICE]), pytrace=False)
 
 
-@pytest.mark.medium
 def test_every_message_class_has_an_explicit_wire_name():
     classes = import_message_classes(ROOT)
     assert len(classes) > 100
@@ -37,7 +35,6 @@ def test_each_member_of_cluster_is_listed():
     assert [name for name in names if f"member orchestrator.Cluster.{name}" not in listed] == []
 
 
-@pytest.mark.medium
 def test_a_removed_member_is_reported(monkeypatch):
     released = set(describe_python_names("", set()))
     monkeypatch.delattr(actors.Job, "cancel")

@@ -39,7 +39,6 @@ def find_bare_tasks(source):
     ]
 
 
-@pytest.mark.medium
 def test_only_the_exempt_files_start_bare_tasks():
     sources = {
         path: path.read_text() for package in ("orchestrator", "podium") for path in (ROOT / package).rglob("*.py")

@@ -6,8 +6,6 @@ import pytest
 
 from tests.remoting.simulation import simulate
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.mark.parametrize("seed", range(3))
 def test_the_promises_of_remoting_hold_for_a_seed(seed: int) -> None:

@@ -242,7 +242,6 @@ async def test_a_volume_is_made_only_where_its_driver_reports_room() -> None:
         assert claim["metadata"]["annotations"]["volume.kubernetes.io/selected-node"] == "free"
 
 
-@pytest.mark.medium
 async def test_a_pod_waits_for_a_node_that_declares_its_features() -> None:
     async with start_scheduler() as harness:
         await harness.node("n")

@@ -9,7 +9,6 @@ from orchestrator.scheduler.waiting import preemption, reports
 from tests.scheduler.test_actor import start_scheduler
 from tests.support.planting import Plant, read_suspended
 
-pytestmark = pytest.mark.medium
 BAD = {"tolerations": [{"key": "bad", "operator": "Exists"}]}
 """Gives a pod a shape of its own."""
 

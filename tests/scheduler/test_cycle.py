@@ -21,14 +21,12 @@ from tests.scheduler.reference import ClusterState
 from tests.scheduler.transcript import TranscriptRunner
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("block", range(20))
 def test_feasible_nodes_scores_and_runs_equal_the_reference(block: int) -> None:
     for seed in range(block * 15, block * 15 + 15):
         check_seed(seed)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("block", range(4))
 def test_a_pod_that_is_on_its_way_out_counts_as_one_that_was_placed_so(block: int) -> None:
     for seed in range(block * 15, block * 15 + 15):

@@ -50,7 +50,6 @@ def play_random_changes(seed, *, keeps_results):
     return lines, {uid: pod.node for uid, pod in engine.snapshot.placed.items()}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(6))
 def test_kept_results_give_the_same_decisions_as_new_results(seed):
     lines, placements = play_random_changes(seed, keeps_results=True)

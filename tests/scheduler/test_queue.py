@@ -28,7 +28,6 @@ def play_random_queue(seed):
     return cycles
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(5))
 def test_a_long_queue_binds_the_same_pods_as_retrying_every_pod(seed, monkeypatch):
     monkeypatch.setattr(queue, "MAX_SHORT_QUEUE", 1000)
@@ -62,7 +61,6 @@ def test_a_nominated_pod_gets_its_node_while_an_older_equal_pod_still_waits(limi
     assert runner.run("schedule")[0] == "high-b -> b"
 
 
-@pytest.mark.medium
 def test_an_event_that_may_help_a_pod_has_a_topic_of_the_pod():
     source = random.Random(0)
 

@@ -4,8 +4,6 @@ import pytest
 
 from podium import Behaviour, Cluster, Rule
 
-pytestmark = pytest.mark.medium
-
 SCHEDULER, HOST = "system:kube-scheduler", "kubernetes.io/hostname"
 HIGH = {"apiVersion": "scheduling.k8s.io/v1", "kind": "PriorityClass", "metadata": {"name": "high"}, "value": 100}
 SLOW = {"image": "slow", "terminationGracePeriodSeconds": 3600}

@@ -25,7 +25,6 @@ async def start_store(system: System, path: Path) -> Ref[Any]:
     return await system.spawn(child(Store, SqliteLog(path), name="store"))
 
 
-@pytest.mark.medium
 async def test_a_snapshot_of_a_running_store_is_restored_with_its_history(tmp_path: Path) -> None:
     async with System() as system:
         store = await start_store(system, tmp_path / "one.sqlite")
@@ -45,7 +44,6 @@ async def test_a_snapshot_of_a_running_store_is_restored_with_its_history(tmp_pa
         assert (await store.ask(Batch([Change("k/next", (b"",))]))).revision == saved.revision + 1
 
 
-@pytest.mark.medium
 async def test_a_stopped_store_is_saved_from_its_log(tmp_path: Path) -> None:
     async with System() as system:
         await fill(await start_store(system, tmp_path / "one.sqlite"))
@@ -56,7 +54,6 @@ async def test_a_stopped_store_is_saved_from_its_log(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.medium
 async def test_a_bumped_revision_sends_old_watchers_back_to_list(tmp_path: Path) -> None:
     async with System() as system:
         await fill(await start_store(system, tmp_path / "one.sqlite"))
@@ -78,7 +75,6 @@ async def test_a_damaged_snapshot_makes_no_store(tmp_path: Path) -> None:
     assert not (tmp_path / "two.sqlite").exists()
 
 
-@pytest.mark.medium
 async def test_a_snapshot_that_cannot_be_written_is_refused(tmp_path: Path) -> None:
     async with System() as system:
         store = await start_store(system, tmp_path / "one.sqlite")

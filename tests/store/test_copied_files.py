@@ -11,7 +11,7 @@ from orchestrator.store.archive.segment import ArchiveSegment
 from orchestrator.store.errors import LogLocked
 from orchestrator.store.log.sqlite_log import SqliteLog
 
-pytestmark = [pytest.mark.medium, pytest.mark.real_loop]
+pytestmark = pytest.mark.real_loop
 
 READER = "import sqlite3, sys; c = sqlite3.connect(sys.argv[1]); c.execute('PRAGMA user_version').fetchall(); c.close()"
 

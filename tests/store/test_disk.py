@@ -36,7 +36,6 @@ async def read_values(store: Ref[Any]) -> dict[str, bytes]:
     return {value.key: value.parts[0] for value in (await store.ask(Range(""))).values}
 
 
-@pytest.mark.medium
 async def test_heartbeats_are_visible_at_once_but_written_together() -> None:
     log = MemoryLog()
     async with start_store(log) as store:
@@ -58,7 +57,6 @@ async def test_a_crash_loses_only_the_heartbeats_after_the_last_other_write() ->
         assert await read_values(store) == {"heartbeat": b"beside", "user": b"kept"}
 
 
-@pytest.mark.medium
 async def test_no_revision_is_used_twice_after_crashes() -> None:
     log, last_revision = MemoryLog(), 0
     for _ in range(3):

@@ -217,7 +217,6 @@ async def test_an_etcd_that_is_not_there_is_said_to_be_unavailable() -> None:
             assert caught.value.code == "unavailable"
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_store_whose_first_lease_grant_fails_takes_writes_that_may_be_retried() -> None:
     class FailingFirstGrant(EtcdClient):

@@ -70,7 +70,6 @@ async def client(url):
     await etcd_client.close()
 
 
-@pytest.mark.medium
 async def test_each_request_gets_its_own_response(connections):
     bodies = [b"%d" % number * 1000 * (number % 50) for number in range(100)]
     assert await asyncio.gather(*(connections.post("/echo", body, 60) for body in bodies)) == bodies

@@ -92,7 +92,6 @@ async def test_a_leader_whose_connections_broke_is_replaced_at_once(size: int) -
         assert system.clock.monotonic() - began < 0.2
 
 
-@pytest.mark.medium
 async def test_a_broken_connection_does_not_depose_a_leader_whose_heartbeats_arrive() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -126,7 +125,6 @@ async def test_a_transaction_of_the_gateway_sees_what_another_member_answered() 
         assert (await deleting)["deleted"] == "1"
 
 
-@pytest.mark.medium
 async def test_a_leader_that_is_cut_off_neither_writes_nor_reads() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -185,7 +183,6 @@ async def test_a_write_whose_answer_may_be_forgotten_is_unknown_and_happens_once
         assert [value and value.version for value in values] == [1]
 
 
-@pytest.mark.medium
 async def test_a_member_that_was_cut_off_writes_anew_before_it_has_caught_up(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(reply_cache, "MAX_CACHED_REPLIES", 8)
     async with System() as system:
@@ -218,7 +215,6 @@ async def test_a_watch_at_a_follower_goes_on_under_another_leader() -> None:
         assert await stream.events(2) == [("created", "a/1", 1), ("deleted", "a/1", 2)]
 
 
-@pytest.mark.medium
 async def test_a_lease_is_kept_alive_through_any_member_and_outlives_its_leader() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -236,7 +232,6 @@ async def test_a_lease_is_kept_alive_through_any_member_and_outlives_its_leader(
         assert await list_keys(RunningStore(system, members.ref(follower), members.restart)) == []
 
 
-@pytest.mark.medium
 async def test_a_member_far_behind_gets_a_snapshot_and_its_watchers_miss_nothing() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -270,7 +265,6 @@ async def get_roles(members: StoreGroup, number: int) -> dict[int, str]:
     return {member.member: "leader" if member.leader else "voter" if member.voter else "learner" for member in listed}
 
 
-@pytest.mark.medium
 async def test_a_member_is_added_promoted_and_counts() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -290,7 +284,6 @@ async def test_a_member_is_added_promoted_and_counts() -> None:
             await members.ref(leader).ask(Batch([put("a/3")]), timeout=60.0)
 
 
-@pytest.mark.medium
 async def test_a_learner_that_has_nothing_is_not_promoted() -> None:
     async with System() as system:
         members = StoreGroup(system)
@@ -343,7 +336,6 @@ async def test_the_number_of_a_removed_member_is_not_used_again() -> None:
             await change_membership(members, MemberAdd(follower, ""))
 
 
-@pytest.mark.medium
 async def test_a_survivor_continues_alone_and_ignores_the_members_that_return() -> None:
     logs = {number: MemoryLog() for number in (1, 2, 3)}
     async with System() as system:

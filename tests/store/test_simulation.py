@@ -54,7 +54,6 @@ def test_a_trouble_that_never_happens_is_named() -> None:
     assert tally.missing() == ["leader transferred"]
 
 
-@pytest.mark.medium
 def test_a_seed_repeats_its_run() -> None:
     first, second = Simulation(7), Simulation(7)
     first.live()

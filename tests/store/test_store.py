@@ -36,7 +36,6 @@ async def test_a_store_in_memory_keeps_its_promise(promise: Guarantee) -> None:
     await check_guarantee(promise, MemoryLog())
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 @every_promise
 async def test_a_store_of_one_member_keeps_its_promise(promise: Guarantee, tmp_path: Path) -> None:

@@ -39,7 +39,6 @@ def test_a_repeated_version_is_found(template):
     assert [find_repeated_versions(template.format(minor)) for minor in RELEASES] == [[1]] * len(RELEASES)
 
 
-@pytest.mark.medium
 def test_only_one_file_names_the_default_and_the_newest_version():
     paths = [path for folder in ("orchestrator", "podium", "tools") for path in (REPOSITORY / folder).rglob("*.py")]
     repeated = [

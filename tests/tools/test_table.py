@@ -4,8 +4,6 @@ import fnmatch
 import re
 from pathlib import Path
 
-import pytest
-
 from tools.runner.table import RELEASE_TESTS, STEPS, Part, find_nightly_files, split_tests
 
 ROOT = Path(__file__).parents[2]
@@ -38,7 +36,6 @@ def test_new_test_files_run_in_ci():
     assert catch_all_steps == {"slow-other", "e2e-other"}
 
 
-@pytest.mark.medium
 def test_only_test_modules_use_the_nightly_mark():
     """The table would not find a test that imports its mark."""
     assert {path.name.startswith("test_") for path in find_nightly_files()} == {True}

@@ -108,7 +108,6 @@ async def start_shop(*names: str, idle_seconds: float = 60.0) -> AsyncIterator[S
         yield shop
 
 
-@pytest.mark.medium
 async def test_one_system_holds_a_key() -> None:
     """SEMANTICS 24.1"""
     async with start_shop("a", "b", "c") as shop:

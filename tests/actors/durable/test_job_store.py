@@ -44,7 +44,6 @@ async def spawn_queue(system: System, is_broken: bool = False) -> Ref:
     return (await system.spawn(keyed, name="queues")).of("mail")
 
 
-@pytest.mark.medium
 async def test_failed_jobs_are_listed_retried_and_discarded() -> None:
     """SEMANTICS 23.11"""
     store = MemoryStore()

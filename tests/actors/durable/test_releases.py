@@ -54,7 +54,6 @@ def convert_to_cents(self, saved):
     return {"cents": 100 * saved["coins"]} if "coins" in saved else saved
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("kind", ["memory", "shared", "sqlite"])
 async def test_actors_match_a_plain_model_across_releases(kind, tmp_path):
     """SEMANTICS 22.17"""

@@ -180,7 +180,6 @@ async def test_a_reminder_waits_for_a_class_that_can_handle_it() -> None:
     assert len(rings) == 1
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("is_lost", [False, True])
 async def test_one_of_two_systems_handles_each_reminder(is_lost: bool) -> None:
     """SEMANTICS 25.2, 25.3"""

@@ -54,7 +54,6 @@ def test_a_fork_neither_releases_the_lock_nor_keeps_it_after_a_kill(tmp_path):
         assert run_python(CURRENT_TREE, "-c", OPEN, tmp_path / "a.db") == ""
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_backup_of_a_running_store_is_one_private_file_with_all_acknowledged_changes(tmp_path):
     """SEMANTICS 22.19"""

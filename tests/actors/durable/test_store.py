@@ -109,7 +109,6 @@ async def test_one_process_has_the_file(tmp_path: Path, monkeypatch: pytest.Monk
         pass
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_thread_waits_for_the_disk(tmp_path: Path) -> None:
     for run in range(2):
@@ -118,7 +117,6 @@ async def test_a_thread_waits_for_the_disk(tmp_path: Path) -> None:
             assert await ann.ask(Deposit(1)) == run + 1
 
 
-@pytest.mark.medium
 def test_programs_without_a_store_do_not_import_sqlite() -> None:
     code = "import sys, actors; print([name for name in sys.modules if name in ('sqlite3', 'actors.durable.saver')])"
     process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)

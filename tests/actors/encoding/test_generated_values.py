@@ -22,7 +22,6 @@ async def assert_echoed(send, seed):
     assert describe(raised.value.value) == describe(value), f"seed {seed}"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", SEEDS)
 async def test_a_value_crosses_each_boundary_of_a_system_whole(seed, warnings):
     """SEMANTICS 1.13, 5.2, 22.15"""

@@ -51,7 +51,6 @@ async def test_a_certificate_of_another_name_is_refused(tmp_path: Path) -> None:
     assert refused.value.code == "certificate"
 
 
-@pytest.mark.medium
 async def test_a_certificate_of_another_authority_is_refused(tmp_path: Path) -> None:
     """SEMANTICS 15.10"""
     ours, stranger = Authority(tmp_path), Authority(tmp_path, "stranger")

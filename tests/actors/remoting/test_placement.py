@@ -119,7 +119,6 @@ async def test_urgent_messages_to_a_placed_actor_are_handled_first() -> None:
         assert await table.ask(Rows()) == [0, 9, 1, 2, 3, 4]
 
 
-@pytest.mark.medium
 async def test_many_messages_are_under_way_to_a_quick_actor() -> None:
     """SEMANTICS 15.14"""
     async with two_nodes_with_spawner() as (a, _):

@@ -102,7 +102,6 @@ async def test_unhandled_tells_of_both_systems_move_to_the_next_holder(options):
         assert not old.statistics().dead_letters
 
 
-@pytest.mark.medium
 async def test_a_stop_does_not_wait_for_the_backlog_of_a_peer():
     """SEMANTICS 24.6"""
     async with start_pair() as (_, old, new):
@@ -192,7 +191,6 @@ class Relay(Account):
         return self.context.forward(self.context.system.ref("nobody"))
 
 
-@pytest.mark.medium
 async def test_an_ask_that_its_key_has_forwarded_is_not_handled_again():
     """SEMANTICS 24.6"""
     async with start_pair(child(Relay, stop_seconds=20.0)) as (_, old, new):

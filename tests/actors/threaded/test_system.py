@@ -27,8 +27,6 @@ from tests.actors.cast import Add, Counter, Crash, Total
 from tests.actors.remoting.nodes import SECRET
 from tests.support.polling import block_until
 
-pytestmark = pytest.mark.medium
-
 request = ContextVar("request", default="none")
 
 

@@ -134,7 +134,6 @@ def test_all_expressions_together_may_not_cost_too_much() -> None:
         evaluation.evaluate(text, BOOL)
 
 
-@pytest.mark.medium
 def test_one_expression_makes_two_access_checks_at_most() -> None:
     check = "authorizer.path('/x').check('get').allowed()"
     assert evaluate_expression(f"{check} && {check}") is True

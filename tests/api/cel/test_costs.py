@@ -62,14 +62,12 @@ def test_an_expression_that_costs_too_much_is_stopped(text: str) -> None:
     assert evaluate_dynamic(text) == TOO_EXPENSIVE
 
 
-@pytest.mark.medium
 def test_lists_that_contain_themselves_often_are_not_compared_forever() -> None:
     doubled = "optional.of([1])" + "".join(f".optMap(a{depth}, [a{depth}, a{depth}])" for depth in range(40))
     assert evaluate_dynamic(f"dyn({doubled}.value()) == dyn({doubled}.value())") == TOO_EXPENSIVE
     assert evaluate_dynamic(f"'%s'.format([{doubled}.value()]).size()") == TOO_EXPENSIVE
 
 
-@pytest.mark.medium
 def test_texts_that_double_are_stopped() -> None:
     doubled = "optional.of('0123456789')" + "".join(f".optMap(a{depth}, a{depth} + a{depth})" for depth in range(60))
     assert evaluate_dynamic(doubled) == TOO_EXPENSIVE

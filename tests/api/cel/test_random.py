@@ -163,7 +163,6 @@ def test_expressions_with_a_known_value(seed: int) -> None:
         assert type(actual) is type(value), text
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(5))
 def test_any_text_has_a_value_or_an_error(seed: int) -> None:
     rng = random.Random(seed)

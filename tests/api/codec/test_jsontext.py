@@ -28,7 +28,6 @@ def test_a_text_without_duplicates_has_none() -> None:
     assert parse_strict(b'{"a": {"b": 1}, "c": {"b": 1}}') == ({"a": {"b": 1}, "c": {"b": 1}}, [])
 
 
-@pytest.mark.medium
 def test_no_text_hides_a_duplicate() -> None:
     """Compares with a search through the whole text, for texts with colons and escapes in all places."""
     source = random.Random(3)

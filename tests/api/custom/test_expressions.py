@@ -224,7 +224,6 @@ def test_the_path_of_a_rule_may_name_a_key() -> None:
 INTEGER_LIST = {"properties": {"n": {"type": "array", "items": {"type": "integer"}}}}
 
 
-@pytest.mark.medium
 def test_one_rule_may_not_cost_too_much() -> None:
     value = {"n": list(range(700))}
     [error] = rule_errors("self.n.all(a, self.n.all(b, a < b + 1000))", value, schema=INTEGER_LIST, message="m")
@@ -232,7 +231,6 @@ def test_one_rule_may_not_cost_too_much() -> None:
     assert error == f"spec: Invalid value: \"object\": 'operation cancelled: actual cost limit exceeded': {reason}"
 
 
-@pytest.mark.medium
 def test_all_rules_together_may_not_cost_too_much() -> None:
     rule = {"rule": "self.n.all(a, self.n.all(b, a < b + 1000))"}
     schema = {"type": "object", **INTEGER_LIST, "x-kubernetes-validations": [rule] * 20}
@@ -242,7 +240,6 @@ def test_all_rules_together_may_not_cost_too_much() -> None:
     )
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("count", [3, 20])
 def test_rules_that_spend_the_budget_of_the_loop_are_interrupted_and_can_run_again(count: int) -> None:
     """With three rules the budget is enough."""

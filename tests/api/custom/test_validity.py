@@ -2,8 +2,6 @@
 
 from random import Random
 
-import pytest
-
 from orchestrator.api.custom.validity import compile_validity_test
 from orchestrator.api.custom.value_validation import validate_unique_lists, validate_value
 from orchestrator.apimachinery.field import Path
@@ -50,7 +48,6 @@ def draw_value(random, schema):
     return random.choice([value for value in SCALARS if not classes or type(value) in classes])
 
 
-@pytest.mark.medium
 def test_generated_values_that_pass_have_no_errors_and_most_valid_values_pass():
     random, valid, passed = Random(1), 0, 0
     for _ in range(400):

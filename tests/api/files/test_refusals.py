@@ -9,8 +9,6 @@ from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client.kinds import PODS, SECRETS
 from orchestrator.client.protocol import Options
 
-pytestmark = pytest.mark.medium
-
 POD = """apiVersion: v1
 kind: Pod
 metadata:

@@ -69,7 +69,6 @@ def test_every_reference_of_a_document_leads_somewhere(path: str) -> None:
     assert references <= v3_document(path)["components"]["schemas"].keys()
 
 
-@pytest.mark.medium
 def test_every_reference_of_version_2_leads_somewhere() -> None:
     text = orjson.dumps(v2_document()).decode()
     assert set(re.findall(r"#/definitions/([\w.-]+)", text)) <= v2_document()["definitions"].keys()

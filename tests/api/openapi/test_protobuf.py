@@ -63,14 +63,12 @@ def decode_paths() -> dict[str, dict[int, list[Any]]]:
     return {pair[1][0].decode(): decode_fields(pair[2][0]) for pair in map(decode_fields, listed)}
 
 
-@pytest.mark.medium
 def test_every_definition_and_path_is_there_under_its_name() -> None:
     assert list(decode_definitions()) == list(swagger()["definitions"])
     assert list(decode_paths()) == list(swagger()["paths"])
     assert decode_fields(encoded_swagger())[1] == [b"2.0"]
 
 
-@pytest.mark.medium
 def test_a_list_says_what_its_items_are_and_which_kind_it_is() -> None:
     pod_list = decode_definitions()["io.k8s.api.core.v1.PodList"]
     items = decode_named_pairs(pod_list[25][0])["items"]

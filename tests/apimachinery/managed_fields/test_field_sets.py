@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -32,7 +31,6 @@ def build_field_set(members: set[tuple[str, ...]]) -> dict[str, Any]:
     return result
 
 
-@pytest.mark.medium
 @given(PATHS, PATHS)
 def test_sets_of_fields_behave_as_sets_of_paths(left: set[tuple[str, ...]], right: set[tuple[str, ...]]) -> None:
     left_set, right_set = build_field_set(left), build_field_set(right)
@@ -41,7 +39,6 @@ def test_sets_of_fields_behave_as_sets_of_paths(left: set[tuple[str, ...]], righ
     assert set(iter_member_paths(intersection(left_set, right_set))) == left & right
 
 
-@pytest.mark.medium
 @given(PATHS, PATHS)
 def test_without_also_removes_the_descendants_of_a_member(
     left: set[tuple[str, ...]], right: set[tuple[str, ...]]

@@ -133,7 +133,6 @@ async def test_a_quota_without_a_count_refuses_what_it_limits() -> None:
         assert (await api.create(CLAIMS, build_claim("1Gi"))).code == 201
 
 
-@pytest.mark.medium
 async def test_storage_that_a_driver_has_allocated_is_charged_beyond_the_quota() -> None:
     async with start_api_server() as api:
         await api.create("resourcequotas", {"metadata": {"name": "q"}, "spec": {"hard": {"requests.storage": "2Gi"}}})

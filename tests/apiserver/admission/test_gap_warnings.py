@@ -40,7 +40,6 @@ async def fetch_warnings(session, method, path, **options):
         return [text.removeprefix('299 - "').removesuffix('"') for text in response.headers.getall("Warning", ())]
 
 
-@pytest.mark.medium
 async def test_every_new_pod_gets_the_warning():
     async with open_session("docker") as session:
         for name in "abcd":  # The later pods reuse the result of the first ones.

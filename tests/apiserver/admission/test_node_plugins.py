@@ -60,7 +60,6 @@ async def test_equal_pods_get_the_current_labels_of_their_node(local):
         assert read_labels(await api.create("pods", pod(nodeName="n"))) == {ZONE: "a"}
 
 
-@pytest.mark.medium
 @with_both_stores
 async def test_bindings_of_another_scheduler_add_the_labels_of_each_node(local):
     async with start_server(local=local) as api:

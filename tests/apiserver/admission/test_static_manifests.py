@@ -65,7 +65,6 @@ async def test_a_policy_applies_from_the_start_and_follows_valid_changes(tmp_pat
             assert (await api.create("configmaps", {"metadata": {"generateName": "a-"}})).code == code
 
 
-@pytest.mark.medium
 async def test_only_a_policy_from_a_file_can_guard_the_policies_of_the_api(tmp_path):
     resources = ["validatingadmissionpolicies", "validatingadmissionpolicybindings"]
     rule = {"apiGroups": [GROUP], "apiVersions": ["*"], "resources": resources, "operations": ["DELETE"]}
@@ -76,7 +75,6 @@ async def test_only_a_policy_from_a_file_can_guard_the_policies_of_the_api(tmp_p
         assert (await api.delete("validatingadmissionpolicybindings", "p-binding")).code == 200
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_webhook_from_a_file_runs_before_the_webhooks_of_the_api(tmp_path):
     async with run_webhook_server(tmp_path) as server:

@@ -144,7 +144,6 @@ def api_service(authorities: bytes) -> dict[str, Any]:
     return {"metadata": {"name": NAME}, "spec": spec}
 
 
-@pytest.mark.medium
 async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         assert await harness.available() == {"status": "True", "reason": "Passed", "message": "all checks passed"}
@@ -161,7 +160,6 @@ async def test_requests_reach_the_server_with_the_identity_of_the_user(tmp_path:
             }
 
 
-@pytest.mark.medium
 async def test_components_read_from_the_server_with_their_own_identity(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -178,7 +176,6 @@ async def test_components_read_from_the_server_with_their_own_identity(tmp_path:
             )
 
 
-@pytest.mark.medium
 async def test_components_patch_and_delete_objects_of_the_server(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -190,7 +187,6 @@ async def test_components_patch_and_delete_objects_of_the_server(tmp_path: Path)
         assert deleted["request"] == ["DELETE", "application/json", {"kind": "DeleteOptions"}]
 
 
-@pytest.mark.medium
 async def test_the_caller_needs_permission(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path, authorize=True) as harness:
         await harness.available()
@@ -201,7 +197,6 @@ async def test_the_caller_needs_permission(tmp_path: Path) -> None:
         assert message == f'flunders.wardle.example.com is forbidden: User "system:anonymous" {reason}'
 
 
-@pytest.mark.medium
 async def test_discovery_lists_the_group(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -223,7 +218,6 @@ async def test_discovery_lists_the_group(tmp_path: Path) -> None:
         assert (await harness.json(path))["path"] == path
 
 
-@pytest.mark.medium
 async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         before = await harness.json("/openapi/v2")
@@ -237,7 +231,6 @@ async def test_the_openapi_document_has_its_types(tmp_path: Path) -> None:
             assert b"example.Flunder" in await response.read()
 
 
-@pytest.mark.medium
 async def test_a_deleted_group_is_served_no_more(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path) as harness:
         await harness.available()
@@ -251,7 +244,6 @@ def service_reference(service: str, port: int) -> dict[str, Any]:
     return {"service": {"namespace": "default", "name": service, "port": port}}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("change", "reason", "message"),
     [
@@ -282,7 +274,6 @@ async def test_a_server_that_cannot_be_reached_is_unavailable(
         assert item["versions"] == [{"version": "v1alpha1", "resources": [], "freshness": "Stale"}]
 
 
-@pytest.mark.medium
 async def test_a_forwarded_request_is_authorized_like_a_local_request(tmp_path: Path) -> None:
     async with start_aggregation(tmp_path, authorize=True) as harness:
         await harness.available()

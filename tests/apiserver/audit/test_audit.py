@@ -57,7 +57,6 @@ def read_events(folder: Path, stage: str = "ResponseComplete", **expected: Any) 
     ]
 
 
-@pytest.mark.medium
 async def test_writes_of_components_are_recorded(tmp_path: Path) -> None:
     async with start_audited_server(tmp_path) as server:
         await server.api.create("configmaps", config_map("a", x="1"))
@@ -89,7 +88,6 @@ async def test_a_request_by_https_says_where_it_is_from(tmp_path: Path) -> None:
     assert "responseObject" not in event
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("path", "code", "decision"),
     [
@@ -128,7 +126,6 @@ async def test_an_impersonated_user_stands_beside_the_caller(tmp_path: Path) -> 
     assert event["impersonatedUser"]["username"] == "jane"
 
 
-@pytest.mark.medium
 async def test_a_watch_has_a_start_and_an_end(tmp_path: Path) -> None:
     path = "/api/v1/namespaces/default/configmaps?watch=true&fieldSelector=metadata.name%3Da"
     async with start_audited_server(tmp_path) as server, server.session.get(path) as response:
@@ -149,7 +146,6 @@ async def test_nothing_is_recorded_of_what_no_rule_wants(tmp_path: Path) -> None
     assert "serviceaccounts" not in text
 
 
-@pytest.mark.medium
 async def test_the_annotations_of_admission_are_recorded(tmp_path: Path) -> None:
     check = {"expression": "false", "message": "no"}
     constraints = {"resourceRules": [{"apiGroups": [""], "apiVersions": ["v1"], "operations": ["CREATE"]}]}
@@ -164,7 +160,6 @@ async def test_the_annotations_of_admission_are_recorded(tmp_path: Path) -> None
     assert "validation.policy.admission.k8s.io/validation_failure" in event["annotations"]
 
 
-@pytest.mark.medium
 async def test_an_error_that_is_sent_compressed_is_recorded(tmp_path: Path) -> None:
     invalid = config_map("a", **{f"{number}!{'k' * 200}": "" for number in range(300)})
     async with (
@@ -184,7 +179,6 @@ async def test_the_items_of_a_list_are_recorded_without_managed_fields(tmp_path:
     assert (item["kind"], item["data"], "managedFields" in item["metadata"]) == ("ConfigMap", {"x": "1"}, False)
 
 
-@pytest.mark.medium
 async def test_pod_security_records_violations_of_the_audit_level(tmp_path: Path) -> None:
     prefix, path = "pod-security.kubernetes.io/", "/api/v1/namespaces/default/pods"
     labels = {f"{prefix}audit": "restricted", f"{prefix}enforce": "baseline"}

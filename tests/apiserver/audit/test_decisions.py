@@ -20,7 +20,6 @@ def read_decisions(folder):
     }
 
 
-@pytest.mark.medium
 async def test_each_kind_of_request_records_its_own_decision(tmp_path):
     requests = [
         ("GET", "/podium/v1/timeline", {}, (200, "allow")),

@@ -17,7 +17,6 @@ PATCHES = {
 }
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("level", "is_quoted"), [("Metadata", False), ("Request", True)])
 async def test_the_error_for_an_invalid_value_is_recorded_only_with_the_body(tmp_path, level, is_quoted):
     async with start_secured_server(make_audited_config(tmp_path, {"level": level})) as server:

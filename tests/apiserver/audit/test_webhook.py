@@ -47,7 +47,6 @@ def object_names_by_batch(service: ExternalService) -> list[list[str]]:
     return [[event["objectRef"]["name"] for event in body["items"]] for _, body in service.asked]
 
 
-@pytest.mark.medium
 async def test_events_are_sent_in_batches_and_the_rest_at_the_end(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/audit"] = lambda body: 200
@@ -58,7 +57,6 @@ async def test_events_are_sent_in_batches_and_the_rest_at_the_end(tmp_path: Path
         assert max(map(len, object_names_by_batch(service))) == 2
 
 
-@pytest.mark.medium
 async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         arrived = service.expect("/audit")
@@ -68,7 +66,6 @@ async def test_an_event_does_not_wait_for_others_for_ever(tmp_path: Path) -> Non
             assert object_names_by_batch(service) == [["a"]]
 
 
-@pytest.mark.medium
 async def test_a_failed_batch_is_sent_again(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         arrived = service.expect("/audit", 500, 503, 200)
@@ -78,7 +75,6 @@ async def test_a_failed_batch_is_sent_again(tmp_path: Path) -> None:
         assert object_names_by_batch(service) == [["a"]] * 3
 
 
-@pytest.mark.medium
 async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/audit"] = lambda body: 500
@@ -87,7 +83,6 @@ async def test_requests_are_served_while_the_webhook_is_gone(tmp_path: Path) -> 
                 assert (await api.create("configmaps", config_map(name))).code == 201
 
 
-@pytest.mark.medium
 async def test_a_webhook_that_keeps_failing_is_a_degradation_until_it_takes_events(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/audit"] = lambda body: 500
@@ -99,7 +94,6 @@ async def test_a_webhook_that_keeps_failing_is_a_degradation_until_it_takes_even
             await wait_until(lambda: not read_causes(api.system))
 
 
-@pytest.mark.medium
 async def test_a_log_that_cannot_be_written_is_a_degradation_until_it_takes_events(tmp_path: Path) -> None:
     (tmp_path / "policy.yaml").write_text(POLICY)
     path = tmp_path / "audit.log"

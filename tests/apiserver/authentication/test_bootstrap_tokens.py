@@ -56,7 +56,6 @@ async def test_a_secret_that_is_no_valid_token_authenticates_nobody(data: dict[s
         assert "authenticated" not in await review_token(api, TOKEN)
 
 
-@pytest.mark.medium
 async def test_bootstrap_tokens_can_be_refused() -> None:
     async with start_api_server(ServerConfig(bootstrap_tokens=False)) as api:
         await create_token_secret(api)

@@ -32,7 +32,6 @@ async def create_deputy(server):
     return await server.create_user("deputy", "deputy")
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_only_the_granted_requests_and_identities_are_permitted():
     async with start_secured_server() as server:

@@ -55,7 +55,6 @@ def config_with_issuer(service: ExternalService, folder: Path, mappings: Any = N
     return ServerConfig(authentication=load_authentication_config(folder / "authn.yaml"))
 
 
-@pytest.mark.medium
 async def test_a_token_names_user_and_groups(issuer: ExternalService, tmp_path: Path) -> None:
     async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
         status = await review_token(api, sign_token(issuer, jti="t"))
@@ -66,7 +65,6 @@ async def test_a_token_names_user_and_groups(issuer: ExternalService, tmp_path: 
     assert [path for path, _ in issuer.asked] == ["/.well-known/openid-configuration", "/keys"], "keys are kept"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("claims", "why"),
     [
@@ -98,7 +96,6 @@ async def test_an_unsigned_token_is_refused(issuer: ExternalService, tmp_path: P
         assert "unsupported signing algorithm" in (await review_token(api, symmetric))["error"]
 
 
-@pytest.mark.medium
 async def test_a_new_key_is_fetched(issuer: ExternalService, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("orchestrator.apiserver.authentication.issuer.REFRESH_SECONDS", 0.0)
     async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
@@ -108,7 +105,6 @@ async def test_a_new_key_is_fetched(issuer: ExternalService, tmp_path: Path, mon
         assert (await review_token(api, sign_token(issuer, "b")))["authenticated"]
 
 
-@pytest.mark.medium
 async def test_the_metrics_report_the_fetches_of_keys(issuer: ExternalService, tmp_path: Path) -> None:
     config = replace(config_with_issuer(issuer, tmp_path), authorize=False)
     async with start_api_server(config) as api, api.serve_http(config) as port, aiohttp.ClientSession() as session:
@@ -120,14 +116,12 @@ async def test_the_metrics_report_the_fetches_of_keys(issuer: ExternalService, t
     assert f'jwt_issuer_hash="sha256:{hashlib.sha256(issuer.url.encode()).hexdigest()}"' in key_set
 
 
-@pytest.mark.medium
 async def test_an_issuer_that_does_not_answer_is_named(issuer: ExternalService, tmp_path: Path) -> None:
     issuer.answers.clear()
     async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
         assert "the server answered 404" in (await review_token(api, sign_token(issuer)))["error"]
 
 
-@pytest.mark.medium
 async def test_expressions_map_and_check_claims(issuer: ExternalService, tmp_path: Path) -> None:
     mappings = {
         "username": {"expression": "claims.sub + '@' + claims.realm.name"},
@@ -151,7 +145,6 @@ async def test_expressions_map_and_check_claims(issuer: ExternalService, tmp_pat
             assert expected_error in (await review_token(api, sign_token(issuer, roles="a", **claims)))["error"]
 
 
-@pytest.mark.medium
 async def test_a_claim_may_be_required(issuer: ExternalService, tmp_path: Path) -> None:
     config = config_with_issuer(
         issuer, tmp_path, claimValidationRules=[{"claim": "hd", "requiredValue": "example.com"}]

@@ -65,7 +65,6 @@ async def test_the_clusters_own_tokens_have_reasons(read_reason):
         assert "has expired" in reason
 
 
-@pytest.mark.medium
 async def test_web_sessions_have_reasons(read_reason):
     async with start_secured_server() as server:
         token = await server.create_user("ann")
@@ -90,7 +89,6 @@ async def test_login_links_have_reasons(entries):
         assert "ann has expired" in entries.pop()["reason"]
 
 
-@pytest.mark.medium
 async def test_the_port_of_a_kubelet_logs_reasons(entries, tmp_path):
     async with start_kubelet_port(tmp_path) as port:
         await port.get("/pods")
@@ -99,7 +97,6 @@ async def test_the_port_of_a_kubelet_logs_reasons(entries, tmp_path):
         assert "Signature verification failed" in entries.pop()["reason"]
 
 
-@pytest.mark.medium
 async def test_a_webhook_neither_hides_the_issuers_reason_nor_logs_the_token(read_reason, tmp_path):
     def quote_token(review):
         return {"status": {"error": "revoked: {0} (ID={0:.9}...)".format(review["spec"]["token"])}}
@@ -122,7 +119,6 @@ async def test_a_webhook_neither_hides_the_issuers_reason_nor_logs_the_token(rea
             assert len(reason) < MAX_REASON_CHARACTERS + 10
 
 
-@pytest.mark.medium
 async def test_client_certificates_have_reasons(entries, read_reason, tmp_path, monkeypatch):
     now, lifetime = datetime.datetime.now(datetime.UTC), datetime.timedelta(days=CERT_DAYS + 1)
     authority = make_ca(now)
@@ -145,7 +141,6 @@ async def test_client_certificates_have_reasons(entries, read_reason, tmp_path, 
         assert "certificate of ann expired" in await read_reason(server, "", ssl=create_context(authority, now))
 
 
-@pytest.mark.medium
 async def test_repeated_and_excess_refusals_are_only_counted(entries):
     tokens = [sign_token(SimpleNamespace(url=f"https://{number}.example")) for number in range(MAX_PERIOD_ENTRIES + 2)]
     async with start_secured_server() as server:

@@ -89,7 +89,6 @@ async def test_a_session_has_the_same_identity_at_each_server_for_twelve_hours()
         await api.system.stop_actor(other)
 
 
-@pytest.mark.medium
 async def test_a_token_of_another_cluster_or_a_changed_one_is_refused():
     async with start_secured_server() as server:
         foreign = (await open_session(server.api.api)).token
@@ -105,7 +104,6 @@ async def test_a_server_without_a_key_opens_no_session():
         assert await identify(api.api, "podium-session.a.b.c") is None
 
 
-@pytest.mark.medium
 async def test_a_user_has_a_limited_number_of_sessions():
     async with start_secured_server() as server:
         api = server.api.api
@@ -134,7 +132,6 @@ async def log_out(server, session):
     assert (await server.call(session, "/podium/v1/logout", "POST"))[0] == 200
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("end_session", [delete_account, recreate_account, let_token_expire, log_out])
 async def test_nothing_derived_from_a_session_outlives_it(end_session):
     async with start_secured_server() as server:
@@ -175,7 +172,6 @@ async def test_a_bootstrap_token_cannot_open_a_session():
         assert (status, error["message"]) == (403, "a bootstrap token cannot open a web session")
 
 
-@pytest.mark.medium
 async def test_a_session_and_an_open_connection_end_with_their_certificate(tmp_path, monkeypatch):
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)

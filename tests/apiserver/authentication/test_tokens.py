@@ -59,7 +59,6 @@ KEYS = {
 }
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("algorithm", KEYS)
 def test_keys_of_each_type_sign(algorithm: str) -> None:
     key = KEYS[algorithm]()

@@ -20,7 +20,6 @@ def handle_token_review(body: Any) -> Any:
     return {"status": {"authenticated": True, "user": {"username": "jane", "groups": ["dev"], "uid": "7"}}}
 
 
-@pytest.mark.medium
 async def test_a_service_outside_knows_tokens(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/authenticate"] = handle_token_review

@@ -45,7 +45,6 @@ def decide_by_user(body: Any) -> Any:
     return {"status": {"allowed": name == "jane", "denied": name == "joe", "reason": f"I know {name}"}}
 
 
-@pytest.mark.medium
 async def test_a_webhook_allows_denies_or_leaves_it_to_others(tmp_path: Path) -> None:
     async with run_external_service(tmp_path) as service:
         service.answers["/authorize"] = decide_by_user
@@ -83,7 +82,6 @@ async def test_a_review_distinguishes_a_denial_from_no_opinion(tmp_path: Path, u
             assert body_of(response)["status"] == {**decision, "reason": f"I know {user}"}
 
 
-@pytest.mark.medium
 async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Path) -> None:
     def all_but_binding(body: Any) -> Any:
         return {"status": {"allowed": body["spec"]["resourceAttributes"]["subresource"] != "binding", "reason": "no"}}
@@ -104,7 +102,6 @@ async def test_a_webhook_decides_about_the_parts_of_a_claims_status(tmp_path: Pa
             assert body_of(refused)["message"].endswith("at the cluster scope: no")
 
 
-@pytest.mark.medium
 async def test_conditions_decide_which_requests_reach_the_webhook(tmp_path: Path) -> None:
     conditions = [{"expression": "has(request.resourceAttributes) && request.resourceAttributes.verb != 'get'"}]
     async with run_external_service(tmp_path) as service:
@@ -115,7 +112,6 @@ async def test_conditions_decide_which_requests_reach_the_webhook(tmp_path: Path
             assert (await as_remote_user(api, "jane").list("serviceaccounts")).code == 200
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "code"), [("NoOpinion", 200), ("Deny", 403)])
 async def test_the_failure_policy_decides_without_an_answer(tmp_path: Path, policy: str, code: int) -> None:
     always = {"type": "AlwaysAllow", "name": "all"}

@@ -43,7 +43,6 @@ async def install_policy(api, phase, spec, **binding_spec):
     assert (await api.create(f"{phase}admissionpolicybindings", binding)).code == 201
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("user", "codes"), [("jane", [201, 201, 200, 200]), ("joe", [403] * 4)])
 async def test_a_webhook_decides_escalate_bind_sign_and_approve(api, user, codes):
     caller, status = as_remote_user(api, user), {"status": {"conditions": [CONDITION]}}
@@ -57,7 +56,6 @@ async def test_a_webhook_decides_escalate_bind_sign_and_approve(api, user, codes
     assert [response.code for response in responses] == codes
 
 
-@pytest.mark.medium
 @SIZES
 async def test_a_validating_policy_asks_the_webhook_and_warns_once(api, size):
     await install_policy(api, "validating", {"validations": [{"expression": "false"}]}, validationActions=["Warn"])
@@ -68,14 +66,12 @@ async def test_a_validating_policy_asks_the_webhook_and_warns_once(api, size):
     assert (await as_remote_user(api, "joe").create("configmaps", body)).code == 422
 
 
-@pytest.mark.medium
 async def test_a_policy_asks_the_webhook_about_a_service_account(api):
     expression = MAY_USE.replace("authorizer", "authorizer.serviceAccount('default', object.metadata.name)")
     await install_policy(api, "validating", {"validations": [{"expression": expression}]}, validationActions=["Deny"])
     assert [(await api.create("configmaps", config_map(name))).code for name in ("jane", "joe")] == [201, 422]
 
 
-@pytest.mark.medium
 @SIZES
 async def test_a_mutating_policy_asks_the_webhook_and_mutates_once(api, size):
     patches = [
@@ -89,7 +85,6 @@ async def test_a_mutating_policy_asks_the_webhook_and_mutates_once(api, size):
         assert body_of(response)["data"]["log"] == log
 
 
-@pytest.mark.medium
 @SIZES
 async def test_the_match_condition_of_an_admission_webhook_asks_the_webhook(api, size):
     unreachable = {
@@ -110,7 +105,6 @@ async def test_an_evicted_denial_does_not_pass_the_request_to_the_next_authorize
     assert (await as_remote_user(api, "joe").list("secrets")).code == 403
 
 
-@pytest.mark.medium
 async def test_a_webhook_decides_the_creation_by_an_update(tmp_path):
     def allow_create_to_jane(body):
         spec = body["spec"]

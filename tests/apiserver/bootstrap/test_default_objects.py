@@ -75,7 +75,6 @@ async def test_a_start_writes_nothing_if_nothing_is_missing(cluster: StoppedClus
     assert await cluster.run_once() == 0
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("key", "field", "own"),
     [
@@ -96,7 +95,6 @@ async def test_defaults_are_added_once_after_what_users_added(
     assert stored["metadata"]["uid"] == default["metadata"]["uid"]
 
 
-@pytest.mark.medium
 async def test_an_added_permission_is_in_force_from_the_first_request(cluster: StoppedCluster) -> None:
     await cluster.change(SCHEDULER, rules=None)
     assert (await (await cluster.start()).as_("system:kube-scheduler").list("pods")).code == 200
@@ -107,7 +105,6 @@ async def test_a_rule_that_a_wider_one_covers_is_not_missing(cluster: StoppedClu
     assert await cluster.run_once() == 0
 
 
-@pytest.mark.medium
 async def test_labels_and_annotations_are_added_and_keep_their_values(cluster: StoppedCluster) -> None:
     own = {f"{RBAC}/aggregate-to-admin": "false", "team": "a"}
     await cluster.change(EDIT, {"labels": own, "annotations": None})
@@ -137,7 +134,6 @@ async def test_an_aggregated_role_gets_its_selector_but_no_rules(cluster: Stoppe
     )
 
 
-@pytest.mark.medium
 async def test_a_role_with_rules_of_its_own_stops_being_aggregated(cluster: StoppedCluster) -> None:
     await cluster.change(SCHEDULER, aggregationRule={"clusterRoleSelectors": [USER_SELECTOR]})
     await cluster.run_once()
@@ -153,7 +149,6 @@ async def test_a_binding_to_another_role_is_replaced_without_its_subjects(cluste
     assert stored["metadata"]["uid"] != default["metadata"]["uid"]
 
 
-@pytest.mark.medium
 async def test_members_that_start_together_write_a_role_once(cluster: StoppedCluster) -> None:
     default = await cluster.read(SCHEDULER)
     await cluster.change(SCHEDULER, rules=[])
@@ -164,7 +159,6 @@ async def test_members_that_start_together_write_a_role_once(cluster: StoppedClu
     assert (await cluster.read(SCHEDULER))["rules"] == default["rules"]
 
 
-@pytest.mark.medium
 async def test_a_change_between_the_read_and_the_write_is_kept(
     cluster: StoppedCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -182,7 +176,6 @@ async def test_a_change_between_the_read_and_the_write_is_kept(
     assert (await cluster.read(SCHEDULER))["rules"] == [WIDGETS, *default["rules"]]
 
 
-@pytest.mark.medium
 async def test_a_server_starts_on_a_full_store_and_updates_roles_at_a_later_start(cluster: StoppedCluster) -> None:
     await cluster.change(SCHEDULER, rules=[])
     await cluster.storage.store.ask(SetQuota(1))

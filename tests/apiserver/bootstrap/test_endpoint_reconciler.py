@@ -5,8 +5,6 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
-import pytest
-
 from actors import Ref, Restart, System, child
 from actors.testing import SimulatedClock
 from orchestrator.apiserver.bootstrap.endpoint_reconciler import (
@@ -84,7 +82,6 @@ async def test_each_server_stands_in_the_endpoints() -> None:
         assert endpoints["subsets"][0]["addresses"] == [{"ip": "10.0.0.1"}, {"ip": "10.0.0.2"}]
 
 
-@pytest.mark.medium
 async def test_a_port_of_its_own_is_a_slice_of_its_own() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -111,7 +108,6 @@ async def test_who_stops_says_so() -> None:
         assert await servers.slices(FIRST) == {"kubernetes": (["10.0.0.1"], 6443)}
 
 
-@pytest.mark.medium
 async def test_the_last_one_that_stops_stays() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -122,7 +118,6 @@ async def test_the_last_one_that_stops_stays() -> None:
         assert await servers.slices(OTHER_PORT) == {"kubernetes": (["10.0.0.1"], 6444)}
 
 
-@pytest.mark.medium
 async def test_who_comes_back_at_once_is_never_left_out() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -134,7 +129,6 @@ async def test_who_comes_back_at_once_is_never_left_out() -> None:
             assert await servers.slices(FIRST) == {"kubernetes": (["10.0.0.1", "10.0.0.2"], 6443)}
 
 
-@pytest.mark.medium
 async def test_servers_that_are_well_write_nothing() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST)
@@ -144,7 +138,6 @@ async def test_servers_that_are_well_write_nothing() -> None:
         assert (await servers.harnesses[FIRST].list("endpointslices")).revision == before
 
 
-@pytest.mark.medium
 async def test_the_only_server_corrects_what_another_address_left() -> None:
     async with start_servers() as servers:
         await servers.start(FIRST, several=False)

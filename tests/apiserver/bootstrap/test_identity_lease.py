@@ -50,7 +50,6 @@ async def test_a_restart_keeps_the_lease_and_changes_its_holder():
         assert after["spec"]["holderIdentity"].startswith(f"{name}_")
 
 
-@pytest.mark.medium
 async def test_only_the_lease_of_a_stopped_member_is_removed():
     async with ApiServerHarness.start() as api:
         await api.create("leases", {"metadata": {"name": "apiserver-of-a-user"}}, namespace="kube-system")

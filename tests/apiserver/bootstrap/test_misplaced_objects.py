@@ -88,7 +88,6 @@ async def test_misplaced_objects_are_removed_from_a_full_store(api, tmp_path):
     assert (await api.store.ask(Get([KEY]))).values == [None]
 
 
-@pytest.mark.medium
 async def test_a_server_that_cannot_save_the_objects_neither_deletes_them_nor_starts(api, tmp_path):
     (tmp_path / DIRECTORY).touch()
     with pytest.raises(ActorError, match=DIRECTORY):

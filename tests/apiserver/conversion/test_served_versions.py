@@ -30,7 +30,7 @@ from tests.apiserver.conversion.conversion_webhook import (
 )
 from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, start_api_server
 
-pytestmark = [pytest.mark.medium, pytest.mark.real_loop]
+pytestmark = pytest.mark.real_loop
 
 
 @pytest.fixture

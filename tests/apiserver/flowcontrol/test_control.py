@@ -114,7 +114,6 @@ async def test_a_level_without_seats_refuses(api: ApiServerHarness) -> None:
     assert (await jane.list("pods")).code == 200
 
 
-@pytest.mark.medium
 async def test_a_schema_says_whether_its_level_exists(api: ApiServerHarness) -> None:
     await create_schema_and_level(api, "jane", 1)
     jane = ApiServerHarness(api.system, api.api, Identity("jane", ("system:authenticated",), remote=True))

@@ -51,7 +51,6 @@ async def test_a_flood_of_one_user_leaves_seats_for_others_and_all_are_served() 
     assert holder.sitting.count("jane") == MAX_RUNNING_PER_USER + 50
 
 
-@pytest.mark.medium
 async def test_who_finds_the_line_full_is_turned_away_and_superusers_are_not() -> None:
     holder = SeatHolder()
     tasks = await holder.flood(JANE, MAX_RUNNING_PER_USER + MAX_WAITING_PER_USER)

@@ -30,7 +30,6 @@ async def read_event_types(response: Any) -> list[str]:
         return [json.loads(line)["type"] async for line in response.content]
 
 
-@pytest.mark.medium
 async def test_a_watch_ends_when_its_version_is_served_no_more() -> None:
     async with start_http_server() as (session, api):
         await install_crd(api, WIDGETS)
@@ -49,7 +48,6 @@ async def test_a_watch_ends_when_its_version_is_served_no_more() -> None:
             assert response.status == 404
 
 
-@pytest.mark.medium
 async def test_a_watch_ends_with_its_definition() -> None:
     async with start_http_server() as (session, api):
         await install_crd(api, WIDGETS)
@@ -81,7 +79,6 @@ def test_only_the_current_documents_are_kept() -> None:
     assert weak_document() is None
 
 
-@pytest.mark.medium
 async def test_a_deprecated_version_warns() -> None:
     async with start_http_server() as (session, api):
         changed = deep_copy(WIDGETS)

@@ -55,7 +55,6 @@ def test_requests_are_counted_by_code_and_timed_without_it():
         assert sum_samples(samples, f"{name}_sum") == 0.31
 
 
-@pytest.mark.medium
 def test_series_beyond_the_limit_are_merged():
     requests = RequestMetrics()
     for number in range(MAX_SERIES + 5):
@@ -126,7 +125,6 @@ async def open_busy_cluster():
             yield session
 
 
-@pytest.mark.medium
 async def test_the_components_report_their_work_and_the_dashboard_uses_only_served_series():
     async with open_busy_cluster() as session:
         async with session.get(CONFIG_MAPS) as response:

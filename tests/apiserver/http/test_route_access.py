@@ -87,7 +87,6 @@ async def test_every_route_authorizes_and_audits_every_caller(tmp_path):
                 assert ("impersonatedUser" in event) == (caller == "impersonated"), (caller, pattern)
 
 
-@pytest.mark.medium
 async def test_a_policy_for_secrets_records_every_route_that_shows_a_secret(tmp_path):
     config = make_audited_config(tmp_path, {"level": "Metadata", "resources": [{"resources": ["secrets"]}]})
     async with start_secured_server(config) as server:

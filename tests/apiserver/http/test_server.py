@@ -45,7 +45,6 @@ async def test_a_scale_may_be_a_table() -> None:
     assert table["rows"][0]["cells"][:3] == ["web", 2, 0]
 
 
-@pytest.mark.medium
 async def test_a_body_that_is_too_large_is_refused() -> None:
     path, body = "/api/v1/namespaces/default/configmaps", json.dumps(config_map("a")).encode().ljust(MAX_BODY_BYTES)
     headers = {"Content-Type": "application/json"}
@@ -114,7 +113,6 @@ async def test_aggregated_discovery_is_named_in_its_content_type() -> None:
             assert response.headers["Content-Type"] == accept.partition(",")[0]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("path", ["/healthz", "/livez", "/readyz", "/livez/ping"])
 async def test_a_healthy_server_says_ok(path: str) -> None:
     async with open_http_session() as session, session.get(path) as response:
@@ -177,7 +175,6 @@ async def test_the_warning_of_a_deprecation_comes_first() -> None:
         assert "unknown field" in second
 
 
-@pytest.mark.medium
 async def test_a_deleted_collection_is_listed_in_the_requested_version() -> None:
     async with open_http_session() as session:
         event = {"metadata": {"name": "e"}, "message": "text", "involvedObject": {"namespace": "default"}}
@@ -216,7 +213,6 @@ async def test_a_watch_with_initial_events_is_one_gzip_member_and_delivers_each_
     assert [json.loads(line)["type"] for line in lines[:3]] == ["ADDED", "BOOKMARK", "ADDED"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("name", "options", "code"), [("/a", {}, 409), ("/a", {"gracePeriodSeconds": 0}, 422), ("", {}, 422)]
 )

@@ -13,7 +13,6 @@ pytestmark = pytest.mark.real_loop
 CONFIG_MAPS = "/api/v1/namespaces/default/configmaps"
 
 
-@pytest.mark.medium
 async def test_a_watch_sends_each_event_as_a_text_message() -> None:
     async with open_http_session() as session:
         async with session.ws_connect(

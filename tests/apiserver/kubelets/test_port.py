@@ -92,7 +92,6 @@ async def add_pod(client: Client) -> None:
     await client.create(PODS, {"metadata": {"name": "web"}, "spec": spec}, "default")
 
 
-@pytest.mark.medium
 async def test_nobody_is_answered_without_valid_credentials(tmp_path: Path) -> None:
     async with start_kubelet_port(tmp_path) as harness:
         for path in (
@@ -107,7 +106,6 @@ async def test_nobody_is_answered_without_valid_credentials(tmp_path: Path) -> N
             assert await harness.get(path, "forged") == (401, "Unauthorized")
 
 
-@pytest.mark.medium
 async def test_a_token_opens_what_its_role_names(tmp_path: Path) -> None:
     async with start_kubelet_port(tmp_path) as harness:
         scraper = await harness.token("scraper", "metrics")
@@ -127,7 +125,6 @@ class RefusingKubelet(StreamKubelet):
         raise Refused("unavailable", "the kubelet restarts")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("create_kubelet", "result"), [(StreamKubelet, 1.0), (RefusingKubelet, 0.0)])
 async def test_the_health_metrics_need_the_permission_for_metrics_and_show_a_failing_kubelet(
     tmp_path, create_kubelet, result
@@ -139,7 +136,6 @@ async def test_the_health_metrics_need_the_permission_for_metrics_and_show_a_fai
         assert f'kubernetes_healthcheck{{name="syncloop",type="healthz"}} {result}' in text
 
 
-@pytest.mark.medium
 async def test_the_configuration_needs_its_own_permission_or_that_of_the_proxy(tmp_path: Path) -> None:
     async with start_kubelet_port(tmp_path) as harness:
         for subresource in ("configz", "proxy"):
@@ -148,7 +144,6 @@ async def test_the_configuration_needs_its_own_permission_or_that_of_the_proxy(t
         assert (await harness.get("/configz", await harness.token("scraper", "metrics")))[0] == 403
 
 
-@pytest.mark.medium
 async def test_a_client_certificate_opens_logs_and_programs(tmp_path: Path) -> None:
     async with start_kubelet_port(tmp_path) as harness:
         assert await harness.get("/healthz", admin=True) == (200, "ok")

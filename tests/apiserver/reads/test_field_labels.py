@@ -33,7 +33,6 @@ def test_every_label_reads_a_field(group, kind):
     assert set(FIELD_LABELS[group, kind].values()) - {"status.podIPs"} <= set(fields)
 
 
-@pytest.mark.medium
 async def test_slices_are_selected_by_pool_and_pods_by_the_old_name_of_their_node():
     async with Cluster(nodes=0, clock="virtual") as cluster:
         for name in ("east", "west"):

@@ -70,7 +70,6 @@ async def test_a_page_of_several_slices_is_full(between_slices, limit, remaining
         assert bool(page.continue_token) == bool(remaining)
 
 
-@pytest.mark.medium
 async def test_an_indexed_field_selects_in_every_slice(between_slices):
     async with start_api_server() as api:
         for number in range(5):

@@ -121,7 +121,6 @@ async def test_a_get_needs_no_message(messages):
         assert messages == []
 
 
-@pytest.mark.medium
 async def test_a_token_that_expires_is_refused_on_an_open_connection():
     async with start_secured_server() as server:
         token = await server.create_user("ann", "cluster-admin")

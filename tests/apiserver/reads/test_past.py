@@ -53,7 +53,6 @@ async def read_secrets(cluster: Cluster, identity: Identity, verb: Verb, name: s
     return await cluster._runtime.api.ask(ApiRequest(identity, Request(verb, target, options=Options(**options))))
 
 
-@pytest.mark.medium
 @real_loop
 async def test_old_values_of_secrets_are_for_those_who_may_read_them_now(cluster: Cluster) -> None:
     jane = Identity("jane", ("system:authenticated",))
@@ -80,7 +79,6 @@ async def test_old_values_of_secrets_are_for_those_who_may_read_them_now(cluster
     assert (await read_secrets(cluster, jane, Verb.GET, "door", at=old_revision)).code == 403
 
 
-@pytest.mark.medium
 @real_loop
 async def test_a_list_of_the_past_has_selectors_namespaces_and_pages(cluster: Cluster) -> None:
     for name in "abc":
@@ -105,7 +103,6 @@ async def test_a_list_of_the_past_has_selectors_namespaces_and_pages(cluster: Cl
     assert [item.decode()["metadata"]["namespace"] for item in response.items] == ["space-a", "space-c"]
 
 
-@pytest.mark.medium
 @real_loop
 async def test_a_point_in_time_is_a_revision_a_timestamp_or_an_age(cluster: Cluster) -> None:
     async def error_message(text: str) -> str:
@@ -144,7 +141,6 @@ def test_of_versions_that_differ_in_their_status_the_one_counts_that_changed_the
     assert ([version.revision for version in collector.versions], collector.is_full) == ([7, 4], True)
 
 
-@pytest.mark.medium
 async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None:
     async with Cluster(0) as cluster:
         await cluster.apply(secret("old"))
@@ -160,7 +156,6 @@ async def test_without_a_record_the_store_answers_for_its_last_minutes() -> None
         assert (await read_secrets(cluster, ADMIN, Verb.GET, "door", at=old_revision)).code == 410
 
 
-@pytest.mark.medium
 @real_loop
 @pytest.mark.parametrize(
     ("size", "pages"),

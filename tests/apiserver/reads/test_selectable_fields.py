@@ -6,7 +6,6 @@ import asyncio
 from typing import Any
 
 import msgspec
-import pytest
 
 from orchestrator.client.protocol import Options, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, request, start_api_server
@@ -54,7 +53,6 @@ async def list_widget_names(api: ApiServerHarness, served: str, selector: str) -
     return [item.decode_metadata()["name"] for item in response.items or ()]
 
 
-@pytest.mark.medium
 async def test_each_version_selects_its_own_fields() -> None:
     async with start_api_server() as api:
         await install_crd(api, WIDGETS)

@@ -2,8 +2,6 @@ from __future__ import annotations
 
 from typing import Any
 
-import pytest
-
 from orchestrator.client.protocol import Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
 
@@ -36,7 +34,6 @@ async def test_a_pod_is_bound_once() -> None:
         assert 'pod p is already assigned to node "n1"' in error["message"]
 
 
-@pytest.mark.medium
 async def test_an_eviction_is_refused_by_its_budget() -> None:
     async with start_api_server() as api:
         body = pod("p", nodeName="n1")

@@ -118,7 +118,6 @@ async def test_an_apply_is_checked_as_a_patch(api: ApiServerHarness, dry_run: bo
     assert (await as_writer(api).ask(apply_request)).code == 200
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("empty", [None, []])
 async def test_another_order_of_devices_and_empty_lists_are_no_change(
     api: ApiServerHarness, empty: list[Object] | None

@@ -38,7 +38,6 @@ def status_message(response: Any) -> str:
     return text
 
 
-@pytest.mark.medium
 async def test_a_request_has_to_be_signed_by_its_key() -> None:
     key = new_key()
     broken = bytearray(base64.b64decode(make_stub_csr(key)))
@@ -79,7 +78,6 @@ async def patch_request_status(api: ApiServerHarness, status: Object) -> str:
     return status_message(await api.patch(PCR, "r", {"status": status}, subresource="status"))
 
 
-@pytest.mark.medium
 async def test_a_certificate_is_issued_once_and_for_the_requested_key() -> None:
     key = new_key()
     async with start_api_server() as api:

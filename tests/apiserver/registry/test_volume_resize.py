@@ -28,7 +28,6 @@ async def resize_volumes(cluster, *volumes):
     await cluster.client.patch(PODS, "web", "default", {"spec": {"volumes": list(volumes)}}, subresource="resize")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("gates", "size_limit"), [(GATE_ON, "20Mi"), ("", "10Mi")])
 async def test_the_size_changes_only_with_the_gate(gates, size_limit):
     async with Cluster(clock="virtual", feature_gates=gates) as cluster:
@@ -43,7 +42,6 @@ async def test_the_size_changes_only_with_the_gate(gates, size_limit):
         assert (MEMORY_VOLUME_RESIZE in node["status"]["declaredFeatures"]) is bool(gates)
 
 
-@pytest.mark.medium
 async def test_other_changes_of_volumes_are_refused():
     async with Cluster(clock="virtual", feature_gates=GATE_ON) as cluster:
         await start_pod(cluster)

@@ -204,7 +204,6 @@ async def test_body_status_and_headers_travel_both_ways() -> None:
         assert "Authorization" not in sent
 
 
-@pytest.mark.medium
 async def test_head_has_the_headers_alone() -> None:
     async with start_pod_proxy() as harness, harness.session.head(f"{PODS}/web/proxy/abc") as response:
         assert (response.status, response.headers["Content-Length"]) == (200, str(len("HEAD /abc")))
@@ -249,7 +248,6 @@ async def test_a_client_that_leaves_ends_the_request_behind() -> None:
         await asyncio.wait_for(harness.backend.gone.wait(), 5)
 
 
-@pytest.mark.medium
 async def test_a_response_that_breaks_off_is_not_completed() -> None:
     async with start_pod_proxy() as harness, harness.session.get(f"{PODS}/web/proxy/broken") as response:
         with pytest.raises(aiohttp.ClientPayloadError):
@@ -290,7 +288,6 @@ async def test_an_upgrade_that_the_pod_ignores_fails() -> None:
             assert (response.status, message) == (500, "invalid upgrade response: status code 201")
 
 
-@pytest.mark.medium
 async def test_a_pod_may_speak_tls(tmp_path: Path) -> None:
     now = datetime.datetime.now(datetime.UTC)
     authority = make_ca(now)
@@ -301,7 +298,6 @@ async def test_a_pod_may_speak_tls(tmp_path: Path) -> None:
             assert await websocket.receive_str() == "hello"
 
 
-@pytest.mark.medium
 async def test_admission_sees_a_connection() -> None:
     seen: list[Any] = []
 
@@ -346,7 +342,6 @@ async def test_loopback_belongs_to_pods_of_this_machine() -> None:
         assert not harness.backend.seen
 
 
-@pytest.mark.medium
 async def test_a_pod_that_cannot_be_reached_is_reported() -> None:
     async with start_pod_proxy() as harness:
         await add_pod(harness.api, "new", harness.port, address="")

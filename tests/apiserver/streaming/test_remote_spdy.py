@@ -115,7 +115,6 @@ async def test_a_port_is_forwarded_by_a_pair_of_streams() -> None:
         assert (await client.until_ended("data", "error")) == {"error": b"", "data": b"HELLO"}
 
 
-@pytest.mark.medium
 async def test_an_unknown_protocol_is_refused() -> None:
     async with (
         start_pod_proxy() as harness,

@@ -8,8 +8,6 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import Any
 
-import pytest
-
 from actors import Mailbox, System, child
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.config import ServerConfig
@@ -56,7 +54,6 @@ async def create_concurrently(
     )
 
 
-@pytest.mark.medium
 async def test_services_made_at_once_at_two_servers_have_addresses_and_ports_of_their_own() -> None:
     async with start_servers() as harnesses:
         responses = await asyncio.gather(
@@ -83,7 +80,6 @@ async def test_a_node_port_requested_at_two_servers_at_once_is_given_to_one() ->
         assert sorted(response.code for response in responses) == [201, 422]
 
 
-@pytest.mark.medium
 async def test_a_name_that_is_taken_is_refused_and_what_came_with_it_is_made() -> None:
     async with start_servers() as (first, _):
         await first.create("services", service("a"))
@@ -105,7 +101,6 @@ async def test_an_update_that_takes_a_port_is_guarded_too() -> None:
         assert sorted(await asyncio.gather(open_port(first, "a"), open_port(second, "b"))) == [200, 422]
 
 
-@pytest.mark.medium
 async def test_what_takes_nothing_leaves_the_guard_alone() -> None:
     async with start_servers() as (first, _):
         await first.create("services", service("a"))
@@ -143,7 +138,6 @@ async def test_the_services_of_one_server_do_not_wait_for_each_other(monkeypatch
         assert len({response.revision for response in responses if response.code == 201}) == most_in_flight == 10
 
 
-@pytest.mark.medium
 async def test_two_busy_servers_that_take_turns_never_share_an_address() -> None:
     async with start_servers() as harnesses:
         for number in range(20, 40):

@@ -242,7 +242,6 @@ async def wait_if_labelled_slow(write: Write) -> None:
 SLOW = Plugin("Slow", wait_if_labelled_slow, is_config_map_or_service, is_external=True)
 
 
-@pytest.mark.medium
 async def test_a_write_that_waits_outside_holds_up_no_other_of_the_same_object() -> None:
     async with start_with_plugins(SLOW) as api:
         await api.create("configmaps", config_map("a", x="0"))
@@ -327,7 +326,6 @@ async def test_reserved_addresses_are_given_back_on_every_way_out(end: str) -> N
         assert (await api.create("services", {"metadata": {"name": "b"}, "spec": spec})).code == 201
 
 
-@pytest.mark.medium
 async def test_patches_without_a_revision_are_never_conflicts_and_none_is_lost() -> None:
     async with start_with_plugins() as api:
         await api.create("configmaps", config_map("a"))
@@ -340,7 +338,6 @@ async def test_patches_without_a_revision_are_never_conflicts_and_none_is_lost()
         assert len((await api.get("configmaps", "a"))["data"]) == 64 * 5
 
 
-@pytest.mark.medium
 async def test_a_generated_name_survives_an_answer_from_outside_that_comes_at_once() -> None:
     async def at_once(write: Write) -> None:
         return None
@@ -356,7 +353,6 @@ async def test_a_generated_name_survives_an_answer_from_outside_that_comes_at_on
             assert (await api.delete("pods", name)).code == 200
 
 
-@pytest.mark.medium
 async def test_requests_that_wait_outside_hold_no_concurrency_slot() -> None:
     async with start_with_plugins(SLOW, config=ServerConfig(authorize=False)) as api:
         jane = api.as_("jane", "system:authenticated")

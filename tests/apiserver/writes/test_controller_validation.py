@@ -5,8 +5,6 @@ import pytest
 from orchestrator import Cluster
 from tests.apiserver.writes.injector import build_injector
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet", "Job"])
 async def test_a_pod_that_admission_made_invalid_is_refused(kind):

@@ -44,7 +44,6 @@ async def test_two_writes_of_one_object_go_one_after_the_other() -> None:
         assert body_of(changed)["data"] == {"x": "2"}
 
 
-@pytest.mark.medium
 async def test_a_single_request_does_not_wait_behind_a_burst_of_batches() -> None:
     def burst(number: int) -> list[Request]:
         names = (f"b{number}-{index}" for index in range(MAX_BATCH_REQUESTS))
@@ -173,7 +172,6 @@ async def test_more_requests_in_one_message_than_a_batch_may_have_are_refused() 
             await send_batches(api, Batch(ADMIN, half), Batch(ADMIN, half))
 
 
-@pytest.mark.medium
 async def test_messages_of_many_past_their_seats_wait_and_are_all_done() -> None:
     async with start_api_server() as api:
         crowd = MAX_RUNNING_PER_USER + 20

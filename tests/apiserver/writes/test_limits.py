@@ -61,7 +61,6 @@ async def test_a_json_patch_cannot_nest_values_beyond_the_limit():
         assert await add_at_bottom(*[90] * 20) == 400
 
 
-@pytest.mark.medium
 async def test_the_copies_and_operations_of_a_json_patch_are_limited():
     async with start_api_server() as api:
         await api.create(
@@ -76,7 +75,6 @@ async def test_the_copies_and_operations_of_a_json_patch_are_limited():
         assert (await copy("absent", MAX_OPERATIONS), await copy("absent", MAX_OPERATIONS + 1)) == (200, 400)
 
 
-@pytest.mark.medium
 async def test_patches_cannot_grow_an_object_beyond_the_size_of_a_body():
     async with start_api_server() as api:
         await install_widgets(api)
@@ -94,7 +92,6 @@ async def test_only_an_apply_is_refused_for_the_size_of_the_managed_fields():
         assert "managedFields" not in body_of(await api.create("widgets", large))["metadata"]
 
 
-@pytest.mark.medium
 async def test_an_object_that_is_stored_beyond_the_limit_may_shrink():
     async with start_api_server() as api:
         await install_widgets(api)

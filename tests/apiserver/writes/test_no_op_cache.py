@@ -97,7 +97,6 @@ async def test_a_repeated_apply_is_validated_once_and_then_no_more(validations, 
         assert validations.count("core/configmaps/default/a") == 1
 
 
-@pytest.mark.medium
 async def test_a_remembered_apply_repairs_the_change_of_another_server():
     async with start_api_server() as api:
         second = await start_second_server(api, ServerConfig())

@@ -52,7 +52,6 @@ def get_managed_fields(obj, subresource=None):
     return [entry["fieldsV1"] for entry in obj["metadata"]["managedFields"] if entry.get("subresource") == subresource]
 
 
-@pytest.mark.medium
 async def test_a_status_write_keeps_the_metadata_of_a_custom_object_and_its_managers():
     async with start_api_server() as api:
         await install_widgets(api)

@@ -87,7 +87,6 @@ async def test_a_delete_ends_the_updates_behind_it() -> None:
         assert [response.code for response in responses] == [200, 200, 200, 404, 404]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("joins", [True, False])
 @pytest.mark.parametrize("seed", range(6))
 async def test_every_answer_is_in_the_history(seed: int, joins: bool) -> None:

@@ -24,7 +24,6 @@ CONFIG_MAP = {"apiVersion": "v1", "kind": "ConfigMap"}
 SCALE = {"apiVersion": "autoscaling/v1", "kind": "Scale", "metadata": {"name": "a"}}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("resource", "spec", "status"), [("services", {"ports": [{"port": 80}]}, {"loadBalancer": {}}), ("jobs", JOB, {})]
 )

@@ -57,7 +57,6 @@ async def compare_with_and_without_templates(seed: int, writes: int) -> None:
         assert left == right
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(2))
 async def test_generated_writes_store_the_same_bytes_with_and_without_templates(seed: int) -> None:
     await compare_with_and_without_templates(seed, 150)
@@ -173,7 +172,6 @@ async def test_a_template_ends_when_an_object_changes_that_admission_looks_at(hi
         assert hits == [second["metadata"]["name"]]
 
 
-@pytest.mark.medium
 async def test_a_pod_is_bound_from_a_template_only_under_its_own_name_and_uid(hits: list[str]) -> None:
     async with start_api_server() as api:
         created = [body_of(await api.create("pods", pod())) for _ in range(5)]
@@ -207,7 +205,6 @@ async def test_a_merge_patch_of_another_form_takes_all_stages(hits: list[str]) -
         assert hits == []
 
 
-@pytest.mark.medium
 async def test_renewals_of_leases_share_a_template(hits: list[str]) -> None:
     async with start_api_server(clock=FixedStartClock()) as api:
 

@@ -1,7 +1,5 @@
 from __future__ import annotations
 
-import pytest
-
 from orchestrator.client.protocol import Options, PatchType
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import body_of, config_map, pod, start_api_server
@@ -124,7 +122,6 @@ async def test_an_apply_with_a_revision_that_is_no_number_is_a_bad_request() -> 
         assert (response.code, body_of(response)["message"]) == (400, 'strconv.ParseUint: parsing "x": invalid syntax')
 
 
-@pytest.mark.medium
 async def test_a_status_update_leaves_the_owners_of_a_pod_with_their_manager() -> None:
     async with start_api_server() as api:
         owned = pod("p")

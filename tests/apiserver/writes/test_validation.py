@@ -12,7 +12,6 @@ NAMES = {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind"
 SLOW = "self.n.all(a, self.n.all(b, a < b + 1000))"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("last", "code"), [("self.n.size() > 0", 201), ("self.n.size() == 0", 422)])
 async def test_other_requests_run_while_costly_rules_are_evaluated(last: str, code: int) -> None:
     numbers = {"type": "array", "maxItems": 100, "items": {"type": "integer"}}

@@ -91,7 +91,6 @@ def test_the_backlog_starts_pods_when_the_queue_would_if_no_backoff_decides(monk
     assert list_placements(held) == list_placements(queued)
 
 
-@pytest.mark.medium
 def test_the_attempts_of_an_overloaded_cluster_grow_linearly(monkeypatch):
     attempts, schedule = [], engine_player.SchedulingEngine.schedule
 

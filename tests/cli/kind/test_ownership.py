@@ -66,7 +66,6 @@ def list_names(kubeconfig):
     return {entry["name"] for section in ("clusters", "contexts", "users") for entry in document[section]}
 
 
-@pytest.mark.medium
 def test_a_name_in_the_kubeconfig_is_refused_and_never_deleted(without_docker, podium, kubeconfig, tmp_path):
     assert "has a cluster kind-real that is not this cluster's" in podium("kind create cluster -n real", code=1)
     for line in ("kind delete cluster --name real", "kind delete clusters real", "kind delete clusters -A"):
@@ -76,7 +75,6 @@ def test_a_name_in_the_kubeconfig_is_refused_and_never_deleted(without_docker, p
     assert not (tmp_path / ".podium").exists()
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("section", ["clusters", "contexts", "users"])
 def test_one_foreign_entry_in_any_kubeconfig_takes_the_name(without_docker, podium, kubeconfig, monkeypatch, section):
     other = kubeconfig.with_name("other")
@@ -85,7 +83,6 @@ def test_one_foreign_entry_in_any_kubeconfig_takes_the_name(without_docker, podi
     assert f"{other} has a {section[:-1]} kind-kind" in podium("kind create cluster", code=1)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("marker", [None, "", "other"])
 def test_a_directory_without_its_own_marker_is_not_listed_or_deleted(without_docker, podium, tmp_path, marker):
     data_dir = tmp_path / ".podium/clusters/kind-dev"
@@ -101,7 +98,6 @@ def test_a_directory_without_its_own_marker_is_not_listed_or_deleted(without_doc
     assert sorted(data_dir.iterdir()) == before
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("name", ["../..", "a/b", "Upper", "x" * 49])
 def test_an_invalid_name_creates_and_deletes_nothing(without_docker, podium, tmp_path, name):
     assert "cluster name" in podium(f"kind create cluster --name {name}", code=1)
@@ -168,7 +164,6 @@ def test_the_name_of_a_real_kind_cluster_is_refused(podium, tmp_path):
         subprocess.run(["docker", "rm", container], check=True, capture_output=True)  # Fails if the container is gone.
 
 
-@pytest.mark.medium
 def test_install_replaces_another_program_only_on_request(podium, tmp_path):
     real, link = tmp_path / "real-kind", tmp_path / "bin/kind"
     real.write_text("the real kind")

@@ -11,7 +11,6 @@ from orchestrator.cli.kind.ports import check_host_ports
 from orchestrator.cli.kind.schema import parse_configuration
 from orchestrator.cli.kind.translation import translate
 
-pytestmark = pytest.mark.medium
 HEADER = "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n"
 REGISTRY = '[plugins."io.containerd.grpc.v1.cri".registry'
 

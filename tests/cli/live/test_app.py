@@ -42,7 +42,6 @@ def get_visible_pod_names(app: TopApp) -> list[str]:
     return [table.get_row_at(number)[1].plain for number in range(table.row_count)]
 
 
-@pytest.mark.medium
 async def test_control_characters_are_drawn_as_text() -> None:
     app = TopApp(lambda: make_snapshot("a\x1b[2Jb"), lambda pod: FakeLogStream())  # type: ignore[arg-type,return-value]
     async with app.run_test(size=(100, 30)) as pilot:
@@ -51,7 +50,6 @@ async def test_control_characters_are_drawn_as_text() -> None:
         assert get_visible_pod_names(app) == ["a^[[2Jb"]
 
 
-@pytest.mark.medium
 async def test_rows_are_filtered_and_a_log_is_followed() -> None:
     snapshots, lines = [make_snapshot("web-1", "[red]db[/red]")], FakeLogStream("[bold]hello[/bold]")
     app = TopApp(lambda: snapshots[0], lambda pod: lines)  # type: ignore[arg-type,return-value]
@@ -80,7 +78,6 @@ async def test_rows_are_filtered_and_a_log_is_followed() -> None:
         assert lines.closed
 
 
-@pytest.mark.medium
 async def test_an_error_is_displayed_until_the_server_responds_again() -> None:
     def fail() -> ClusterSnapshot:
         raise OSError("connection refused")

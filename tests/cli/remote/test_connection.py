@@ -50,7 +50,6 @@ def test_an_unreachable_server_is_a_one_line_error_each_time() -> None:
                 connection.get("/api")
 
 
-@pytest.mark.medium
 def test_the_next_server_is_used_when_one_is_unreachable() -> None:
     class VersionsHandler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:

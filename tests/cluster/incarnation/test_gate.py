@@ -91,7 +91,6 @@ async def test_a_stamp_that_cannot_be_written_is_reported(server):
     assert list(server.failures) == ["incarnation-record"]
 
 
-@pytest.mark.medium
 async def test_an_etcd_with_a_lower_revision_or_an_undone_history_is_a_rollback(server):
     rollback = RollbackRecord()
     for _ in range(3):

@@ -2,8 +2,6 @@
 
 import asyncio
 
-import pytest
-
 from actors import System, child
 from orchestrator.apimachinery.encoded import encode
 from orchestrator.cluster.errors import StartError
@@ -16,7 +14,6 @@ from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change
 from orchestrator.store.store import Store
 
-pytestmark = pytest.mark.medium
 NOW = 1_800_000_000
 
 

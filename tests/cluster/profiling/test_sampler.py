@@ -25,7 +25,6 @@ class Burner(Actor):
         pass
 
 
-@pytest.mark.medium
 async def test_the_same_function_is_charged_to_each_actor_that_runs_it():
     sampler = ActorSampler()
     async with System() as system:

@@ -9,8 +9,6 @@ import pytest
 
 from orchestrator import Cluster
 
-pytestmark = pytest.mark.medium
-
 DEFINITION = {
     "apiVersion": "apiextensions.k8s.io/v1",
     "kind": "CustomResourceDefinition",

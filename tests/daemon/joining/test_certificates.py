@@ -52,7 +52,6 @@ async def test_a_token_is_enough_for_the_first_certificate_and_that_for_the_next
             assert get_certificate_subject(issued.certificate) == "CN=system:node:other,O=system:nodes"
 
 
-@pytest.mark.medium
 async def test_without_permission_the_request_names_the_command_that_shows_the_reason() -> None:
     async with start_signing_control_plane() as harness:
         await grant_joining_permissions(harness, approved=False)

@@ -128,7 +128,6 @@ def test_the_hash_is_the_one_of_openssl(tmp_path: Path) -> None:
     assert compute_ca_hash(AUTHORITY) == f"sha256:{hashlib.sha256(der).hexdigest()}"
 
 
-@pytest.mark.medium
 def test_the_next_server_is_tried_when_one_is_gone(tmp_path: Path) -> None:
     with serve_document(tmp_path, {}) as stopped_url:
         pass

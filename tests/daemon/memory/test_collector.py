@@ -77,7 +77,6 @@ def test_after_the_burst_objects_are_unfrozen_and_the_next_pass_runs() -> None:
     assert collector.run_pass()
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 def test_cyclic_garbage_of_a_burst_is_freed_by_a_full_collection_after_it() -> None:
     class Cycle:

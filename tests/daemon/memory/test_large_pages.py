@@ -53,7 +53,6 @@ def read_large_page_bytes(address: int) -> int:
     return int(mapping.partition("AnonHugePages:")[2].split()[0]) * 1024
 
 
-@pytest.mark.medium
 def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
     pages, results = LargePages(), []
     madvise = pages._libc.madvise
@@ -66,7 +65,6 @@ def test_merged_memory_lies_on_large_pages(memory: mmap.mmap) -> None:
     assert read_large_page_bytes(find_address(memory)) >= merged * LARGE_PAGE_BYTES
 
 
-@pytest.mark.medium
 def test_memory_in_use_is_merged_once_and_keeps_its_content(memory: mmap.mmap) -> None:
     pages = LargePages()
     merge_all(pages)
@@ -89,7 +87,6 @@ def test_partly_used_memory_does_not_grow(memory: mmap.mmap) -> None:
     assert resident_bytes() - before < LARGE_PAGE_BYTES
 
 
-@pytest.mark.medium
 def test_a_merge_is_due_when_the_process_has_grown_and_stopped_growing(monkeypatch: pytest.MonkeyPatch) -> None:
     pages = LargePages()
     resident = MIN_BYTES

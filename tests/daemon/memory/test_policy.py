@@ -24,7 +24,6 @@ def own(monkeypatch: pytest.MonkeyPatch) -> Iterator[tuple[int, int, int]]:
     gc.set_threshold(*before)
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_thresholds_are_raised_until_the_last_cluster_in_virtual_time_has_stopped(
     own: tuple[int, int, int],
@@ -37,14 +36,12 @@ async def test_thresholds_are_raised_until_the_last_cluster_in_virtual_time_has_
     assert gc.get_threshold() == own
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_cluster_in_real_time_changes_no_threshold(own: tuple[int, int, int]) -> None:
     async with Cluster():
         assert gc.get_threshold() == own
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_cluster_that_fails_to_start_restores_the_thresholds(
     own: tuple[int, int, int], monkeypatch: pytest.MonkeyPatch
@@ -59,7 +56,6 @@ async def test_a_cluster_that_fails_to_start_restores_the_thresholds(
     assert gc.get_threshold() == own
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_thresholds_that_the_program_has_set_stay(own: tuple[int, int, int]) -> None:
     gc.set_threshold(1234, 5, 6)

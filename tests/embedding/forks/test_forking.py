@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
@@ -38,7 +36,6 @@ async def dump_objects(cluster: Cluster) -> list[Object]:
     return objects
 
 
-@pytest.mark.medium
 async def test_every_pod_is_where_it_was(cluster: Cluster) -> None:
     workloads = [workload("Deployment", "web", 7), workload("StatefulSet", "db", 3), workload("DaemonSet", "agent")]
     alone = {

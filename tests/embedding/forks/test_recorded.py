@@ -6,15 +6,12 @@ import json
 from pathlib import Path
 from typing import Any
 
-import pytest
 import yaml
 
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.embedding.forks import recorded
 from tests.embedding.manifests import WEB
-
-pytestmark = pytest.mark.medium
 
 
 def fingerprint(obj: Object) -> str:

@@ -18,14 +18,12 @@ async def post_control_request(cluster: Cluster, path: str, **body: Any) -> Any:
     return await routes.handle_post(path, json.dumps(body).encode())
 
 
-@pytest.mark.medium
 async def test_time_passes() -> None:
     async with Cluster(nodes=0, clock="virtual", begin="2027-01-01T00:00:00Z") as cluster:
         response = await post_control_request(cluster, ADVANCE_PATH, seconds=3600)
         assert response["time"].startswith("2027-01-01T01:00:0")
 
 
-@pytest.mark.medium
 async def test_faults_take_texts_as_values() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         body = {"fault": "refuse", "arguments": ["429"], "options": {"times": "3", "verb": "create", "path": "pods"}}
@@ -39,7 +37,6 @@ async def test_faults_take_texts_as_values() -> None:
         }
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("arguments", [["node-1", "node-2"], [["node-1", "node-2"]]])
 async def test_a_partition_takes_several_nodes(arguments: list[Any]) -> None:
     async with Cluster(nodes=2, clock="virtual") as cluster:
@@ -47,7 +44,6 @@ async def test_a_partition_takes_several_nodes(arguments: list[Any]) -> None:
         assert response["fault"] == "partition node-1, node-2"
 
 
-@pytest.mark.medium
 async def test_killing_a_node_tells_of_its_taint_and_can_be_repeated() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         for _ in range(2):
@@ -56,7 +52,6 @@ async def test_killing_a_node_tells_of_its_taint_and_can_be_repeated() -> None:
         assert len((await cluster.get("node/node-1")).spec.taints) == 1
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("path", "body", "message"),
     [

@@ -5,7 +5,6 @@ import math
 import pytest
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("method", "arguments", "options", "says"),
     [

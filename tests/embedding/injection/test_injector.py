@@ -45,7 +45,6 @@ def test_each_fault_takes_the_same_arguments_wherever_it_is_called(name: str) ->
     assert [list_parameters(owner, name) for owner in owners] == [list_parameters(Faults, name)] * len(owners)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("short", [False, True])
 async def test_a_killed_actor_is_restarted_and_a_killed_node_is_out_of_service(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults
@@ -64,7 +63,6 @@ async def test_a_killed_actor_is_restarted_and_a_killed_node_is_out_of_service(c
     ]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("short", [False, True])
 async def test_a_pull_fails_until_everything_is_healed(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults
@@ -77,7 +75,6 @@ async def test_a_pull_fails_until_everything_is_healed(cluster: Cluster, short: 
     await cluster.wait("pod/one", "phase=Running", timeout=600)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("short", [False, True])
 async def test_a_partition_a_delay_and_a_loss_end_with_heal(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults
@@ -92,7 +89,6 @@ async def test_a_partition_a_delay_and_a_loss_end_with_heal(cluster: Cluster, sh
     assert {"request delayed", "append slowed"} <= set(cluster.counts)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("short", [False, True])
 async def test_a_plan_and_a_fault_without_a_method_of_its_own(cluster: Cluster, short: bool) -> None:
     target = cluster if short else cluster.faults
@@ -102,13 +98,11 @@ async def test_a_plan_and_a_fault_without_a_method_of_its_own(cluster: Cluster, 
     assert cluster.off == set()
 
 
-@pytest.mark.medium
 async def test_an_unknown_node_is_refused(cluster: Cluster) -> None:
     with pytest.raises(NoSuchNode, match="found 'node-9'"):
         await cluster.faults.power_off("node-9")
 
 
-@pytest.mark.medium
 def test_a_blocking_cluster_offers_faults_in_both_places() -> None:
     with Cluster.start(nodes=2, clock="virtual") as cluster:
         cluster.apply(WEB)

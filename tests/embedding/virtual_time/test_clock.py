@@ -64,7 +64,6 @@ async def test_a_cancelled_timer_does_not_fire_and_is_removed() -> None:
     assert clock.jumps == 1
 
 
-@pytest.mark.medium
 async def test_a_day_of_a_cluster_takes_little_real_time() -> None:
     async with Cluster(nodes=1, clock="virtual") as cluster:
         began, clock = time.process_time(), cluster.system.clock
@@ -74,7 +73,6 @@ async def test_a_day_of_a_cluster_takes_little_real_time() -> None:
         assert time.process_time() - began < 5.0 * measure_slowdown()
 
 
-@pytest.mark.medium
 async def test_requests_do_not_advance_the_time_of_a_served_cluster() -> None:
     async with Cluster(nodes=1, clock="virtual", serve=True) as cluster:
         before = cluster.system.clock.monotonic()
@@ -86,7 +84,6 @@ async def test_requests_do_not_advance_the_time_of_a_served_cluster() -> None:
         assert (await cluster.get("pod/one")).status.phase == "Running"
 
 
-@pytest.mark.medium
 async def test_a_request_during_a_restart_takes_virtual_time_only() -> None:
     async with Cluster(nodes=2, clock="virtual") as cluster:
         began = time.monotonic()

@@ -27,7 +27,6 @@ def make_served_cluster() -> Cluster:
     return Cluster(0, serve=True, clock="virtual", begin=BEGIN)
 
 
-@pytest.mark.medium
 async def test_a_program_sleeps_and_sees_the_date_in_the_clusters_time() -> None:
     wake_times: list[datetime.datetime] = []
 
@@ -48,7 +47,6 @@ async def test_a_program_sleeps_and_sees_the_date_in_the_clusters_time() -> None
     assert not guest.running
 
 
-@pytest.mark.medium
 async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPatch) -> None:
     turns = 0
     turn = GuestLoop.run_due_work
@@ -76,7 +74,6 @@ async def test_an_idle_connection_costs_no_instants(monkeypatch: pytest.MonkeyPa
     assert turns < 20
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("run_in_thread", [asyncio.to_thread, anyio.to_thread.run_sync])
 async def test_time_stands_still_while_a_thread_of_the_program_works(run_in_thread) -> None:
     async with make_served_cluster() as cluster:
@@ -92,7 +89,6 @@ async def test_time_stands_still_while_a_thread_of_the_program_works(run_in_thre
     assert took[0] < 1.0
 
 
-@pytest.mark.medium
 async def test_stopping_raises_what_the_program_ended_with() -> None:
     async def program() -> None:
         raise ValueError("broken")
@@ -105,14 +101,12 @@ async def test_stopping_raises_what_the_program_ended_with() -> None:
         await guest.stop()
 
 
-@pytest.mark.medium
 async def test_it_needs_a_port() -> None:
     async with Cluster(0, clock="virtual") as cluster:
         with pytest.raises(NotServed):
             await cluster.beside(asyncio.sleep(0))
 
 
-@pytest.mark.medium
 async def test_an_idle_hour_has_few_instants() -> None:
     async with Cluster(0, clock="virtual") as cluster:
         await cluster.advance(minutes=10)

@@ -36,7 +36,6 @@ def make_tls(folder):
     return build_server_tls_context(make_serving_cert(authority, now, ["127.0.0.1"]), authority, folder)
 
 
-@pytest.mark.medium
 async def test_a_caller_has_a_limited_number_of_connections():
     require_descriptors(MAX_CALLER_CONNECTIONS)
     table = ConnectionTable()
@@ -63,7 +62,6 @@ async def test_a_full_server_admits_only_exempt_callers():
         assert table.identify(extra, "admin", exempt=True)
 
 
-@pytest.mark.medium
 async def test_silent_connections_of_the_busiest_address_give_way_to_a_new_client():
     require_descriptors(2 * MAX_UNIDENTIFIED_CONNECTIONS)
     time, table = ManualTime(), ConnectionTable()
@@ -99,7 +97,6 @@ async def test_an_unfinished_tls_handshake_is_closed(tmp_path):
     await listener.close()
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("make_loop", [asyncio.new_event_loop, uvloop.new_event_loop], ids=["asyncio", "uvloop"])
 def test_every_end_of_a_connection_is_counted(make_loop, tmp_path):
     async def open_and_close_connections():

@@ -48,7 +48,6 @@ def read_to_end(client):
     return b"".join(iter(lambda: client.recv(1 << 20), b""))
 
 
-@pytest.mark.medium
 def test_unsent_data_is_counted_and_arrives_although_the_client_writes_after_the_close(run, tmp_path):
     async def check():
         async with connect(tmp_path) as (client, _, writer, table):
@@ -73,7 +72,6 @@ def test_all_input_arrives_before_the_end(run, tmp_path):
     run(check())
 
 
-@pytest.mark.medium
 def test_a_damaged_record_ends_the_connection(run, tmp_path):
     async def check():
         async with connect(tmp_path) as (client, reader, _, table):
@@ -85,7 +83,6 @@ def test_a_damaged_record_ends_the_connection(run, tmp_path):
     run(check())
 
 
-@pytest.mark.medium
 def test_an_idle_connection_has_no_large_buffer(run, tmp_path):
     async def find_largest_block():
         async with connect(tmp_path):  # The first connection imports modules.

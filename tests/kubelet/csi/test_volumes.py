@@ -140,7 +140,6 @@ async def test_a_registered_driver_is_in_the_csinode_and_the_nodes_labels() -> N
         assert json.loads(node["metadata"]["annotations"]["csi.volume.kubernetes.io/nodeid"]) == {NAME: NODE}
 
 
-@pytest.mark.medium
 async def test_a_driver_whose_socket_is_gone_leaves_the_csinode() -> None:
     async with start_node() as machine:
         (machine.root.real / "plugins_registry/driver.sock").unlink()
@@ -153,7 +152,6 @@ async def test_a_driver_whose_socket_is_gone_leaves_the_csinode() -> None:
             machine.csi.drivers.get(NAME)
 
 
-@pytest.mark.medium
 async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -176,7 +174,6 @@ async def test_a_claimed_volume_is_staged_once_and_published_for_each_pod() -> N
         assert list((machine.root.real / "plugins").rglob("globalmount")) == []
 
 
-@pytest.mark.medium
 async def test_an_attached_volume_waits_for_its_attachment_and_is_in_use() -> None:
     async with start_node(attachRequired=True) as machine:
         await create_bound_claim(machine.client)
@@ -235,7 +232,6 @@ async def test_an_ephemeral_volume_needs_a_driver_that_offers_it() -> None:
             await machine.mounts.prepare(pod(), {"name": "scratch", "csi": {"driver": NAME}}, VolumeAccess())
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "applied"), [("File", True), ("None", False), ("ReadWriteOnceWithFSType", False)])
 async def test_the_files_get_the_group_that_the_driver_allows(policy: str, applied: bool) -> None:
     async with start_node(fsGroupPolicy=policy) as machine:
@@ -244,7 +240,6 @@ async def test_the_files_get_the_group_that_the_driver_allows(policy: str, appli
         assert (machine.target().stat().st_mode & 0o2000 != 0) is applied
 
 
-@pytest.mark.medium
 async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -267,7 +262,6 @@ async def test_a_claim_that_was_enlarged_grows_on_the_node() -> None:
         assert "conditions" not in (await machine.client.get(PERSISTENTVOLUMECLAIMS, "data", "default"))["status"]
 
 
-@pytest.mark.medium
 async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -287,7 +281,6 @@ async def test_a_volume_of_a_pod_that_was_deleted_without_a_kubelet_is_unmounted
         assert machine.target(live_uid).exists()
 
 
-@pytest.mark.medium
 async def test_a_failing_unmount_is_repeated_until_the_driver_answers() -> None:
     async with start_node() as machine:
         await create_bound_claim(machine.client)
@@ -335,7 +328,6 @@ async def test_a_socket_that_disappears_during_a_scan_does_not_end_the_scan(monk
         assert machine.csi.drivers.get(NAME).name == NAME
 
 
-@pytest.mark.medium
 async def test_an_unmount_that_keeps_failing_is_reported_until_it_succeeds(monkeypatch) -> None:
     monkeypatch.setattr(volumes, "UNMOUNTING", replace(volumes.UNMOUNTING, min_seconds=0))
     monkeypatch.setattr(volumes, "RELEASE_TIMEOUT_SECONDS", 0)
@@ -349,7 +341,6 @@ async def test_an_unmount_that_keeps_failing_is_reported_until_it_succeeds(monke
         await wait_until(lambda: not read_causes(machine.system))
 
 
-@pytest.mark.medium
 async def test_a_driver_that_cannot_register_is_reported_until_it_registers(monkeypatch) -> None:
     monkeypatch.setattr(drivers, "REGISTRATION", replace(drivers.REGISTRATION, min_seconds=0))
     monkeypatch.setattr(drivers, "SCAN_SECONDS", 0.01)
@@ -362,7 +353,6 @@ async def test_a_driver_that_cannot_register_is_reported_until_it_registers(monk
         await wait_until(lambda: not read_causes(machine.system))
 
 
-@pytest.mark.medium
 async def test_a_registered_driver_that_does_not_answer_is_reported_until_it_answers(monkeypatch) -> None:
     monkeypatch.setattr(drivers, "DRIVER_CALLS", replace(drivers.DRIVER_CALLS, min_seconds=0))
     monkeypatch.setattr(drivers, "CHECK_SECONDS", 0.01)
@@ -377,7 +367,6 @@ async def test_a_registered_driver_that_does_not_answer_is_reported_until_it_ans
         await wait_until(lambda: not read_causes(machine.system))
 
 
-@pytest.mark.medium
 async def test_a_dead_connection_to_a_driver_is_replaced(monkeypatch) -> None:
     async with start_node() as machine:
         path = machine.folder / "relay.sock"

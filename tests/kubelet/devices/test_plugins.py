@@ -53,7 +53,6 @@ async def start_plugin(devices: DevicePlugins) -> AsyncIterator[FakeDevicePlugin
         await plugin.close()
 
 
-@pytest.mark.medium
 async def test_the_node_has_what_the_plugin_lists() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices, start_plugin(devices) as plugin:
@@ -73,7 +72,6 @@ async def test_closing_disconnects_a_plugin_that_has_kept_its_connection() -> No
         writer.close()
 
 
-@pytest.mark.medium
 async def test_a_container_gets_devices_of_its_own_and_keeps_them() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices, start_plugin(devices) as plugin:
@@ -130,7 +128,6 @@ class DeviceVolumeManager(MinimalVolumeManager):
         await self.devices.release(pod_uid)
 
 
-@pytest.mark.medium
 async def test_the_status_of_a_pod_follows_the_health_of_its_devices() -> None:
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices, KubeletHarness.start() as harness:
@@ -165,7 +162,6 @@ def answers(monkeypatch):
     return answers
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("fault", ["drop_connections", "reset_connections"])
 async def test_the_device_list_is_followed_again_after_its_connection_was_lost(answers, fault):
     with tempfile.TemporaryDirectory() as folder:
@@ -184,7 +180,6 @@ async def test_the_device_list_is_followed_again_after_its_connection_was_lost(a
             await plugin.close()
 
 
-@pytest.mark.medium
 async def test_a_plugin_that_died_is_reported_until_its_socket_is_removed(answers):
     with tempfile.TemporaryDirectory() as folder:
         async with start_device_manager(Path(folder)) as devices:

@@ -83,7 +83,6 @@ def test_an_unusable_secret_is_an_error(secret: dict[str, Any]) -> None:
         read_pull_secret(secret)
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_credential_helpers_are_queried(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     helper = tmp_path / "docker-credential-test"

@@ -21,7 +21,6 @@ async def test_the_stored_node_has_the_facts_of_its_machine(swap_bytes, swap, in
     assert status["nodeInfo"].get("swap", "absent") == (swap or "absent")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("minor", RELEASES)
 async def test_a_node_reports_the_release_of_its_cluster(minor):
     async with Cluster(clock="virtual", version=f"1.{minor}") as cluster:

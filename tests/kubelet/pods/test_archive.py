@@ -140,7 +140,6 @@ async def test_a_start_is_recorded_before_the_node_stops(node: RestartedNode) ->
     assert summarize(await node.read_status(after=60)) == ("Failed", 137, 0)
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "image", "code"), [("Always", "finishes", 0), ("OnFailure", "aborts", 3)])
 @pytest.mark.parametrize("is_rolled_back", [False, True])
 async def test_a_pod_that_may_restart_is_pending_until_it_runs_again(
@@ -197,7 +196,6 @@ async def test_the_log_from_before_the_stop_stays_readable(node: RestartedNode, 
     assert await node.read_log(previous=previous, stream="Stderr") == b"err\n"
 
 
-@pytest.mark.medium
 async def test_only_the_logs_of_the_last_two_attempts_are_kept(node: RestartedNode, tmp_path: Path) -> None:
     await node.run_pod(container(image="finishes"))
     for _ in range(3):

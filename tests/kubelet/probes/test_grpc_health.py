@@ -60,7 +60,6 @@ async def start_tcp_server(handle_connection):
         yield server.sockets[0].getsockname()[1]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("healthy", "expected"), [(True, True), (False, False), (None, False)])
 @pytest.mark.parametrize("service", ["", "shop.Orders"])
 async def test_only_the_status_serving_is_a_success(service, healthy, expected):
@@ -68,7 +67,6 @@ async def test_only_the_status_serving_is_a_success(service, healthy, expected):
         assert await is_serving(LOOPBACK, port, service, TIMEOUT_SECONDS) is expected
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("length", [1, 127, 128, 20_000])
 async def test_the_named_service_is_checked(length):
     name = "s" * length

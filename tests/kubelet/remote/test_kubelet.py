@@ -102,7 +102,6 @@ async def start_remote_kubelet(
             await harness.system.stop_actor(port)
 
 
-@pytest.mark.medium
 async def test_logs_and_programs_are_those_of_the_other_machine(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as harness:
         assert await harness.said(partial(OpenLog, "uid", "c")) == (b"line 1\nline 2\n", SessionFinished())
@@ -110,7 +109,6 @@ async def test_logs_and_programs_are_those_of_the_other_machine(tmp_path: Path) 
         assert await harness.said(partial(OpenExec, "uid", "c", ["false"])) == (b"", SessionFinished(1))
 
 
-@pytest.mark.medium
 async def test_input_arrives_whole_and_in_order(tmp_path: Path) -> None:
     sent = [bytes((97 + number % 26,)) * 50_000 for number in range(60)]
     async with start_remote_kubelet(tmp_path) as harness:
@@ -119,7 +117,6 @@ async def test_input_arrives_whole_and_in_order(tmp_path: Path) -> None:
         assert end == SessionFinished()
 
 
-@pytest.mark.medium
 async def test_an_error_keeps_its_code(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as harness:
         with pytest.raises(StatusError) as refused:
@@ -127,27 +124,23 @@ async def test_an_error_keeps_its_code(tmp_path: Path) -> None:
         assert (refused.value.code, refused.value.message) == (400, "container not found")
 
 
-@pytest.mark.medium
 async def test_stats_come_from_the_other_machine(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as harness:
         assert await harness.kubelet.ask(NodeStats(machine=True), 5) == StreamKubelet.usage
         assert await harness.kubelet.ask(PodStats(), 5) == []
 
 
-@pytest.mark.medium
 async def test_the_configuration_comes_from_the_other_machine(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as harness:
         assert await harness.kubelet.ask(ReadConfiguration(), 5) == {"maxPods": 7}
 
 
-@pytest.mark.medium
 async def test_a_machine_that_the_node_has_not_named_gets_nothing(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path, trusted=False) as harness:
         with pytest.raises(Refused, match="certificate verify failed"):
             await harness.kubelet.ask(NodeStats(), 5)
 
 
-@pytest.mark.medium
 async def test_the_kernel_probes_the_connection_of_a_quiet_session(tmp_path: Path, monkeypatch) -> None:
     websockets = []
     monkeypatch.setattr(
@@ -162,7 +155,6 @@ async def test_the_kernel_probes_the_connection_of_a_quiet_session(tmp_path: Pat
         assert idle_seconds + probes * interval_seconds == 30
 
 
-@pytest.mark.medium
 async def test_a_lost_connection_ends_the_session(tmp_path: Path) -> None:
     async with start_remote_kubelet(tmp_path) as harness, KubeletSession(harness.caller) as session:
         await session.open(harness.kubelet, OpenPort("uid", 80, session.sink))

@@ -11,8 +11,6 @@ from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.cri.client import CallFailure
 from orchestrator.kubelet.runtime.cri.runtime import CriRuntime
 
-pytestmark = pytest.mark.medium
-
 
 @pytest.mark.parametrize(("delay_seconds", "request_count"), [(0, 1), (5, 2)])
 async def test_a_failed_stop_request_is_either_raised_or_repeated(delay_seconds, request_count, tmp_path):

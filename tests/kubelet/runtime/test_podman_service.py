@@ -14,8 +14,6 @@ from orchestrator.kubelet.runtime.docker.podman import PodmanService, may_use_po
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from tests.support.polling import block_until
 
-pytestmark = pytest.mark.medium
-
 LISTENER = f"""#!{sys.executable} -S
 import signal, socket, sys
 server = socket.socket(socket.AF_UNIX)

@@ -6,7 +6,6 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.pod_files import start_shim
 
 
-@pytest.mark.medium
 def test_a_shim_that_records_no_pid_fails_its_sandbox(tmp_path):
     with pytest.raises(RuntimeFailure, match="has not recorded its pid"):
         start_shim(tmp_path, ["true"])

@@ -48,7 +48,6 @@ async def serve_logs(logs, *, query=True):
         yield harness
 
 
-@pytest.mark.medium
 async def test_by_default_not_even_an_administrator_reads_the_logs(tmp_path):
     async with start_kubelet_port(tmp_path, partial(LogKubelet, DEFAULT_SETTINGS)) as harness:
         for path in ("/logs", "/logs/", "/logs/syslog", "/logs/?query=podium"):
@@ -57,7 +56,6 @@ async def test_by_default_not_even_an_administrator_reads_the_logs(tmp_path):
             assert "enableSystemLogHandler" in text
 
 
-@pytest.mark.medium
 async def test_files_and_listings_need_permission_on_the_logs_of_the_node(logs):
     large_text = "x" * (MAX_FRAME_BYTES * OUTPUT_CREDIT * 2 + 1)
     (logs / "<large>").write_text(large_text)
@@ -76,7 +74,6 @@ async def test_files_and_listings_need_permission_on_the_logs_of_the_node(logs):
         assert "enableSystemLogQuery" in text
 
 
-@pytest.mark.medium
 async def test_only_regular_files_inside_the_directory_are_served(logs):
     (logs.parent / "log-private").write_text("private")
     (logs / "outside").symlink_to("../log-private")
@@ -90,7 +87,6 @@ async def test_only_regular_files_inside_the_directory_are_served(logs):
             assert response == (404, "the node has no such log\n"), path
 
 
-@pytest.mark.medium
 async def test_a_query_reads_the_journal_of_a_unit_and_otherwise_a_file(logs, tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     async with serve_logs(logs) as harness:
@@ -106,7 +102,6 @@ async def test_a_query_reads_the_journal_of_a_unit_and_otherwise_a_file(logs, tm
             assert (await get(f"/logs/{path}"))[0] == 400
 
 
-@pytest.mark.medium
 async def test_a_node_on_another_machine_decides_for_itself(logs):
     settings = NodeSettings(system_log_directory=str(logs))
     async with start_remote_kubelet(logs.parent, partial(LogKubelet, settings)) as harness:

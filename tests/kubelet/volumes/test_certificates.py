@@ -128,7 +128,6 @@ async def test_a_refused_request_fails_the_mount(signer: SignerHarness) -> None:
         await signer.credential()
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("kind", ["RSA3072", "ECDSAP256", "ECDSAP384", "ECDSAP521", "ED25519"])
 async def test_the_request_is_signed_with_the_key(kind: str) -> None:
     key, proof = generate_key(kind)

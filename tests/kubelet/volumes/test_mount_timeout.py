@@ -13,7 +13,6 @@ from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds, run
 pytestmark = pytest.mark.real_loop
 
 
-@pytest.mark.medium
 async def test_a_mount_that_does_not_answer_is_asked_once(tmp_path: Path) -> None:
     unblock, calls = threading.Event(), []
 

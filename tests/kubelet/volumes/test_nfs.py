@@ -57,6 +57,5 @@ async def test_the_folders_of_a_pod_that_ended_are_removed(tmp_path: Path) -> No
     assert not (tmp_path / "kubelet/pods/u1").exists()
 
 
-@pytest.mark.medium
 async def test_a_program_that_does_not_end_is_left_behind() -> None:
     assert await run_program("sleep", "60", seconds=0.05) == (-1, "no response within 0.05 s")

@@ -106,7 +106,6 @@ def test_a_datagram_has_as_many_answers_as_the_client_accepts(payload, answers):
     assert len(list_answers(ask_server(server, "many.test", payload=payload))) == answers
 
 
-@pytest.mark.medium
 def test_a_damaged_query_is_dropped_or_gets_a_reply_to_its_question():
     generator, outcomes = random.Random(1), set()
     for _ in range(500):

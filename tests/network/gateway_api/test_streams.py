@@ -29,7 +29,6 @@ def client_hello(host: str | None) -> bytes:
     return written.read()
 
 
-@pytest.mark.medium
 def test_the_first_message_of_tls_names_the_host() -> None:
     assert parse_sni_host(client_hello("Shop.test")) == "shop.test"
     assert parse_sni_host(client_hello(None)) == ""

@@ -83,7 +83,6 @@ async def test_a_request_arrives_as_it_was_sent() -> None:
     }
 
 
-@pytest.mark.medium
 async def test_a_large_body_passes_in_chunks() -> None:
     async def generate_chunks() -> AsyncIterator[bytes]:
         for _ in range(200):

@@ -37,7 +37,6 @@ def test_the_administrator_allows_single_networks() -> None:
     assert [is_guarded(address, LOCALHOST) for address in ("127.0.0.1", "127.0.0.2", "::1")] == [False, True, True]
 
 
-@pytest.mark.medium
 async def test_a_loopback_endpoint_counts_only_if_a_pod_of_the_namespace_has_the_address() -> None:
     async with start_control_plane() as plane:
 

@@ -42,7 +42,6 @@ def describe_table(table):
     return table.redirected_hosts, [table.select_rules(host, path) for host in HOSTS for path in PATHS]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("seed", range(2))
 def test_updates_give_the_routes_and_warnings_of_a_full_computation(seed):
     rng, planner, table, ingresses, warnings = random.Random(seed), TablePlanner(), IngressTable(), {}, set()

@@ -119,7 +119,6 @@ def random_service_port(rng: random.Random, number: int) -> ServicePort:
     return ServicePort(Frontend("TCP", f"10.96.0.{number}", 80), f"default/web-{number}", endpoints, affinity, by_node)
 
 
-@pytest.mark.medium
 def test_rules_after_a_thousand_random_changes_equal_those_from_scratch() -> None:
     rng, kernel, installed = random.Random(18), FakeKernel(), Ruleset()
     service_ports: dict[int, ServicePort] = {}

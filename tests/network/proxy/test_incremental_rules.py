@@ -22,7 +22,7 @@ from tests.network.proxy.test_actor import RecordingAddresses, start_proxy
 from tests.network.proxy.test_dnat_installer import FakeBridgeNetfilter
 from tests.support.harness import InformerHarness
 
-pytestmark = [pytest.mark.medium, pytest.mark.parametrize("seed", range(2))]
+pytestmark = pytest.mark.parametrize("seed", range(2))
 MACHINE = "192.0.2.1"
 
 

@@ -272,7 +272,6 @@ def test_an_allocation_names_the_operations_that_nodes_skip() -> None:
     assert [result["skipNodeOperations"] for result in allocation_results(harness.allocation)] == [["*"]]
 
 
-@pytest.mark.medium
 def test_the_search_finds_the_first_of_all_valid_combinations() -> None:
     rng, successes = random.Random(7), 0
     for _ in range(150):

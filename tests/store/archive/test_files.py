@@ -51,7 +51,6 @@ def begin_segment(files: ArchiveFiles, pods: ChangingPods, timestamp: int) -> No
     files.complete_segment()
 
 
-@pytest.mark.medium
 def test_the_history_never_takes_more_room_than_it_may(tmp_path: Path) -> None:
     pods, retention = ChangingPods(STATUS_BYTES), ArchiveRetention(86_400, MAX_BYTES)
     files = ArchiveFiles(tmp_path, retention)
@@ -69,7 +68,6 @@ def test_the_history_never_takes_more_room_than_it_may(tmp_path: Path) -> None:
     assert MAX_BYTES / 2 < largest <= MAX_BYTES, largest
 
 
-@pytest.mark.medium
 def test_what_is_older_than_a_day_goes_and_the_rest_can_be_read(tmp_path: Path) -> None:
     pods, hour = ChangingPods(20), 3_600_000
     files = ArchiveFiles(tmp_path, ArchiveRetention())

@@ -99,7 +99,6 @@ async def write_random_batches(store: Ref[Any], rng: random.Random, live: set[st
     return revision
 
 
-@pytest.mark.medium
 async def test_every_revision_is_as_the_log_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """With compactions, restarts and many small segments."""
     monkeypatch.setattr(files, "LOOKUP_BATCH_KEYS", 7)
@@ -129,7 +128,6 @@ async def put(store: Ref[Any], key: str, text: str) -> int:
     return (await store.ask(Batch([Change(key, (text.encode(),), cause=text.encode())]))).revision
 
 
-@pytest.mark.medium
 async def test_a_key_has_all_its_versions_beyond_the_segments_and_the_store(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -181,7 +179,6 @@ async def test_changes_that_the_store_forgot_meanwhile_are_said_to_be_missing(tm
         assert refused.value.code == NOT_KEPT
 
 
-@pytest.mark.medium
 async def test_after_a_restore_the_history_continues_from_the_restored_state(tmp_path: Path) -> None:
     """Also if the store has become longer than before."""
     log = MemoryLog()
@@ -216,7 +213,6 @@ async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) 
         assert {file.stat().st_mode & 0o777 for file in folder.iterdir()} == {0o600}
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("is_in_state", [False, True])
 async def test_secrets_that_were_recorded_without_a_key_are_encrypted_at_the_next_start(tmp_path, is_in_state):
     folder, key, password = tmp_path / "history", "core/secrets/default/db", "q7Zp3xKv9LmT2wRb"
@@ -275,7 +271,6 @@ async def test_a_history_that_cannot_be_opened_is_a_degradation(tmp_path: Path) 
         assert str(tmp_path / "history") in read_causes(system)["history-disabled"]
 
 
-@pytest.mark.medium
 async def test_changes_that_cannot_be_recorded_are_a_degradation_until_they_are(tmp_path: Path, monkeypatch) -> None:
     def refuse(*args: object) -> None:
         raise OSError("No space left on device")

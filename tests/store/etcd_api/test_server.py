@@ -46,14 +46,12 @@ def b64(text: str) -> str:
     return b64encode(text.encode()).decode()
 
 
-@pytest.mark.medium
 async def test_puts_of_many_clients_each_have_their_own_revision(door: GatewayHarness) -> None:
     puts = [door.post("kv/put", {"key": b64(f"k/{number}"), "value": b64("v")}) for number in range(100)]
     revisions = sorted(int(reply["header"]["revision"]) for _, reply in await asyncio.gather(*puts))
     assert revisions == list(range(2, 102))
 
 
-@pytest.mark.medium
 async def test_a_transaction_ends_among_puts_that_never_stop(door: GatewayHarness) -> None:
     async def put(number: int) -> None:
         for step in range(20):

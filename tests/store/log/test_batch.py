@@ -30,7 +30,6 @@ def test_any_flipped_byte_is_damage(position: int) -> None:
         decode_batch(bytes(flipped))
 
 
-@pytest.mark.medium
 @given(st.integers(0, len(BATCH) - 1))
 def test_any_beginning_of_a_batch_is_damage(length: int) -> None:
     with pytest.raises(BatchDamaged):

@@ -56,7 +56,6 @@ async def test_after_a_slow_write_the_thread_has_the_next_ones() -> None:
         await inline.close()
 
 
-@pytest.mark.medium
 async def test_a_log_with_inline_writes_stores_all_appends_and_fails_as_any_other(tmp_path: Path) -> None:
     log = SqliteLog(tmp_path / "store.db", connect=connect_inline)
     await log.open()
@@ -73,7 +72,6 @@ async def test_a_log_with_inline_writes_stores_all_appends_and_fails_as_any_othe
     await log.close()
 
 
-@pytest.mark.medium
 def test_a_process_ends_although_nobody_has_closed_the_log(tmp_path: Path) -> None:
     program = (
         "import asyncio, sys; from orchestrator.store.log.connection import connect;"

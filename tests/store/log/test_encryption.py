@@ -127,7 +127,6 @@ def read_log_files(folder: Path) -> bytes:
     return b"".join(path.read_bytes() for path in folder.glob("log*"))
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_a_secret_is_nowhere_in_the_files_and_survives_a_rotation(tmp_path: Path) -> None:
     path = tmp_path / "log.sqlite"

@@ -50,14 +50,12 @@ def read_file(path: Path) -> bytes:
     return path.read_bytes()
 
 
-@pytest.mark.medium
 async def test_a_sound_log_is_said_to_be_sound(path: Path) -> None:
     report = await check_log(str(path))
     assert report.damage == []
     assert (report.keys, report.revision) == (APPENDS, APPENDS)
 
 
-@pytest.mark.medium
 async def test_damage_is_named_and_changes_nothing(path: Path) -> None:
     execute_sql(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
     before = read_file(path)
@@ -66,7 +64,6 @@ async def test_damage_is_named_and_changes_nothing(path: Path) -> None:
     assert read_file(path) == before
 
 
-@pytest.mark.medium
 async def test_a_repaired_log_has_everything_before_the_damage(path: Path, open_umask) -> None:
     execute_sql(path, "UPDATE batches SET data = zeroblob(90) WHERE id = 6")
     repair = await repair_log(str(path))
@@ -80,7 +77,6 @@ async def test_a_repaired_log_has_everything_before_the_damage(path: Path, open_
     assert os.stat(repair.backup_path).st_mode & 0o777 == 0o600
 
 
-@pytest.mark.medium
 async def test_a_log_without_its_end_is_accepted_by_a_repair(path: Path) -> None:
     execute_sql(path, "DELETE FROM batches WHERE id > 8")
     with pytest.raises(LogCorrupt, match="which was acknowledged"):
@@ -89,7 +85,6 @@ async def test_a_log_without_its_end_is_accepted_by_a_repair(path: Path) -> None
     assert len(await with_store(path, list_keys)) > 0
 
 
-@pytest.mark.medium
 async def test_a_repaired_log_keeps_its_snapshot(path: Path) -> None:
     async def snapshot(store: Ref[Any]) -> None:
         await fill(store)
@@ -109,14 +104,12 @@ async def test_a_repaired_log_keeps_its_snapshot(path: Path) -> None:
     assert len(await with_store(path, list_keys)) == APPENDS
 
 
-@pytest.mark.medium
 async def test_entries_whose_snapshot_is_gone_cannot_be_repaired(path: Path) -> None:
     execute_sql(path, "DELETE FROM batches WHERE id < 6")
     with pytest.raises(LogCorrupt, match="the snapshot"):
         await repair_log(str(path))
 
 
-@pytest.mark.medium
 async def test_a_defragmented_log_is_smaller_and_has_the_same(path: Path) -> None:
     execute_sql(path, "CREATE TABLE waste AS SELECT zeroblob(1000000)")
     execute_sql(path, "DROP TABLE waste")

@@ -40,7 +40,6 @@ async def reopen(log: SqliteLog) -> RecoveredLog:
     return await log.open()
 
 
-@pytest.mark.medium
 async def test_what_was_appended_is_found_again(log: SqliteLog) -> None:
     await log.append(HardState(3, 1, 0), entries(1, 2))
     await log.append(HardState(3, 1, 2), entries(3, 3))
@@ -49,27 +48,23 @@ async def test_what_was_appended_is_found_again(log: SqliteLog) -> None:
     assert recovered.entries == entries(1, 3)
 
 
-@pytest.mark.medium
 async def test_a_hard_state_alone_is_durable(log: SqliteLog) -> None:
     await log.append(HardState(7, 2, 0), [])
     assert (await reopen(log)).state == HardState(7, 2, 0)
 
 
-@pytest.mark.medium
 async def test_entries_at_the_same_index_take_the_place_of_all_after_them(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 5))
     await log.append(HardState(2, 1, 0), entries(3, 3, term=2))
     assert (await reopen(log)).entries == entries(1, 2) + entries(3, 3, term=2)
 
 
-@pytest.mark.medium
 async def test_the_log_is_written_ahead_and_synced_in_full(log: SqliteLog) -> None:
     assert log._connection is not None
     pragmas = [(await log._run_query(f"PRAGMA {name}"))[0][0] for name in ("journal_mode", "synchronous")]
     assert pragmas == ["wal", 3]
 
 
-@pytest.mark.medium
 async def test_a_truncated_log_keeps_what_follows_and_the_hard_state(log: SqliteLog) -> None:
     for index in range(1, 5):
         await log.append(HardState(1, 1, index - 1), entries(index, index))
@@ -82,7 +77,6 @@ async def test_a_truncated_log_keeps_what_follows_and_the_hard_state(log: Sqlite
     assert (await reopen(log)).entries[-1] == entries(5, 5)[0]
 
 
-@pytest.mark.medium
 async def test_a_snapshot_takes_the_place_of_the_one_before(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 2))
     await log.save_snapshot(LogPosition(1, 1), [b"old", b"one"])
@@ -91,7 +85,6 @@ async def test_a_snapshot_takes_the_place_of_the_one_before(log: SqliteLog) -> N
     assert [chunk async for chunk in log.read_snapshot()] == [b"new"]
 
 
-@pytest.mark.medium
 async def test_a_snapshot_that_was_not_completed_is_as_if_never_begun(log: SqliteLog) -> None:
     def chunks() -> Iterator[bytes]:
         yield b"half"
@@ -106,7 +99,6 @@ async def test_a_snapshot_that_was_not_completed_is_as_if_never_begun(log: Sqlit
     assert [chunk async for chunk in log.read_snapshot()] == [b"whole"]
 
 
-@pytest.mark.medium
 async def test_a_log_that_lost_its_acknowledged_end_is_refused(log: SqliteLog) -> None:
     for index in range(1, 4):
         await log.append(HardState(1, 1, 0), entries(index, index))
@@ -116,7 +108,6 @@ async def test_a_log_that_lost_its_acknowledged_end_is_refused(log: SqliteLog) -
         await log.open()
 
 
-@pytest.mark.medium
 async def test_an_append_that_was_cut_is_reported(log: SqliteLog, tmp_path: Path) -> None:
     for index in range(1, 4):
         await log.append(HardState(1, 1, 0), entries(index, index))
@@ -132,7 +123,6 @@ async def test_an_append_that_was_cut_is_reported(log: SqliteLog, tmp_path: Path
     assert "bytes of an append that was not completed" in recovered.torn_tail
 
 
-@pytest.mark.medium
 async def test_a_snapshot_row_that_changed_is_refused(log: SqliteLog) -> None:
     await log.save_snapshot(LogPosition(1, 1), [b"chunk"])
     await log.close()
@@ -141,7 +131,6 @@ async def test_a_snapshot_row_that_changed_is_refused(log: SqliteLog) -> None:
         await log.open()
 
 
-@pytest.mark.medium
 async def test_entries_that_replaced_all_of_a_truncated_log_stand(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 3))
     await log.append(HardState(1, 1, 0), entries(4, 10))
@@ -151,7 +140,6 @@ async def test_entries_that_replaced_all_of_a_truncated_log_stand(log: SqliteLog
     assert (await reopen(log)).entries == entries(3, 4, term=2)
 
 
-@pytest.mark.medium
 async def test_a_second_opener_learns_who_holds_the_log(log: SqliteLog) -> None:
     with pytest.raises(LogLocked, match="is in use by process"):
         await SqliteLog(log.path).open()
@@ -172,7 +160,6 @@ async def test_a_database_of_another_application_is_foreign(tmp_path: Path) -> N
         await SqliteLog(tmp_path / "store.db").open()
 
 
-@pytest.mark.medium
 async def test_a_newer_format_is_refused(log: SqliteLog) -> None:
     await log.close()
     change_file(log, f"PRAGMA user_version = {FORMAT + 1}")
@@ -180,7 +167,6 @@ async def test_a_newer_format_is_refused(log: SqliteLog) -> None:
         await log.open()
 
 
-@pytest.mark.medium
 async def test_a_flipped_bit_in_an_entry_is_refused(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
     await log.append(HardState(1, 1, 1), entries(2, 2))
@@ -191,7 +177,6 @@ async def test_a_flipped_bit_in_an_entry_is_refused(log: SqliteLog) -> None:
         await log.open()
 
 
-@pytest.mark.medium
 async def test_a_schema_whose_names_are_no_text_is_refused(log: SqliteLog) -> None:
     await log.close()
     connection = sqlite3.connect(log.path)
@@ -203,7 +188,6 @@ async def test_a_schema_whose_names_are_no_text_is_refused(log: SqliteLog) -> No
         await log.open()
 
 
-@pytest.mark.medium
 async def test_a_missing_batch_is_refused(log: SqliteLog) -> None:
     for index in range(1, 4):
         await log.append(HardState(1, 1, 0), entries(index, index))
@@ -213,7 +197,6 @@ async def test_a_missing_batch_is_refused(log: SqliteLog) -> None:
         await log.open()
 
 
-@pytest.mark.medium
 async def test_a_log_that_ends_before_what_is_committed_is_refused(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 9), entries(1, 2))
     await log.close()
@@ -221,7 +204,6 @@ async def test_a_log_that_ends_before_what_is_committed_is_refused(log: SqliteLo
         await log.open()
 
 
-@pytest.mark.medium
 async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
     await log.save_snapshot(LogPosition(1, 1), [b"chunk"])
     await log.close()
@@ -231,7 +213,6 @@ async def test_a_damaged_snapshot_is_refused(log: SqliteLog) -> None:
         [chunk async for chunk in log.read_snapshot()]
 
 
-@pytest.mark.medium
 async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), entries(1, 1))
     ((pages,),) = await log._run_query("PRAGMA page_count")
@@ -244,7 +225,6 @@ async def test_a_full_disk_fails_the_append_and_every_one_after_it(log: SqliteLo
     assert (await reopen(log)).entries == entries(1, 1)
 
 
-@pytest.mark.medium
 async def test_a_cancelled_append_leaves_no_open_transaction(log: SqliteLog) -> None:
     for index in range(1, 40):
         append = asyncio.ensure_future(log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"%d" % index)]))
@@ -257,7 +237,6 @@ async def test_a_cancelled_append_leaves_no_open_transaction(log: SqliteLog) -> 
     assert (await reopen(log)).entries == [LogEntry(1, 1, b"last")]
 
 
-@pytest.mark.medium
 async def test_a_checkpoint_keeps_what_was_appended(log: SqliteLog) -> None:
     await log.append(HardState(1, 1, 0), [LogEntry(1, 1, b"x" * (5 << 20))])
     await log.checkpoint()
@@ -270,7 +249,6 @@ async def test_a_closed_log_refuses_to_append(log: SqliteLog) -> None:
         await log.append(HardState(), entries(1, 1))
 
 
-@pytest.mark.medium
 async def test_a_large_log_and_an_old_snapshot_are_removed_step_by_step(log: SqliteLog) -> None:
     for index in range(1, 41):
         await log.append(HardState(1, 1, 0), [LogEntry(index, 1, b"x" * (256 << 10))])
@@ -293,7 +271,6 @@ def copy_log_files(folder: Path, target: Path) -> Path:
     return target
 
 
-@pytest.mark.medium
 async def test_a_reserved_write_ahead_log_is_opened_after_a_crash_before_and_after_its_first_append(
     tmp_path: Path,
 ) -> None:

@@ -65,7 +65,6 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "log.sqlite"
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_a_log_of_an_older_format_is_read_and_brought_to_this_one(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
@@ -94,7 +93,6 @@ async def test_what_is_appended_after_an_upgrade_follows_it(path: Path) -> None:
     assert recovered.entries == [*ENTRIES, entry(5, 2)]
 
 
-@pytest.mark.medium
 async def test_more_rows_than_one_statement_rewrites_are_all_rewritten(path: Path) -> None:
     write_log(path, 2, [(HardState(1, 1, 0), [entry(index)]) for index in range(1, ROWS + 1)])
     log = SqliteLog(path)
@@ -119,7 +117,6 @@ class FailingConnection:
         await self._connection.close()
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_an_upgrade_that_ends_early_has_changed_nothing(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
@@ -153,7 +150,6 @@ async def test_a_check_says_the_format_and_leaves_it(path: Path, older: int) -> 
     assert user_version(path) == older
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Path, older: int) -> None:
     write_log(path, older, APPENDS)
@@ -165,7 +161,6 @@ async def test_damage_in_an_older_log_is_named_and_nothing_is_upgraded(path: Pat
     assert "entry 4" in (await check_log(str(path))).damage[0]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("older", OLDER_FORMATS)
 async def test_an_older_log_is_repaired_into_this_format(path: Path, older: int) -> None:
     write_log(path, older, APPENDS, SNAPSHOT)
@@ -179,7 +174,6 @@ async def test_an_older_log_is_repaired_into_this_format(path: Path, older: int)
     assert user_version(path) == FORMAT
 
 
-@pytest.mark.medium
 async def test_a_row_from_another_time_of_the_log_is_refused(path: Path) -> None:
     """This happens if a backup of the file is restored beside a newer ``-wal``. Each row is valid by itself."""
     log = SqliteLog(path)

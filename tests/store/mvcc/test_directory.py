@@ -1,4 +1,3 @@
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -8,7 +7,6 @@ KEYS = st.lists(st.sampled_from("ab-/"), min_size=1, max_size=6).map("".join)
 PREFIXES = st.lists(st.sampled_from("ab-/"), max_size=4).map("".join)
 
 
-@pytest.mark.medium
 @given(st.lists(KEYS), PREFIXES, PREFIXES, PREFIXES, st.integers(0, 4))
 def test_the_tree_lists_what_a_sorted_set_would(
     toggled: list[str], prefix: str, after: str, before: str, limit: int

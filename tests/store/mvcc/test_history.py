@@ -73,7 +73,6 @@ def sample_revisions(reference: ReferenceHistory) -> range:
     return range(reference.machine.history.compacted, reference.machine.revision + 1, 17)
 
 
-@pytest.mark.medium
 def test_what_came_after_a_revision_is_the_same_packed_or_not(plain: ReferenceHistory) -> None:
     for revision in sample_revisions(plain):
         assert plain.machine.history.records_after(revision) == plain.after(revision)
@@ -131,7 +130,6 @@ def test_a_time_leads_to_the_last_record_before_it(plain: ReferenceHistory) -> N
         )
 
 
-@pytest.mark.medium
 def test_compaction_in_steps_leaves_what_one_compaction_leaves() -> None:
     stepwise, at_once = build_random_history(2).machine, build_random_history(2).machine
     steps = [*range(stepwise.history.compacted, stepwise.revision, 29), stepwise.revision]
@@ -157,7 +155,6 @@ def _shared_parts(record: ChangeRecord) -> list[bool]:
     return [part is previous_part for part, previous_part in zip(record.value.parts, previous, strict=False)]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("shared", [b"", b"the same"])
 def test_a_key_that_changed_thousands_of_times_reads_as_it_stood(shared: bytes) -> None:
     machine = StateMachine()

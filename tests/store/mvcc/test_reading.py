@@ -15,7 +15,6 @@ KEYS = st.sampled_from(["a/1", "a/2", "a/b/1", "a/b/2", "a/c", "b/1"])
 BOUNDS = st.sampled_from(["", "a/", "a/1", "a/b", "a/b/", "a/b/1", "b", "c"])
 
 
-@pytest.mark.medium
 @given(
     st.lists(st.tuples(KEYS, st.booleans()), min_size=1, max_size=20),
     st.integers(0, 20),

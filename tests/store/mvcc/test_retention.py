@@ -1,5 +1,3 @@
-import pytest
-
 from orchestrator.store.commands import CompactCommand, WriteCommand
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.mvcc.retention import (
@@ -39,7 +37,6 @@ def test_nothing_goes_while_there_is_room() -> None:
     assert planner.next_compaction_revision(machine.history) == 0
 
 
-@pytest.mark.medium
 def test_what_is_too_much_goes_without_waiting_for_a_look() -> None:
     machine = apply_puts(MAX_RECORDS + 2 * STEP_RECORDS)
     assert run_compactions(machine, CompactionPlanner(Retention(records=MAX_RECORDS))) == [STEP_RECORDS, STEP_RECORDS]
@@ -53,7 +50,6 @@ def test_a_few_more_than_are_kept_wait_for_a_look() -> None:
     assert run_compactions(machine, planner) == [STEP_RECORDS - 1]
 
 
-@pytest.mark.medium
 def test_what_is_too_old_goes_step_by_step() -> None:
     machine = apply_puts(2 * COMPACT_REVISIONS)
     apply_puts(10, machine=machine, at=HOUR)
@@ -77,7 +73,6 @@ def test_little_that_is_too_old_waits_for_its_minute() -> None:
     assert run_compactions(machine, planner) == [10]
 
 
-@pytest.mark.medium
 def test_far_too_much_goes_in_larger_steps() -> None:
     machine = apply_puts(MAX_RECORDS + 40 * STEP_RECORDS)
     steps = run_compactions(machine, CompactionPlanner(Retention(records=MAX_RECORDS)))

@@ -78,7 +78,6 @@ def test_a_restored_machine_goes_on_like_the_one_that_was_saved(seed: int) -> No
     assert list(dump_snapshot(restored))[1:] == list(dump_snapshot(load_snapshot(list(dump_snapshot(restored)))))[1:]
 
 
-@pytest.mark.medium
 def test_a_compressed_history_of_several_chunks_is_restored() -> None:
     rng = random.Random(0)
     machine = StateMachine()
@@ -91,7 +90,6 @@ def test_a_compressed_history_of_several_chunks_is_restored() -> None:
     assert read_range(restored, Range("p/", revision=500)) == read_range(machine, Range("p/", revision=500))
 
 
-@pytest.mark.medium
 def test_a_snapshot_does_not_hold_the_decompressed_history_in_memory() -> None:
     machine = StateMachine()
     for number in range(5000):

@@ -25,7 +25,6 @@ async def test_operators_have_time_to_see_that_a_pod_is_deleted() -> None:
         assert (await api.get("pods", "p"))["code"] == 404
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("controllers", "code"), [("none", None), ("gc", 404), ("all", 404)])
 async def test_the_controllers_decide_whether_dependents_and_namespaces_are_deleted(controllers, code):
     async with EnvtestApiServer(None, MemoryLog(), controllers=controllers) as plane:

@@ -3,8 +3,6 @@
 import random
 import re
 
-import pytest
-
 from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.protocol import Options
 from tests.apiserver.admission.policies.builders import RULE, create_bound_policy
@@ -45,7 +43,6 @@ def selects(constraints, plural, new_team):
     )
 
 
-@pytest.mark.medium
 async def test_the_evaluated_policies_follow_every_change_of_policies_and_bindings():
     source, specs, evaluations = random.Random(1), {POLICIES: {}, BINDINGS: {}}, 0
     async with start_api_server() as api:
@@ -76,7 +73,6 @@ async def test_the_evaluated_policies_follow_every_change_of_policies_and_bindin
     assert evaluations > 50
 
 
-@pytest.mark.medium
 async def test_a_custom_object_with_a_list_as_a_label_is_refused_among_several_policies():
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     names = {"plural": "widgets", "kind": "Widget"}

@@ -138,7 +138,6 @@ async def test_constraints_of_the_policy_and_of_the_binding(
     assert (await api.create("configmaps", config_map("a"))).code == code
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("condition", "failure", "code"),
     [
@@ -170,7 +169,6 @@ async def test_a_binding_may_warn(api: ApiServerHarness) -> None:
     assert (response.code, response.warnings) == (201, (warning,))
 
 
-@pytest.mark.medium
 async def test_parameters_by_name_and_by_selector(api: ApiServerHarness) -> None:
     rules = [RULE | {"resources": ["pods"]}]
     kind = {"apiVersion": "v1", "kind": "ConfigMap"}
@@ -258,7 +256,6 @@ async def test_the_audit_record() -> None:
         await system.stop_actor(server)
 
 
-@pytest.mark.medium
 async def test_parameters_of_a_custom_kind_survive_a_restart() -> None:
     async with System(seed=1) as system:
         store = await system.spawn(Store, MemoryLog(), name="store")

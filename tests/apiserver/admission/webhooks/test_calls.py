@@ -58,7 +58,6 @@ def unused_port() -> int:
         return int(probe.getsockname()[1])
 
 
-@pytest.mark.medium
 async def test_a_webhook_that_nobody_serves_makes_the_request_fail(api: ApiServerHarness) -> None:
     port = unused_port()
     await create_webhook_configuration(
@@ -81,7 +80,6 @@ async def test_a_failure_can_be_ignored(api: ApiServerHarness) -> None:
     assert (await api.create("configmaps", config_map("a"))).code == 201
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("kind", ["Mutating", "Validating"])
 async def test_every_verb_can_be_denied(api: ApiServerHarness, served: WebhookServer, kind: str) -> None:
     await api.create("configmaps", config_map("a"))
@@ -126,7 +124,6 @@ async def test_every_verb_can_be_denied(api: ApiServerHarness, served: WebhookSe
     assert (await api.delete(f"{kind.lower()}webhookconfigurations", "no")).code == 200, "these are exempt"
 
 
-@pytest.mark.medium
 async def test_the_review_describes_the_request(api: ApiServerHarness, served: WebhookServer) -> None:
     await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     await api.create("configmaps", config_map("a", x="1"), options=Options(field_manager="me"))
@@ -153,7 +150,6 @@ async def test_the_review_describes_the_request(api: ApiServerHarness, served: W
     assert delete["options"]["gracePeriodSeconds"] == 0
 
 
-@pytest.mark.medium
 async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerHarness, served: WebhookServer) -> None:
     def append(name: str) -> Any:
         def respond(admission_request: dict[str, Any]) -> dict[str, Any]:
@@ -169,7 +165,6 @@ async def test_mutating_webhooks_run_one_after_the_other_by_name(api: ApiServerH
     assert created["data"] == {"x": "-abc"}
 
 
-@pytest.mark.medium
 async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarness, served: WebhookServer) -> None:
     sidecar = {"name": "sidecar", "image": "i", "unknown": 1}
     served.answers["add"] = lambda _: patch_response(
@@ -187,7 +182,6 @@ async def test_defaults_are_applied_to_what_a_webhook_added(api: ApiServerHarnes
     assert created["metadata"]["creationTimestamp"]
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(("policy", "calls"), [("Never", 1), ("IfNeeded", 2)])
 async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
     api: ApiServerHarness, served: WebhookServer, policy: str, calls: int
@@ -200,7 +194,6 @@ async def test_a_webhook_is_called_again_if_a_later_one_changed_the_object(
     assert served.asked["first"][-1]["object"]["data"].get("later") == (None if calls == 1 else "1")
 
 
-@pytest.mark.medium
 async def test_selectors_and_conditions_decide_who_is_called(api: ApiServerHarness, served: WebhookServer) -> None:
     await api.ask(request(Verb.CREATE, "namespaces", body={"metadata": {"name": "other", "labels": {"a": "b"}}}))
     hooks = {
@@ -239,7 +232,6 @@ async def test_a_condition_that_fails_refuses_the_request_unless_failures_are_ig
     assert not served.asked
 
 
-@pytest.mark.medium
 async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -266,7 +258,6 @@ async def test_a_write_that_no_webhook_selects_keeps_its_place_in_the_queue(
     assert (await api.get("configmaps", "a"))["data"] == {"x": "1"}
 
 
-@pytest.mark.medium
 async def test_all_validating_webhooks_are_called_at_the_same_time(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -302,7 +293,6 @@ async def test_a_webhook_that_takes_too_long_has_failed(api: ApiServerHarness, s
     await asyncio.sleep(0.01)
 
 
-@pytest.mark.medium
 async def test_connections_are_kept_open(api: ApiServerHarness, served: WebhookServer) -> None:
     await create_webhook_configuration(api, "Mutating", "see", webhook("see", served.config("see")))
     await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
@@ -311,7 +301,6 @@ async def test_connections_are_kept_open(api: ApiServerHarness, served: WebhookS
     assert (len(served.asked["see"]), len(served.connections)) == (6, 1)
 
 
-@pytest.mark.medium
 async def test_a_certificate_of_another_authority_is_refused(
     api: ApiServerHarness, served: WebhookServer, tmp_path: Path
 ) -> None:
@@ -322,7 +311,6 @@ async def test_a_certificate_of_another_authority_is_refused(
     assert refused.endswith("tls: failed to verify certificate: x509: certificate signed by unknown authority")
 
 
-@pytest.mark.medium
 async def test_a_certificate_may_bear_the_name_of_its_authority(api: ApiServerHarness, tmp_path: Path) -> None:
     async with run_webhook_server(tmp_path, change=make_self_issued) as served:
         await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
@@ -330,7 +318,6 @@ async def test_a_certificate_may_bear_the_name_of_its_authority(api: ApiServerHa
         assert len(served.asked["see"]) == 1
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("hosts", [("127.0.0.1",), ("localhost",)])
 async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_path: Path, hosts: tuple[str]) -> None:
     """The first certificate was signed by another authority of the same name, the second is valid for another host."""
@@ -346,7 +333,6 @@ async def test_the_name_of_an_authority_is_no_proof(api: ApiServerHarness, tmp_p
         assert not served.asked
 
 
-@pytest.mark.medium
 async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarness, tmp_path: Path) -> None:
     async with run_webhook_server(tmp_path, "hook.default.svc") as served:
         config = served.config("") | {"service": {"name": "hook", "namespace": "default", "path": "/see"}}
@@ -373,7 +359,6 @@ async def test_a_service_is_reached_through_a_ready_endpoint(api: ApiServerHarne
         assert len(served.asked["see"]) == 1
 
 
-@pytest.mark.medium
 async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, served: WebhookServer) -> None:
     template = {"metadata": {"labels": {"a": "b"}}, "spec": pod()["spec"]}
     spec = {"replicas": 1, "selector": {"matchLabels": {"a": "b"}}, "template": template}
@@ -394,7 +379,6 @@ async def test_a_scale_is_what_webhooks_of_scale_see(api: ApiServerHarness, serv
         )
 
 
-@pytest.mark.medium
 async def test_webhooks_see_the_version_that_their_rules_name(api: ApiServerHarness, served: WebhookServer) -> None:
     """An event of ``events.k8s.io`` is the same object as one of the core group."""
     for policy in ("Equivalent", "Exact"):
@@ -441,7 +425,6 @@ async def test_attaching_to_a_pod_can_be_denied(served: WebhookServer) -> None:
         await system.stop_actor(api.api)
 
 
-@pytest.mark.medium
 async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_defaults(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -478,7 +461,6 @@ async def test_what_a_webhook_adds_to_a_custom_object_is_pruned_and_gets_default
     assert served.asked["add"][0]["requestKind"]["version"] == "v2"
 
 
-@pytest.mark.medium
 async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: WebhookServer) -> None:
     await create_webhook_configuration(api, "Validating", "see", webhook("see", served.config("see")))
     text = "x" * 900_000
@@ -486,7 +468,6 @@ async def test_a_large_object_is_sent_whole(api: ApiServerHarness, served: Webho
     assert served.asked["see"][0]["object"]["data"]["x"] == text
 
 
-@pytest.mark.medium
 async def test_equal_pods_are_worked_out_once_unless_a_webhook_sees_them(
     api: ApiServerHarness, served: WebhookServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -536,7 +517,6 @@ async def test_no_webhook_sees_reviews(api: ApiServerHarness, served: WebhookSer
     assert served.asked == {}
 
 
-@pytest.mark.medium
 async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it_out(
     api: ApiServerHarness, served: WebhookServer
 ) -> None:
@@ -554,7 +534,6 @@ async def test_objects_reach_a_webhook_with_their_kind_if_the_client_has_left_it
     assert seen == [("v1", "Pod"), ("v1", "Pod"), ("v1", "Binding"), ("policy/v1", "Eviction")]
 
 
-@pytest.mark.medium
 async def test_a_label_that_a_webhook_adds_selects_only_later_webhooks(api, served) -> None:
     served.answers["b"] = lambda review: patch_response({"op": "add", "path": "/metadata/labels", "value": {"x": "1"}})
     for name in "cba":

@@ -56,7 +56,6 @@ def spec_with_references() -> dict[str, Any]:
     }
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("resource", "name", "code"),
     [
@@ -100,7 +99,6 @@ async def test_what_a_pod_needs_is_lost_with_the_pod(api: ApiServerHarness) -> N
     assert (await node.ask(request(Verb.GET, "secrets", "used"))).code == 403
 
 
-@pytest.mark.medium
 async def test_what_a_new_pod_needs_is_readable_at_once(api: ApiServerHarness) -> None:
     node = as_kubelet(api, "n1")
     assert (await node.ask(request(Verb.GET, "secrets", "other"))).code == 403
@@ -163,7 +161,6 @@ async def test_a_node_writes_the_status_of_its_own_pods_only(api: ApiServerHarne
     assert (await node.delete("pods", "web", grace_period_seconds=0)).code == 200
 
 
-@pytest.mark.medium
 async def test_a_node_evicts_its_own_pods_only(api: ApiServerHarness) -> None:
     node = as_kubelet(api, "n1")
     for name, code in (("idle", 403), ("web", 201)):
@@ -226,7 +223,6 @@ async def test_a_review_says_what_a_node_may(api: ApiServerHarness) -> None:
         assert body_of(response)["status"]["allowed"] is allowed
 
 
-@pytest.mark.medium
 async def test_a_role_for_one_name_permits_to_watch_that_name(api: ApiServerHarness) -> None:
     rule = {"apiGroups": [""], "resources": ["secrets"], "verbs": ["list"], "resourceNames": ["used"]}
     await api.create("roles", {"metadata": {"name": "one"}, "rules": [rule]})

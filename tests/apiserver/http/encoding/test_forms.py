@@ -90,7 +90,6 @@ def frame_object(obj):
     return len(event).to_bytes(4) + event
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda resource: f"{resource.api_version}/{resource.plural}")
 async def test_lists_and_watches_have_the_stored_objects_in_every_form(resource):
     items, cache = generate_objects(resource, 4), ObjectCache()
@@ -107,7 +106,6 @@ async def test_lists_and_watches_have_the_stored_objects_in_every_form(resource)
         assert await encode_watch(resource, items, PROTOBUF + view, cache) == b"".join(map(frame_object, watched))
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("resource", RESOURCES, ids=lambda resource: f"{resource.api_version}/{resource.plural}")
 async def test_table_rows_equal_those_of_fully_decoded_objects(resource):
     items, rules = generate_objects(resource, 200 if resource is PODS else 10), rules_of(resource)

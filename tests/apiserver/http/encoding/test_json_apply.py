@@ -2,8 +2,6 @@
 
 from random import Random
 
-import pytest
-
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.http.encoding import bodies
 from orchestrator.client.protocol import PatchType
@@ -43,7 +41,6 @@ def convert(body):
         return error.status
 
 
-@pytest.mark.medium
 def test_generated_bodies_give_the_result_of_the_yaml_parser(monkeypatch):
     random = Random(1)
     texts = [draw_object(random, 2).encode() for _ in range(1500)]

@@ -49,7 +49,6 @@ SETS = st.recursive(
 )
 
 
-@pytest.mark.medium
 @given(SETS)
 def test_managed_fields_are_in_the_order_of_kubernetes(fields: dict[str, Any]) -> None:
     entry = {"manager": "kubelet", "fieldsType": "FieldsV1", "fieldsV1": fields}

@@ -51,7 +51,6 @@ async def stream_metadata(session, query):
         return found
 
 
-@pytest.mark.medium
 async def test_a_cached_list_of_custom_objects_gets_the_defaults_of_a_new_schema(monkeypatch):
     custom, fields = definition(), {"text": {"type": "string"}}
     spec, version = custom["spec"], custom["spec"]["versions"][0]

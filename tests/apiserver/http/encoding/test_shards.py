@@ -48,7 +48,6 @@ def list_names(objects, is_lower):
     return [name for name, value in hashes.items() if (value < 2**63) is is_lower]
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 @pytest.mark.parametrize("selector", [LOWER, UPPER])
 async def test_lists_and_watches_have_only_their_shard(selector):

@@ -37,7 +37,6 @@ async def count_taken_seats(server):
     return sum(value for level in levels.values() for name, _, value in level if name == "current_executing_requests")
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize("size", [10, MAX_BODY_BYTES])
 async def test_a_caller_without_permission_is_refused_before_the_body_is_read(size):
     async with start_secured_server() as server:
@@ -104,7 +103,6 @@ async def test_a_user_sends_few_large_bodies_at_once_and_delays_nobody_else():
         assert await uploads[-1].read_status() == 429
 
 
-@pytest.mark.medium
 async def test_all_users_together_send_a_limited_number_of_large_bodies():
     async with start_secured_server() as server:
         tokens = [await server.create_user(f"user-{number}", "cluster-admin") for number in range(5)]
@@ -118,7 +116,6 @@ async def test_all_users_together_send_a_limited_number_of_large_bodies():
 BODY = json.dumps(config_map("a")).encode()
 
 
-@pytest.mark.medium
 @pytest.mark.parametrize(
     ("encoding", "make_body", "status"),
     [

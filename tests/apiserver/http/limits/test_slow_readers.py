@@ -196,7 +196,6 @@ async def test_a_cut_watch_is_freed_without_the_garbage_collector(headers, reque
         assert count_watches() == count - 1
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 async def test_watches_that_have_started_hold_no_turn_and_receive_every_event():
     async with start_secured_server() as server:

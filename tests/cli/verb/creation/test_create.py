@@ -109,7 +109,6 @@ def test_an_ingress_may_have_tls_and_a_default_backend() -> None:
             generate_object("ing", "i", *arguments)
 
 
-@pytest.mark.medium
 def test_a_cluster_role_may_be_about_paths_or_other_roles() -> None:
     rules = generate_object("clusterrole", "c", "--verb=get", "--non-resource-url=/metrics,/healthz")["rules"]
     assert rules == [{"nonResourceURLs": ["/metrics", "/healthz"], "verbs": ["get"]}]

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import random
 
-import pytest
-
 from orchestrator.network.proxy.nftables.ruleset import (
     ChainHook,
     NftLookup,
@@ -32,7 +30,6 @@ def random_ruleset(rng: random.Random) -> Ruleset:
     return Ruleset(BASE, {"base": ("ip daddr vmap @targets",), **chain_rules}, lookups)
 
 
-@pytest.mark.medium
 def test_a_thousand_changes_equal_a_table_built_from_scratch() -> None:
     rng, kernel, installed = random.Random(7), FakeKernel(), Ruleset()
     for _ in range(1000):

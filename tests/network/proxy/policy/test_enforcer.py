@@ -135,7 +135,6 @@ async def test_without_policies_a_pod_starts_at_once() -> None:
         assert harness.informers.kinds() == [NETWORKPOLICIES]
 
 
-@pytest.mark.medium
 @pytest.mark.real_loop
 @pytest.mark.parametrize(("peer_count", "is_on_loop"), [(10, True), (2000, False)])
 async def test_large_policies_are_compiled_outside_the_event_loop(peer_count: int, is_on_loop: bool) -> None:

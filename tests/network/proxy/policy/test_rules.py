@@ -118,7 +118,6 @@ def compile_policies(policies: list[Object], pods: list[Object]) -> Ruleset:
     )
 
 
-@pytest.mark.medium
 @settings(max_examples=25)
 @given(policies, pods, st.booleans())
 def test_the_verdict_equals_the_reference(policies: list[Object], found: list[Object], sixes: bool) -> None:
