@@ -75,8 +75,8 @@ SIMULATE = $(BIN)/python -m tests.simulations $(if $(wildcard .git),--resume) --
 simulate-%: $(DEV) ## run a seeded simulation, such as cluster, store, actors or all: SEEDS=N FIRST=N|today MINUTES=N JOBS=N
 	@$(SIMULATE) $(filter-out all,$*)
 
-mutants: $(DEV) ## check that the simulations find each planted bug, or your own: PATCH=file
-	@$(BIN)/python -m tests.mutants $(if $(PATCH),--patch "$(PATCH)") $(ARGS)
+mutants: $(DEV) ## check that the simulations find each planted bug, or PATCH=file; plant random bugs with IN=paths or SINCE=commit
+	@$(BIN)/python -m tests.mutants$(if $(IN)$(SINCE),.draw) $(IN) $(if $(SINCE),--since "$(SINCE)") $(if $(PATCH),--patch "$(PATCH)") $(ARGS)
 
 fuzz-%: $(DEV) ## fuzz a parser for ten minutes: bodies, protobuf, patches, cel, selectors, spdy, grpc, templates, jsonpath
 	@$(BIN)/python -m pip install --quiet "atheris>=3,<4"

@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from tests.mutants import ROOT, main
+from tests.mutants.patches import ROOT, main
 
 PATCHES = sorted((ROOT / "tests").glob("*/mutants/*.patch"))
 

@@ -25,7 +25,7 @@ from pathlib import Path
 
 from orchestrator.cli.bench.options import parse_count
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[2]
 LIMITS = {
     "actors": 2000,
     "powercut": 2000,
@@ -151,7 +151,3 @@ def main() -> int:
     missed = sum(not verdict.caught for verdict in verdicts)
     print(f"{len(verdicts) - missed} passed, {missed} failed")
     return 1 if missed else 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())

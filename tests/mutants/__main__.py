@@ -1,0 +1,5 @@
+import sys
+
+from tests.mutants.patches import main
+
+sys.exit(main())

@@ -1,0 +1,128 @@
+"""Chooses the tests for each bug, and runs them until a test catches the bug."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import dataclass
+from functools import cache
+from itertools import accumulate
+
+from tests.mutants.edits import Edit
+from tests.mutants.record import Record, RecordedTest
+from tests.mutants.runner import CollectionError, Outcome, Runner, start_runner
+
+SLOWDOWN_LIMIT = 5
+"""With a bug, a test may take this multiple of its recorded time, plus the margin that a new worker needs."""
+CPU_MARGIN_SECONDS = 3
+WALL_MARGIN_SECONDS = 30
+CATCHING_VERDICTS = {"failed": "caught", "timeout": "timeout"}
+
+
+@dataclass(slots=True)
+class Trial:
+    """``pending`` has the tests to run, in order, and ``outcomes`` the known outcomes by test."""
+
+    edit: Edit
+    reaching_count: int
+    pending: list[RecordedTest]
+    outcomes: dict[str, Outcome]
+
+    def judge(self) -> tuple[str, str]:
+        """Return the verdict and its evidence."""
+        for test, outcome in self.outcomes.items():
+            if outcome in CATCHING_VERDICTS:
+                return CATCHING_VERDICTS[outcome], test
+        if not self.reaching_count:
+            return "unreached", "no test"
+        evidence = f"{Counter(self.outcomes.values())['passed']} of {self.reaching_count} tests passed"
+        return "survived" if len(self.outcomes) >= self.reaching_count else "over-budget", evidence
+
+
+def plan_trial(
+    edit: Edit, tests: list[RecordedTest], outcomes: dict[str, Outcome], *, preferred: set[str], budget: float
+) -> Trial:
+    outcomes = {test.id: outcomes[test.id] for test in tests if test.id in outcomes}
+    if CATCHING_VERDICTS.keys() & outcomes.values():
+        return Trial(edit, len(tests), [], outcomes)
+    ordered = sorted(order_tests(edit, tests), key=lambda test: test.id not in preferred)
+    starts = accumulate((test.cpu_seconds for test in ordered), initial=0)
+    pending = [test for test, start in zip(ordered, starts, strict=False) if start < budget and test.id not in outcomes]
+    return Trial(edit, len(tests), pending, outcomes)
+
+
+def order_tests(edit: Edit, tests: list[RecordedTest]) -> list[RecordedTest]:
+    """Prefer cheap tests, files whose paths resemble the edit's path, and the first cases of each function."""
+    cases: Counter[str] = Counter()
+
+    def estimate_cost(test: RecordedTest) -> float:
+        function = test.id.partition("[")[0]
+        cases[function] += 1
+        shared_words = _split_words(edit.path) & _split_words(test.file)
+        return (test.cpu_seconds + test.wall_seconds / 10) * cases[function] ** 0.5 / 8 ** len(shared_words)
+
+    return sorted(tests, key=estimate_cost)
+
+
+@cache
+def _split_words(path: str) -> set[str]:
+    return {word.removesuffix("s") for word in re.split("[/_.]", path)}
+
+
+def run_trials(trials: list[Trial], record: Record, sources: list[str]) -> Iterator[Trial]:
+    """Yield each trial when it is complete."""
+    files = sorted({test.file for trial in trials for test in trial.pending})
+    if not files:
+        yield from trials
+        return
+    with start_runner(files, sources) as runner:
+        for trial in trials:
+            if trial.pending and record.is_reached_at_import(trial.edit):
+                _run_from_import(trial, record, runner)
+            else:
+                _run_pending(trial, record, runner, runner)
+            yield trial
+
+
+def _run_from_import(trial: Trial, record: Record, control: Runner) -> None:
+    files = sorted({test.file for test in trial.pending})
+    with ExitStack() as stack:
+        try:
+            runner = stack.enter_context(start_runner(files, [trial.edit.path], trial.edit.id))
+        except CollectionError:
+            trial.outcomes["collection"] = "failed"
+        else:
+            _run_pending(trial, record, runner, control)
+
+
+def _run_pending(trial: Trial, record: Record, runner: Runner, control: Runner) -> None:
+    for test in trial.pending:
+        outcome = trial.outcomes[test.id] = _run_with_control(test, trial.edit.id, runner, control)
+        if outcome != "skipped":
+            record.store_outcome(trial.edit, test, outcome)
+        if outcome in CATCHING_VERDICTS:
+            return
+
+
+def _run_with_control(test: RecordedTest, bug: str, runner: Runner, control: Runner) -> Outcome:
+    """A failure counts only if the test then passes without the bug, and fails again with the bug.
+
+    Otherwise an earlier run may have damaged the worker, so the runs are repeated, each in a new worker.
+    """
+    cpu_limit = CPU_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.cpu_seconds
+    wall_limit = WALL_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.wall_seconds
+
+    def run(runner: Runner, bug: str | None, is_isolated: bool) -> Outcome:
+        if is_isolated:
+            runner.replace_worker()
+        return runner.run(test.id, bug, cpu_limit, wall_limit).outcome
+
+    for is_isolated in (False, True):
+        outcome = run(runner, bug, is_isolated)
+        if outcome not in CATCHING_VERDICTS:
+            return outcome
+        if run(control, None, is_isolated) == "passed" and (
+            outcome == "timeout" or run(runner, bug, is_isolated) == "failed"
+        ):
+            return outcome
+    return "skipped"
