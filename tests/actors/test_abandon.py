@@ -12,7 +12,7 @@ from actors import Actor, Ask, AskTimeout, Backoff, Durable, JobRules, Jobs, Poo
 from actors.remoting import peer
 from actors.testing import MemoryStore
 from tests.actors.remoting.nodes import two_nodes
-from tests.actors.remoting.test_placement import two_nodes_with_spawner
+from tests.actors.remoting.placed_table import two_nodes_with_spawner
 
 DIARY: list[str] = []
 

@@ -28,7 +28,7 @@ from actors import (
 from actors.testing import MemoryStore
 from tests.actors.cast import Counter, Sleep, Total
 from tests.actors.remoting.nodes import two_nodes
-from tests.actors.remoting.test_placement import SEEN, Row, Table, two_nodes_with_spawner
+from tests.actors.remoting.placed_table import SEEN, Row, Table, two_nodes_with_spawner
 
 
 class Item(Tell):

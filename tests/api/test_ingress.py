@@ -8,7 +8,7 @@ from orchestrator.client.protocol import Request, Target, Verb
 from orchestrator.network.ingress.table import build_table
 from tests.apiserver.harness import encode, start_api_server
 from tests.diagnostics.situations import service, workload
-from tests.network.ingress.test_annotations import PASSWORD, build_ingress
+from tests.network.ingress.manifests import PASSWORD, build_ingress
 
 IGNORES = "the built-in router ignores"
 

@@ -12,7 +12,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.managed_fields.apply import update_managed_fields
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
 from orchestrator.apimachinery.managed_fields.type_mismatches import describe_type_mismatches
-from tests.apimachinery.managed_fields.test_apply import NOW, TYPE, apply_as, deployment, fields_by_manager, update_as
+from tests.apimachinery.managed_fields.managers import NOW, TYPE, apply_as, deployment, fields_by_manager, update_as
 
 A, B = {"name": "V", "value": "a"}, {"name": "V", "value": "b"}
 WHOLE = {".": {}, "f:name": {}, "f:value": {}}

@@ -6,6 +6,7 @@ import yaml
 
 from orchestrator import Cluster
 from orchestrator.cli.main import main
+from tests.cli.user_files import user_file  # noqa: F401 - a fixture
 
 
 @pytest.fixture(autouse=True)

@@ -16,7 +16,7 @@ from orchestrator.daemon import datadir
 from orchestrator.daemon.joining import membership_file
 from orchestrator.daemon.kubeconfig_files import publish_kubeconfig
 from orchestrator.pki.certificates import make_ca, make_client_cert
-from tests.cli.test_named_clusters import build_record
+from tests.cli.user_files import build_record
 
 pytestmark = pytest.mark.slow
 

@@ -4,13 +4,13 @@ import json
 import os
 import subprocess
 import sys
-import tarfile
 
 import pytest
 
 from orchestrator.cli.main import main
 from orchestrator.cli.verb import why
 from orchestrator.cluster.degradation import Degradation
+from tests.cli.archives import read_archive
 from tests.e2e.binaries import require_binary
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
@@ -146,11 +146,6 @@ def test_a_kustomization_is_applied_and_deleted(podium, kubectl, tmp_path, monke
 def test_version_asks_the_server_of_the_kubeconfig(podium):
     kubelet_version = podium("get", "nodes", "-o", "jsonpath={.items[0].status.nodeInfo.kubeletVersion}").strip()
     assert podium("version").endswith(f"Kubernetes {kubelet_version}\n")
-
-
-def read_archive(path):
-    with tarfile.open(path) as tar:
-        return {entry.name.removeprefix("podium-logs/"): tar.extractfile(entry).read() for entry in tar}
 
 
 def test_an_export_has_objects_events_and_logs_but_no_secrets(podium, tmp_path):

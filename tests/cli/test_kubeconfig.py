@@ -2,7 +2,6 @@
 
 import json
 import shutil
-import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -10,39 +9,14 @@ import yaml
 
 from orchestrator.api.codec import yamltext
 from orchestrator.cli.main import main
-from orchestrator.cluster.config import ClusterConfig
-from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.daemon import kubeconfig_editing
 from orchestrator.daemon.kubeconfig_entries import index_section
-from orchestrator.daemon.kubeconfig_files import merge_cluster, publish_kubeconfig
+from orchestrator.daemon.kubeconfig_files import merge_cluster
 from orchestrator.daemon.named_clusters import get_data_dir
-
-WORK = """
-apiVersion: v1
-kind: Config
-current-context: work
-clusters: [{name: work, cluster: {server: "https://work.test"}}]
-users: [{name: work, user: {auth-provider: {config: {expiry: 2030-01-02T03:04:05Z}}}}]
-contexts: [{name: work, context: {cluster: work, user: work}}]
-"""
-
-
-@pytest.fixture(autouse=True)
-def user_file(tmp_path, monkeypatch):
-    monkeypatch.setenv("HOME", str(tmp_path))
-    monkeypatch.delenv("KUBECONFIG", raising=False)
-    monkeypatch.delenv("PODIUM_DATA_DIR", raising=False)
-    path = tmp_path / ".kube/config"
-    path.parent.mkdir()
-    path.write_text(WORK)
-    return path
-
-
-def start(data_dir, port=7001):
-    """Do what the start of a daemon does to its keys and kubeconfigs."""
-    config = ClusterConfig(data_dir=data_dir, listen=("127.0.0.1", port))
-    publish_kubeconfig(data_dir, load_or_create_pki(config, f"https://127.0.0.1:{port}", time.time()).kubeconfig)
-    return data_dir
+from tests.cli.user_files import (
+    read,
+    start,
+)
 
 
 def merge(data_dir):
@@ -51,10 +25,6 @@ def merge(data_dir):
 
 def reset(data_dir):
     assert main(["reset", "--yes", "--data-dir", str(data_dir)]) == 0
-
-
-def read(path):
-    return yaml.safe_load(path.read_text())
 
 
 def read_servers(path):

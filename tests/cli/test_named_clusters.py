@@ -2,9 +2,7 @@
 
 import argparse
 import json
-import os
 import socket
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -22,7 +20,7 @@ from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
 from orchestrator.daemon import api_port, datadir
 from orchestrator.daemon.kubeconfig_editing import edit_document
 from orchestrator.daemon.named_clusters import get_data_dir, list_other_data_dirs
-from tests.cli.test_kubeconfig import read, start, user_file  # noqa: F401
+from tests.cli.user_files import build_record, read, start, user_file  # noqa: F401
 
 DEGRADATION = {"problem": "pods reach neither Services nor DNS", "remedy": "run the daemon as root"}
 
@@ -32,11 +30,6 @@ def create_cluster(name):
     (data_dir / "store").mkdir(exist_ok=True)
     (data_dir / datadir.LOG_FILE).write_text("log")
     return data_dir
-
-
-def build_record(**changes):
-    ticks = datadir.process_start_ticks(os.getpid())
-    return replace(datadir.DaemonRecord(os.getpid(), ticks, "https://x", 1, "docker", "", "", 0.1), **changes)
 
 
 def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):  # noqa: F811

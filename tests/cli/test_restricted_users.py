@@ -9,8 +9,8 @@ import pytest
 
 from orchestrator.cli.live.snapshot import NODES, PODS, read_snapshot
 from orchestrator.cli.remote.session import CommandSession
+from tests.cli.archives import read_archive
 from tests.cli.podium_cli import WEB, PodiumCli
-from tests.cli.test_inner_loop import read_archive
 from tests.support.grants import build_binding, build_cluster_role
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]

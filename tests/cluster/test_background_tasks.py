@@ -42,7 +42,7 @@ from tests.e2e.containerd import IMAGE as CRI_IMAGE
 from tests.e2e.containerd import run_containerd
 from tests.e2e.members import members  # noqa: F401
 from tests.kubelet.devices.plugin import FakeDevicePlugin
-from tests.kubelet.runtime.test_docker import image  # noqa: F401 - a fixture
+from tests.kubelet.runtime.docker_image import image  # noqa: F401 - a fixture
 from tests.store.etcd import run_etcd
 from tests.support.polling import wait_until
 

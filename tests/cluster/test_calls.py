@@ -9,20 +9,9 @@ import pytest
 
 from actors.encoding.typed import TypedCodec
 from orchestrator import Cluster
+from tests.cluster.workloads import deployment
 
 FEW, MANY = 50, 250
-
-
-def deployment(replicas: int) -> dict[str, Any]:
-    labels = {"app": "web"}
-    container = {"name": "main", "image": "web:1", "resources": {"requests": {"cpu": "10m"}}}
-    template = {"metadata": {"labels": labels}, "spec": {"containers": [container]}}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": "web"},
-        "spec": {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template},
-    }
 
 
 async def count_calls_until_ready(replicas: int) -> int:

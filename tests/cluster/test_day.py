@@ -12,6 +12,7 @@ from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import DEPLOYMENTS, JOBS
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
+from tests.cluster.workloads import autoscaled_objects
 
 pytestmark = pytest.mark.nightly
 
@@ -49,31 +50,6 @@ def cronjob(number: int, schedule: str) -> Object:
         "metadata": {"name": f"cron-{number}"},
         "spec": {"schedule": schedule, "jobTemplate": template, "successfulJobsHistoryLimit": 1},
     }
-
-
-def autoscaled_objects(number: int) -> list[Object]:
-    name = f"app-{number}"
-    container = {"name": "main", "image": "app:1", "resources": {"requests": {"cpu": "100m"}}}
-    labels = {"app": name}
-    spec = {
-        "replicas": 1,
-        "selector": {"matchLabels": labels},
-        "template": {"metadata": {"labels": labels}, "spec": {"containers": [container]}},
-    }
-    metric = {
-        "type": "Resource",
-        "resource": {"name": "cpu", "target": {"type": "Utilization", "averageUtilization": 50}},
-    }
-    target = {"apiVersion": "apps/v1", "kind": "Deployment", "name": name}
-    return [
-        {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec},
-        {
-            "apiVersion": "autoscaling/v2",
-            "kind": "HorizontalPodAutoscaler",
-            "metadata": {"name": name},
-            "spec": {"scaleTargetRef": target, "minReplicas": 1, "maxReplicas": 4, "metrics": [metric]},
-        },
-    ]
 
 
 def daily_cpu_curve(age: float, timestamp: float) -> float:

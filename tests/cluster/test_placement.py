@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import os
 import signal
-import subprocess
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -21,6 +20,7 @@ from orchestrator.cluster.placement import CONTROLLER_PARTS, PARTS, choose_place
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding import Cluster
 from tests.cluster.objects import walk_tree
+from tests.cluster.placement import list_worker_pids, web_deployment
 from tests.support.polling import wait_until
 
 ROLLOUT_CONTROLLERS = (
@@ -31,23 +31,6 @@ ROLLOUT_CONTROLLERS = (
 )
 """Controllers that every rollout needs."""
 PODS_OF_A_LONG_ROLLOUT = 150
-
-
-def web_deployment(image: str, replicas: int) -> Object:
-    labels = {"app": "web"}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": "web", "namespace": "default"},
-        "spec": {
-            "replicas": replicas,
-            "selector": {"matchLabels": labels},
-            "template": {
-                "metadata": {"labels": labels},
-                "spec": {"containers": [{"name": "web", "image": image}], "terminationGracePeriodSeconds": 0},
-            },
-        },
-    }
 
 
 SERVICE: Object = {
@@ -109,13 +92,6 @@ async def wait_for_addresses(cluster: Cluster, count: int) -> None:
         )
 
     await wait_until(has_all_addresses, timeout_seconds=30, interval_seconds=0.05)
-
-
-def list_worker_pids() -> list[int]:
-    """The worker processes below this one."""
-    command = ["ps", "-ww", "-o", "pid=,args=", "--ppid", str(os.getpid())]
-    result = subprocess.run(command, capture_output=True, text=True)
-    return [int(line.split()[0]) for line in result.stdout.splitlines() if "actors.remoting.worker" in line]
 
 
 async def check_rollout_with_placement(place: dict[str, str], workers: int) -> None:

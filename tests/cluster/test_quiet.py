@@ -5,7 +5,7 @@ from __future__ import annotations
 from orchestrator import Cluster, Controller
 from orchestrator.client.kinds import LEASES, NODES
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
-from tests.cluster.test_day import autoscaled_objects
+from tests.cluster.workloads import autoscaled_objects
 
 RENEWALS, STATUSES = 30, 1
 """A node renews its lease every ten seconds, and writes its status every five minutes."""

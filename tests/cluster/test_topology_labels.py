@@ -7,7 +7,7 @@ import pytest
 from orchestrator import Cluster
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import NODES
-from tests.cluster.test_calls import deployment
+from tests.cluster.workloads import deployment
 
 ZONE = "topology.kubernetes.io/zone"
 

@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
-from typing import Any
-
 import pytest
 
-from actors import System, child
-from orchestrator.api.usage import Measurement, ResourceAmount, Usage
+from orchestrator.api.usage import Measurement, ResourceAmount
 from orchestrator.apimachinery.encoded import Object, encode
-from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.apiserver.registry.scale import build_scale
-from orchestrator.client.client import Client
-from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS, SERVICEACCOUNTS
+from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS, PODS
 from orchestrator.client.view import PartDecoder, View
 from orchestrator.controllers.framework.outcome import Outcome
 from orchestrator.controllers.workloads.autoscaler import STEADY_CHECK_KEY, AutoscalerController, plan_scale
@@ -30,47 +23,21 @@ from orchestrator.controllers.workloads.autoscaler_target import (
     parse_scale,
     read_workload_scale,
 )
-from tests.controllers.control_plane import ControlPlaneHarness
+from tests.controllers.autoscaling import (
+    HALF_CPU_METRIC,
+    MILLI,
+    NOW,
+    autoscaler,
+    cpu_metric,
+    get_replicas,
+    measurement,
+    plain_pod,
+    pod,
+    propose_replicas,
+    start_autoscaler,
+    three_pods,
+)
 from tests.controllers.harness import deployment
-
-NOW = 1_000_000.0
-MILLI = 1_000_000
-
-
-def cpu_metric(target: Object, **fields: Any) -> Object:
-    return {"type": "Resource", "resource": {"name": "cpu", "target": target, **fields}}
-
-
-HALF_CPU_METRIC = cpu_metric({"type": "Utilization", "averageUtilization": 50})
-
-
-def pod(name: str, *, request: str = "100m", ready: bool = True, phase: str = "Running", age: float = 3600) -> View:
-    condition = {
-        "type": "Ready",
-        "status": "True" if ready else "False",
-        "lastTransitionTime": rfc3339(NOW - age),
-    }
-    obj = {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name, "namespace": "default", "uid": name},
-        "spec": {"containers": [{"name": "c", "resources": {"requests": {"cpu": request, "memory": "100Mi"}}}]},
-        "status": {"phase": phase, "startTime": rfc3339(NOW - age), "conditions": [condition]},
-    }
-    return View(encode(obj, 1), PartDecoder())
-
-
-def measurement(milli: int, memory: int = 0, *, at: float = NOW) -> Measurement:
-    return Measurement(at, 15.0, {"c": ResourceAmount(milli * MILLI, memory)})
-
-
-def propose_replicas(metric: Object, pods: list[View], usages: list[int | None], current: int | None = None) -> int:
-    measured = {view.key: measurement(usage) for view, usage in zip(pods, usages, strict=True) if usage is not None}
-    return propose_for_resource_metric(metric, current or len(pods), pods, measured, Tolerances(), NOW).replicas
-
-
-def three_pods(**options: Any) -> list[View]:
-    return [pod(f"p{number}", **options) for number in range(3)]
 
 
 @pytest.mark.parametrize(
@@ -243,72 +210,6 @@ def test_a_target_of_zero_replicas_is_left_alone() -> None:
 
 def test_a_scale_out_of_bounds_is_corrected_without_metrics() -> None:
     assert plan_scale(SPEC, ScaleTarget(30, 30, "app=web"), [], {}, ScalingHistory(), NOW).replicas == 20
-
-
-class FakeLoad:
-    """The usage of all pods in the cluster."""
-
-    milli = 0
-
-    def __init__(self, client: Client, now: Callable[[], float]) -> None:
-        self._client = client
-        self._now = now
-
-    async def measure(self) -> Usage:
-        pods = await self._client.list(PODS)
-        keys = [f"default/{item['metadata']['name']}" for item in pods.objects()]
-        return Usage({key: measurement(self.milli, at=self._now()) for key in keys}, {})
-
-
-@asynccontextmanager
-async def start_autoscaler(
-    metrics: list[Object], controller: type[AutoscalerController] = AutoscalerController, **options: Any
-) -> AsyncIterator[tuple[System, Client, FakeLoad]]:
-    """A Deployment with two ready pods, and an autoscaler with its own identity in front of the real API server."""
-    async with ControlPlaneHarness.start() as harness:
-        system, client, controller_client = harness.system, harness.client, harness.create_controller_client(controller)
-        await client.create(DEPLOYMENTS, deployment(replicas=2))
-        await client.create(SERVICEACCOUNTS, {"metadata": {"name": "default", "namespace": "default"}}, "default")
-        for name in ("one", "two"):
-            await client.create(PODS, plain_pod(name))
-            status = {**pod(name).status, "startTime": rfc3339(system.clock.time() - 3600)}
-            status["conditions"] = [{**status["conditions"][0], "lastTransitionTime": status["startTime"]}]
-            await client.patch(PODS, name, "default", {"status": status}, subresource="status")
-        await client.create(HORIZONTALPODAUTOSCALERS, autoscaler(metrics))
-        load = FakeLoad(client, system.clock.time)
-        informers = harness.create_informers()
-        await system.spawn(
-            child(lambda: controller(controller_client, informers, measure=load.measure, **options)), name="autoscaler"
-        )
-        yield system, client, load
-
-
-def plain_pod(name: str) -> Object:
-    container = {"name": "c", "image": "web:1", "resources": {"requests": {"cpu": "100m"}}}
-    return {
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"name": name, "namespace": "default", "labels": {"app": "web"}},
-        "spec": {"containers": [container]},
-    }
-
-
-def autoscaler(metrics: list[Object]) -> Object:
-    return {
-        "apiVersion": "autoscaling/v2",
-        "kind": "HorizontalPodAutoscaler",
-        "metadata": {"name": "web", "namespace": "default"},
-        "spec": {
-            "scaleTargetRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
-            "minReplicas": 1,
-            "maxReplicas": 10,
-            "metrics": metrics,
-        },
-    }
-
-
-async def get_replicas(client: Client) -> int:
-    return int((await client.get(DEPLOYMENTS, "web", "default"))["spec"]["replicas"])
 
 
 async def test_a_busy_deployment_is_scaled_up_with_an_event() -> None:

@@ -12,25 +12,23 @@ from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, T
 from orchestrator.controllers.workloads.autoscaler_sources import MetricReading, read_aggregated_metrics
 from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget
 from podium import Behaviour, Cluster, Rule
-from tests.controllers.harness import deployment
-from tests.controllers.manifests import build_scalable_definition
-from tests.controllers.test_autoscaler import (
+from tests.controllers.autoscaling import (
     HALF_CPU_METRIC,
     NOW,
+    THREE_REPLICAS,
+    FakeMetricsAdapter,
+    external_metric,
     get_replicas,
     measurement,
+    object_metric,
     pod,
+    propose_from_adapter,
     propose_replicas,
     start_autoscaler,
     three_pods,
 )
-from tests.controllers.test_autoscaler_sources import (
-    THREE_REPLICAS,
-    FakeMetricsAdapter,
-    external_metric,
-    object_metric,
-    propose_from_adapter,
-)
+from tests.controllers.harness import deployment
+from tests.controllers.manifests import build_scalable_definition
 from tests.controllers.views import view
 
 SPEC = {"minReplicas": 1, "maxReplicas": 100, "metrics": [HALF_CPU_METRIC]}

@@ -2,62 +2,33 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 import pytest
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.errors import service_unavailable
 from orchestrator.client.kinds import DEPLOYMENTS, HORIZONTALPODAUTOSCALERS
-from orchestrator.client.protocol import Target as Place
-from orchestrator.client.view import View
 from orchestrator.controllers.workloads.autoscaler import plan_scale
 from orchestrator.controllers.workloads.autoscaler_behavior import ScalingHistory
-from orchestrator.controllers.workloads.autoscaler_metrics import MetricError, ReplicaProposal, Tolerances
-from orchestrator.controllers.workloads.autoscaler_sources import propose_for_aggregated_metric, read_aggregated_metrics
+from orchestrator.controllers.workloads.autoscaler_metrics import MetricError
+from orchestrator.controllers.workloads.autoscaler_sources import read_aggregated_metrics
 from orchestrator.controllers.workloads.autoscaler_target import ScaleTarget
-from tests.controllers.test_autoscaler import HALF_CPU_METRIC, NOW, get_replicas, pod, start_autoscaler, three_pods
-
-
-def external_metric(target: Object, **fields: Any) -> Object:
-    return {"type": "External", "external": {"metric": {"name": "queue_length", **fields}, "target": target}}
+from tests.controllers.autoscaling import (
+    HALF_CPU_METRIC,
+    NOW,
+    THREE_REPLICAS,
+    FakeMetricsAdapter,
+    external_metric,
+    get_replicas,
+    object_metric,
+    pod,
+    propose_from_adapter,
+    start_autoscaler,
+    three_pods,
+)
 
 
 def pods_metric(average: str) -> Object:
     target = {"type": "AverageValue", "averageValue": average}
     return {"type": "Pods", "pods": {"metric": {"name": "requests"}, "target": target}}
-
-
-def object_metric(target: Object, kind: str = "Service", version: str = "v1") -> Object:
-    described = {"apiVersion": version, "kind": kind, "name": "front"}
-    return {"type": "Object", "object": {"metric": {"name": "hits"}, "describedObject": described, "target": target}}
-
-
-class FakeMetricsAdapter:
-    """A metrics adapter that returns ``values``, each for the pod of that name, and records the requested paths."""
-
-    def __init__(self, **values: str) -> None:
-        self.values = values
-        self.asked: list[tuple[str, ...]] = []
-        self.versions = ("v1beta1", "v1beta2")
-
-    async def __call__(self, place: Place, query: Mapping[str, str]) -> Object:
-        if place.version not in self.versions:
-            raise service_unavailable("service unavailable")
-        parts = (place.group, place.namespace, place.resource, place.name, place.subresource)
-        self.asked.append((*parts, *(f"{key}={value}" for key, value in sorted(query.items()))))
-        return {"items": [{"describedObject": {"name": name}, "value": value} for name, value in self.values.items()]}
-
-
-async def propose_from_adapter(
-    metric: Object, adapter: FakeMetricsAdapter, target: ScaleTarget, pods: list[View]
-) -> ReplicaProposal:
-    readings = await read_aggregated_metrics({"metrics": [metric]}, "default", "app=web", adapter)
-    return propose_for_aggregated_metric(metric, target, pods, readings[0], Tolerances(), NOW)
-
-
-THREE_REPLICAS = ScaleTarget(3, 3, "app=web")
 
 
 async def test_an_external_value_is_shared_by_the_ready_pods() -> None:

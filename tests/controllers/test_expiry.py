@@ -6,7 +6,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.client.kinds import PODCERTIFICATEREQUESTS, SECRETS
 from orchestrator.pki.certificates import new_key
-from tests.apiserver.registry.test_pod_certificates import make_stub_csr, pod_request
+from tests.apiserver.registry.certificate_requests import make_stub_csr, pod_request
 from tests.controllers.control_plane import start_control_plane
 
 

@@ -4,7 +4,7 @@ from orchestrator.api.ingress import CONTROLLER
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, STORAGECLASSES
 from orchestrator.daemon.manifests.classes import create_local_path_class, sync_ingress_classes
 from tests.apiserver.harness import start_api_server
-from tests.network.ingress.test_annotations import build_ingress
+from tests.network.ingress.manifests import build_ingress
 
 
 async def test_an_ingress_class_and_its_addresses_go_with_the_setting():

@@ -18,7 +18,7 @@ from orchestrator.daemon.health_publisher import CHECK_SECONDS, ListDegradations
 from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher, merge_cluster
 from orchestrator.daemon.logger import BestEffortLogger
 from orchestrator.health import BackgroundWork
-from tests.cli.test_named_clusters import build_record
+from tests.cli.user_files import build_record
 from tests.support.degradations import read_causes
 from tests.support.occurrences import occurrences as occurrences
 from tests.support.occurrences import select_fields

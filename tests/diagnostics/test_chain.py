@@ -19,21 +19,8 @@ from orchestrator.diagnostics.report import format_chain
 from orchestrator.diagnostics.search import Subject
 from orchestrator.store.protocol import Compact, Get
 from orchestrator.ui.reasons import build_chain_response, build_why_response
+from tests.diagnostics.restricted_user import JANE, READS_PODS
 from tests.diagnostics.situations import pod, workload
-
-JANE = Identity("jane", ("system:authenticated",))
-READS_PODS = """
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata: {name: reader}
-rules: [{apiGroups: [""], resources: [pods, events], verbs: [get, list]}]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {name: reader}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}
-subjects: [{kind: User, name: jane, apiGroup: rbac.authorization.k8s.io}]
-"""
 
 
 def normalize_chain(text: str) -> list[str]:

@@ -10,8 +10,8 @@ from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS
 from orchestrator.diagnostics.other import explain_conditions
 from orchestrator.diagnostics.search import Subject
 from orchestrator.ui.reasons import build_why_response
+from tests.diagnostics.restricted_user import JANE, READS_PODS
 from tests.diagnostics.situations import QUOTA, pod, workload
-from tests.diagnostics.test_chain import JANE, READS_PODS
 
 pytestmark = pytest.mark.cluster(nodes=1)
 

@@ -1,7 +1,12 @@
 """Recognizes the processes of a daemon's pods in /proc."""
 
+import contextlib
 import os
+import re
+from collections import Counter
 from pathlib import Path
+
+from tests.e2e.daemon import Daemon
 
 
 def works_below(process: Path, folder: Path) -> bool:
@@ -20,3 +25,15 @@ def _find_source(process: Path, path: Path) -> Path:
     enclosing = (mount for mount in mounts if path.is_relative_to(mount[2]))
     device, root, mount_point = max(enclosing, key=lambda mount: len(mount[2]), default=("unknown", "/", "/"))
     return Path(device + root, os.path.relpath(path, mount_point))
+
+
+def count_pod_processes(daemon: Daemon) -> Counter[str]:
+    """Programs whose environment says which pod they are, and that live below this data directory."""
+    counts: Counter[str] = Counter()
+    for folder in Path("/proc").glob("[0-9]*"):
+        with contextlib.suppress(OSError):
+            command = (folder / "cmdline").read_bytes().decode(errors="replace")
+            if "images/web.py" in command and works_below(folder, daemon.data_dir):
+                match = re.search(r"HOSTNAME=([^\0]+)", (folder / "environ").read_bytes().decode(errors="replace"))
+                counts[match[1] if match else folder.name] += 1
+    return counts

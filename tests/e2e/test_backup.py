@@ -12,7 +12,7 @@ from orchestrator.daemon.datadir import inspect_data_dir
 from tests.e2e.daemon import CommandFailed, Daemon
 from tests.e2e.joining import wait_for_output
 from tests.e2e.machines import create_machines
-from tests.e2e.test_upgrade import find_source_tree, release_tree  # noqa: F401
+from tests.e2e.release_trees import find_source_tree, release_tree  # noqa: F401
 from tests.store import etcd
 from tests.support.polling import block_until
 

@@ -11,13 +11,13 @@ import pytest
 from orchestrator.cluster.host.ports import find_free_ports
 from tests.cli.backup.harness import SECRET, create_keys, original, podium, read_keys  # noqa: F401
 from tests.e2e.binaries import skip_unavailable
+from tests.e2e.s3_credentials import CREDENTIALS, isolate_sdk
 from tests.support.polling import block_until
 
 boto3 = pytest.importorskip("boto3")
 botocore_errors = pytest.importorskip("botocore.exceptions")
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
-CREDENTIALS = {"accessKey": "podium", "secretKey": "only-for-this-test"}
 PORT_FLAGS = [f"-{server}.port{suffix}" for server in ("master", "volume", "filer", "s3") for suffix in ("", ".grpc")]
 
 
@@ -42,21 +42,6 @@ def endpoint():
                 yield url
             finally:
                 server.kill()
-
-
-def isolate_sdk(patch, url):
-    for name in [name for name in os.environ if name.startswith("AWS_") or name.lower().endswith("_proxy")]:
-        patch.delenv(name)
-    variables = {
-        "AWS_ENDPOINT_URL": url,
-        "AWS_ACCESS_KEY_ID": CREDENTIALS["accessKey"],
-        "AWS_SECRET_ACCESS_KEY": CREDENTIALS["secretKey"],
-        "AWS_EC2_METADATA_DISABLED": "true",
-        "AWS_CONFIG_FILE": os.devnull,
-        "AWS_SHARED_CREDENTIALS_FILE": os.devnull,
-    }
-    for name, value in variables.items():
-        patch.setenv(name, value)
 
 
 def create_bucket(url):

@@ -11,7 +11,7 @@ import pytest
 from tests.e2e.binaries import require_binary
 from tests.e2e.daemon import run_command
 from tests.e2e.images import IMAGE, require_docker
-from tests.e2e.test_helm import CHART
+from tests.e2e.workloads import CHART
 
 pytestmark = pytest.mark.e2e
 

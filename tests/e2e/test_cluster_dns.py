@@ -9,7 +9,7 @@ import pytest
 
 from tests.e2e.binaries import skip_unavailable
 from tests.e2e.daemon import Daemon
-from tests.e2e.test_log_collectors import build_pod
+from tests.e2e.workloads import build_pod
 from tests.network.dns.wire import query_server
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]

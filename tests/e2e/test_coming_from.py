@@ -2,38 +2,16 @@
 
 from __future__ import annotations
 
-import os
 import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.binaries import require_binary
+from tests.e2e.documented_commands import ROOT, run_documented_commands, run_script
 
 pytestmark = pytest.mark.e2e
-ROOT = Path(__file__).parents[2]
 SECONDS = 120
-
-
-def run_documented_commands(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
-    """Run a block of commands of a part of the manual in ``folder``. Returns their output."""
-    text = (ROOT / "docs/guides/switch.md").read_text().partition(f"## Coming from {part}\n")[2]
-    script = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[block]
-    return run_script(script, folder, programs, seconds)
-
-
-def run_script(script: str, folder: Path, programs: Path, seconds: float) -> str:
-    podium = programs / "podium"
-    podium.write_text(f'#!/bin/sh\nexec {sys.executable} -m orchestrator.cli.main "$@"\n')
-    podium.chmod(0o755)
-    environment = {**os.environ, "PATH": f"{programs}:{os.environ['PATH']}", "PYTHONPATH": str(ROOT)}
-    result = subprocess.run(
-        ["sh", "-c", script], cwd=folder, env=environment, capture_output=True, text=True, timeout=seconds
-    )
-    assert result.returncode == 0, result.stdout + result.stderr
-    return result.stdout
 
 
 def test_the_commands_for_users_of_kind_work(tmp_path: Path) -> None:

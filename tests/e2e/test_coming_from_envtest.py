@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.binaries import needs_program
-from tests.e2e.test_coming_from import ROOT, run_documented_commands
+from tests.e2e.documented_commands import ROOT, run_documented_commands
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 BUILD_SECONDS = 1200

@@ -11,8 +11,9 @@ import pytest
 
 from tests.e2e.daemon import Daemon
 from tests.e2e.ordinary import OrdinaryDaemon, ordinary_user
+from tests.e2e.release_trees import release_tree  # noqa: F401
+from tests.e2e.releases import run_python
 from tests.e2e.space import NamespaceClient
-from tests.e2e.test_upgrade import release_tree, run_python  # noqa: F401
 from tests.e2e.workloads import pod, shell
 
 pytestmark = [

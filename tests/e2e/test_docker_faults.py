@@ -20,8 +20,8 @@ from tests.e2e.daemon import Daemon
 from tests.e2e.dockerd import Dockerd
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.load_generator import LoadGenerator
+from tests.e2e.node_conditions import get_ready_condition
 from tests.e2e.space import NamespaceClient, fetch
-from tests.e2e.test_faults import get_ready_condition
 
 pytestmark = pytest.mark.nightly
 

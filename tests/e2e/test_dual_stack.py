@@ -10,7 +10,7 @@ import pytest
 
 from orchestrator.cluster.network.dual_stack import DISABLE_IPV6_FILE
 from tests.e2e.daemon import Daemon
-from tests.e2e.test_ingress import get_ingress_ports, http_get
+from tests.e2e.traffic import get_ingress_ports, http_get
 
 pytestmark = [
     pytest.mark.nightly,

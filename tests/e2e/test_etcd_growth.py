@@ -11,7 +11,7 @@ import pytest
 from orchestrator.pki import certificates
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.etcd_site import NAMES, build_pod_spec, build_pod_with_claim, create_site, wait
-from tests.e2e.test_restart_webhook import SERVER, build_webhook
+from tests.e2e.webhook import SERVER, build_webhook
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 NODE_PORT = 30080

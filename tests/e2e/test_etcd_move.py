@@ -16,7 +16,7 @@ from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.e2e.releases import extract_release, run_python
 from tests.store.etcd import run_etcd
-from tests.store.test_etcd_operation import call_etcd
+from tests.store.etcd_stores import call_etcd
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 UP = ("up", "--detach", "--runtime", "simulated", "--listen", "127.0.0.1:0")

@@ -22,7 +22,7 @@ from orchestrator.store.etcd_backend.encoding import encode_key
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.store.etcd import find_etcd_binary, run_etcd_cluster
-from tests.store.test_etcd_operation import call_etcd
+from tests.store.etcd_stores import call_etcd
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]

@@ -8,7 +8,6 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
@@ -16,6 +15,7 @@ from tests.e2e import workloads
 from tests.e2e.containerd import Containerd, start_containerd
 from tests.e2e.daemon import Daemon
 from tests.e2e.load_generator import LoadGenerator
+from tests.e2e.node_conditions import get_ready_condition
 from tests.e2e.space import NamespaceClient
 
 pytestmark = [pytest.mark.nightly, pytest.mark.skipif(os.geteuid() != 0, reason="containerd needs root")]
@@ -37,11 +37,6 @@ def space(
     daemon.up()
     yield NamespaceClient(daemon, "faults")
     daemon.down("--grace-period", "1")
-
-
-def get_ready_condition(space: NamespaceClient) -> dict[str, Any]:
-    conditions = space.json("get", "node", "node-1")["status"]["conditions"]
-    return next(condition for condition in conditions if condition["type"] == "Ready")
 
 
 def test_pods_go_on_while_the_container_runtime_is_down(space: NamespaceClient, engine: Containerd) -> None:

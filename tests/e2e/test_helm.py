@@ -13,10 +13,10 @@ from tests.e2e import workloads
 from tests.e2e.binaries import require_binary
 from tests.e2e.daemon import CommandFailed, run_command
 from tests.e2e.space import NamespaceClient
+from tests.e2e.workloads import CHART
 
 pytestmark = [pytest.mark.e2e, pytest.mark.nightly_except("docker")]
 
-CHART = Path(__file__).parents[2] / "examples" / "chart"
 HELMS = os.environ.get("E2E_HELMS", "helm").split(",")
 Helm = Callable[..., str]
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import http.client
 import socket
 import ssl
 import subprocess
@@ -18,6 +17,7 @@ from cryptography.x509.oid import NameOID
 
 from tests.e2e.daemon import Daemon
 from tests.e2e.space import NamespaceClient
+from tests.e2e.traffic import get_ingress_ports, http_get
 from tests.e2e.workloads import pod, service, shell
 
 pytestmark = pytest.mark.e2e
@@ -59,23 +59,6 @@ def make_secret(daemon: Daemon, name: str) -> None:
         "create", "secret", "tls", "shop", f"--cert={certificate}", f"--key={key}", "--dry-run=client", "-o", "yaml"
     )
     daemon.apply(manifest)
-
-
-def get_ingress_ports(daemon: Daemon) -> tuple[str, int, int]:
-    """Address, HTTP and HTTPS port, as the status names them."""
-    entry = daemon.json("get", "ingress", "shop")["status"]["loadBalancer"]["ingress"][0]
-    plain, secure = [port["port"] for port in entry.get("ports", [{"port": 80}, {"port": 443}])]
-    return entry["ip"], plain, secure
-
-
-def http_get(address: str, port: int, host: str = "shop.test") -> tuple[int, str]:
-    connection = http.client.HTTPConnection(address, port, timeout=10)
-    try:
-        connection.request("GET", "/", headers={"Host": host})
-        response = connection.getresponse()
-        return response.status, response.read().decode()
-    finally:
-        connection.close()
 
 
 def get_certificate_organization(address: str, port: int) -> str:

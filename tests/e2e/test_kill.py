@@ -7,7 +7,6 @@ import hashlib
 import json
 import os
 import random
-import re
 import subprocess
 import time
 from collections import Counter
@@ -19,7 +18,7 @@ import pytest
 from tests.e2e import workloads
 from tests.e2e.containerd import list_running_pods
 from tests.e2e.daemon import CommandFailed, Daemon
-from tests.e2e.pod_processes import works_below
+from tests.e2e.pod_processes import count_pod_processes
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
@@ -44,18 +43,6 @@ def count_running_programs(daemon: Daemon) -> Counter[str]:
     if daemon.runtime == "cri":
         return Counter(list_running_pods())
     return count_docker_containers(daemon) if daemon.runtime == "docker" else count_pod_processes(daemon)
-
-
-def count_pod_processes(daemon: Daemon) -> Counter[str]:
-    """Programs whose environment says which pod they are, and that live below this data directory."""
-    counts: Counter[str] = Counter()
-    for folder in Path("/proc").glob("[0-9]*"):
-        with contextlib.suppress(OSError):
-            command = (folder / "cmdline").read_bytes().decode(errors="replace")
-            if "images/web.py" in command and works_below(folder, daemon.data_dir):
-                match = re.search(r"HOSTNAME=([^\0]+)", (folder / "environ").read_bytes().decode(errors="replace"))
-                counts[match[1] if match else folder.name] += 1
-    return counts
 
 
 def count_docker_containers(daemon: Daemon) -> Counter[str]:

@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 from tests.e2e.binaries import skip_unavailable
+from tests.e2e.workloads import build_pod
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
 
@@ -25,15 +26,6 @@ for step in 0 1 2 3; do
 done
 while true; do sleep 0.1; done"""
 CRI_LINE = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+) (stdout|stderr) [FP] (.*)")
-
-
-def build_pod(name, script, paths):
-    """``paths`` has the path on the node for each path in the container."""
-    mounts = [{"name": f"v{number}", "mountPath": target} for number, target in enumerate(paths)]
-    volumes = [{"name": f"v{number}", "hostPath": {"path": str(path)}} for number, path in enumerate(paths.values())]
-    container = {"name": name, "image": "podium/sh", "command": ["sh", "-c", script], "volumeMounts": mounts}
-    spec = {"containers": [container], "volumes": volumes}
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}
 
 
 def test_no_line_is_lost_to_rotation_a_killed_daemon_or_the_deletion_of_the_pod(space, daemon, tmp_path):

@@ -12,7 +12,7 @@ import pytest
 
 from tests.e2e.daemon import Daemon
 from tests.e2e.load_generator import MIN_RATE, LoadGenerator
-from tests.e2e.test_traffic import deploy_web, start_daemon
+from tests.e2e.traffic import deploy_web, start_daemon
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")
 

@@ -13,8 +13,8 @@ import pytest
 from orchestrator.daemon.datadir import process_start_ticks
 from tests.e2e import workloads
 from tests.e2e.daemon import CommandFailed, Daemon
+from tests.e2e.pod_processes import count_pod_processes
 from tests.e2e.space import NamespaceClient, fetch
-from tests.e2e.test_kill import count_pod_processes
 
 pytestmark = [
     pytest.mark.nightly,

@@ -1,6 +1,5 @@
 """A server and a joined node restart while a webhook for all resources is down, which one of their pods serves."""
 
-import base64
 import json
 import re
 from datetime import UTC, datetime
@@ -10,29 +9,10 @@ import pytest
 from orchestrator.pki import certificates
 from tests.e2e.daemon import CommandFailed
 from tests.e2e.machines import create_machines
+from tests.e2e.webhook import SERVER, build_webhook
 from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e]
-SERVER = """
-import http.server, json, os, ssl
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        review = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        review["response"] = {"uid": review.pop("request")["uid"], "allowed": True}
-        body = json.dumps(review).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", len(body))
-        self.end_headers()
-        self.wfile.write(body)
-with open("key.pem", "w") as file:
-    file.write(os.environ["PEM"])
-tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-tls.load_cert_chain("key.pem")
-server = http.server.ThreadingHTTPServer(("", 8443), Handler)
-server.socket = tls.wrap_socket(server.socket, server_side=True)
-server.serve_forever()
-"""
 
 
 def build_workloads(authority):
@@ -49,21 +29,6 @@ def build_workloads(authority):
         yield {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
     spec = {"selector": {"app": "policy"}, "ports": [{"port": 443, "targetPort": 8443}]}
     yield {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "policy"}, "spec": spec}
-
-
-def build_webhook(authority, resources):
-    webhook = {
-        "name": "policy.example.test",
-        "clientConfig": {
-            "service": {"namespace": "default", "name": "policy"},
-            "caBundle": base64.b64encode(authority.certificate).decode(),
-        },
-        "admissionReviewVersions": ["v1"],
-        "sideEffects": "None",
-        "rules": [{"operations": ["*"], "apiGroups": ["*"], "apiVersions": ["*"], "resources": [resources]}],
-    }
-    kind = {"apiVersion": "admissionregistration.k8s.io/v1", "kind": "ValidatingWebhookConfiguration"}
-    return {**kind, "metadata": {"name": "policy"}, "webhooks": [webhook]}
 
 
 @pytest.mark.parametrize("resources", ["*", "*/*"])

@@ -6,7 +6,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import time
 from collections.abc import Iterator
@@ -14,20 +13,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
 from tests.e2e.load_generator import MIN_RATE, LoadGenerator
 from tests.e2e.space import NamespaceClient
+from tests.e2e.traffic import deploy_web, start_daemon
 
 pytestmark = [pytest.mark.nightly, pytest.mark.skipif(os.geteuid() != 0, reason="cluster addresses need root")]
-INGRESS = {
-    "apiVersion": "networking.k8s.io/v1",
-    "kind": "Ingress",
-    "metadata": {"name": "web"},
-    "spec": {"defaultBackend": {"service": {"name": "web", "port": {"number": 80}}}},
-}
 
 
 @pytest.fixture(params=RUNTIMES)
@@ -37,41 +30,6 @@ def space(request: pytest.FixtureRequest, newest_kubectl: Path, tmp_path: Path) 
         require_docker()
     with start_daemon(Daemon(tmp_path, request.param, newest_kubectl, nodes=2)) as namespace:
         yield namespace
-
-
-@contextlib.contextmanager
-def start_daemon(daemon: Daemon) -> Iterator[NamespaceClient]:
-    daemon.up()
-    try:
-        yield NamespaceClient(daemon, "traffic")
-    finally:
-        daemon.down("--grace-period", "1")
-
-
-def deploy_web(space: NamespaceClient, replicas: int = 4) -> list[str]:
-    """The addresses that lead to the pods: the Service's own, its NodePort and the Ingress."""
-    deployment = workloads.web(space.runtime, "web", replicas)
-    pod = deployment["spec"]["template"]["spec"]
-    pod["terminationGracePeriodSeconds"] = 10
-    pod["containers"][0]["lifecycle"] = {"preStop": {"sleep": {"seconds": 1}}}
-    budget = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "web"}}}
-    space.apply(
-        deployment,
-        workloads.service("web", type="NodePort"),
-        INGRESS,
-        {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": {"name": "web"}, "spec": budget},
-    )
-    space.rolled_out("web")
-    ingress = space.wait(
-        "the Ingress", lambda: space.json("get", "ingress", "web")["status"]["loadBalancer"]["ingress"]
-    )
-    port = ingress[0].get("ports", [{"port": 80}])[0]["port"]
-    cluster_ip = space.json("get", "service", "web")["spec"]["clusterIP"]
-    return [
-        f"http://{cluster_ip}/",
-        f"http://127.0.0.1:{space.node_port('web')}/",
-        f"http://{ingress[0]['ip']}:{port}/",
-    ]
 
 
 def disturb_pods(space: NamespaceClient, disturbance: str) -> None:

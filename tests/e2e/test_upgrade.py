@@ -16,8 +16,11 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import CONFIGMAPS
 from orchestrator.client.kubeconfig import load_kubeconfig
-from orchestrator.daemon.datadir import read_record
-from tests.e2e.releases import CURRENT_TREE, RELEASES, extract_release, run_python
+from tests.e2e.release_trees import (
+    find_source_tree,
+    release_tree,  # noqa: F401
+)
+from tests.e2e.releases import CURRENT_TREE, RELEASES, run_python
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
@@ -29,19 +32,8 @@ WRITE_INTERVAL_SECONDS = 0.05
 TIMEOUT_SECONDS = 120
 
 
-@pytest.fixture(scope="module", params=RELEASES)
-def release_tree(request, tmp_path_factory):
-    return extract_release(request.param, tmp_path_factory.mktemp("release"))
-
-
 async def run_podium(tree, *arguments):
     return await asyncio.to_thread(run_python, tree, "-m", "orchestrator.cli.main", *arguments)
-
-
-def find_source_tree(member_dir):
-    """The source tree of a running member."""
-    variables = Path(f"/proc/{read_record(member_dir).pid}/environ").read_text().split("\0")
-    return Path(dict(variable.split("=", 1) for variable in variables if "=" in variable)["PYTHONPATH"])
 
 
 def kill_members(data_dir):
@@ -99,7 +91,7 @@ async def wait_for_writes(writers):
 
 
 @pytest.mark.nightly_except(RELEASES[-1])
-async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(release_tree, tmp_path):
+async def test_a_rolling_upgrade_of_three_members_loses_no_acknowledged_write(release_tree, tmp_path):  # noqa: F811
     data_dir = tmp_path / "podium"
     up = ("up", "--detach", "--data-dir", data_dir, "--members", 3, "--runtime", "simulated", "--listen", "127.0.0.1:0")
     writers = [Writer(data_dir / f"member-{member}") for member in MEMBERS]
@@ -159,7 +151,7 @@ asyncio.run(main())
 @pytest.mark.parametrize(
     ("name", "options"), [("Square", ""), ("Renamed", ", wire_name='__main__.Square'")], ids=["unchanged", "renamed"]
 )
-def test_jobs_that_the_release_stored_run(release_tree, tmp_path, name, options):
+def test_jobs_that_the_release_stored_run(release_tree, tmp_path, name, options):  # noqa: F811
     """One job has a message class of the program, and the other job has a message class of the library."""
     store = tmp_path / "jobs.sqlite"
     run_python(release_tree, "-c", JOBS_PROGRAM.format(name="Square", options=""), store, "submit")

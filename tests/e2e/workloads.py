@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 from tests.e2e.images import IMAGE
@@ -13,6 +14,7 @@ CONTAINER = (
 )
 SERVE = {"process": ("podium/web", None), "docker": CONTAINER, "cri": CONTAINER}
 SHELL = {"process": "podium/sh", "docker": IMAGE, "cri": IMAGE}
+CHART = Path(__file__).parents[2] / "examples" / "chart"
 
 
 def web(runtime: str, name: str, replicas: int = 3, **pod: Any) -> dict[str, Any]:
@@ -68,3 +70,12 @@ def service(name: str, **spec: Any) -> dict[str, Any]:
         "metadata": {"name": name},
         "spec": {"selector": {"app": name}, "ports": ports, **spec},
     }
+
+
+def build_pod(name, script, paths):
+    """``paths`` has the path on the node for each path in the container."""
+    mounts = [{"name": f"v{number}", "mountPath": target} for number, target in enumerate(paths)]
+    volumes = [{"name": f"v{number}", "hostPath": {"path": str(path)}} for number, path in enumerate(paths.values())]
+    container = {"name": name, "image": "podium/sh", "command": ["sh", "-c", script], "volumeMounts": mounts}
+    spec = {"containers": [container], "volumes": volumes}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": spec}

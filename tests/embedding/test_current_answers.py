@@ -10,7 +10,7 @@ from orchestrator.embedding.faults import Compact, Lag
 from orchestrator.embedding.objects.changes import ChangeTracker
 from orchestrator.embedding.verbs import get_runtime
 from tests.diagnostics.situations import workload
-from tests.embedding.forks.test_restoring import DEFINITION, build
+from tests.embedding.forks.objects import DEFINITION, build
 
 pytestmark = pytest.mark.slow
 DATABASES = DEFINITION.replace("PLURAL", "databases").replace("KIND", "Database")

@@ -24,10 +24,9 @@ from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
 from orchestrator.network.proxy.topology import ProxyLocation
 from tests.histories.objects import NAMES
+from tests.network.proxy.fake_kernel import MACHINE, FakeBridgeNetfilter, UnreliableKernel
+from tests.network.proxy.harness import RecordingAddresses
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_actor import RecordingAddresses
-from tests.network.proxy.test_dnat_installer import FakeBridgeNetfilter
-from tests.network.proxy.test_incremental_rules import MACHINE, UnreliableKernel
 
 GATEWAY_KINDS = {
     resource: Kind(GROUP, "v1", resource, kind, kind != "GatewayClass")

@@ -27,7 +27,8 @@ from orchestrator.http.server import DualProtocolServer
 from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.network.ingress.forwarder import Forwarder
 from orchestrator.network.proxy.service_ports import Endpoint
-from orchestrator.pki.certificates import CertKeyPair, make_ca, make_serving_cert
+from orchestrator.pki.certificates import make_ca
+from tests.http.certificates import make_certificate_and_key
 
 pytestmark = pytest.mark.real_loop
 
@@ -347,11 +348,6 @@ async def test_tls_offers_http2_and_a_new_certificate_has_clients_connect_again(
         trusted.set_alpn_protocols(["http/1.1"])
         async with aiohttp.ClientSession() as session:
             assert (await session.get(f"https://localhost:{port}", ssl=trusted)).status == 201
-
-
-def make_certificate_and_key(authority: CertKeyPair, now: datetime.datetime, host: str) -> tuple[bytes, bytes]:
-    key_pair = make_serving_cert(authority, now, [host])
-    return key_pair.certificate, key_pair.key
 
 
 @pytest.mark.parametrize(

@@ -2,20 +2,11 @@ from __future__ import annotations
 
 import struct
 import zlib
-from typing import Any
 
 import pytest
 
 from orchestrator.http.spdy import DICTIONARY, DataReceived, PingReceived, SpdyConnection, SpdyError, StreamOpened
-
-
-def syn_stream(stream: int, headers: dict[str, str], deflate: Any) -> bytes:
-    text = struct.pack(">I", len(headers))
-    for name, value in headers.items():
-        text += struct.pack(">I", len(name)) + name.encode() + struct.pack(">I", len(value)) + value.encode()
-    block: bytes = deflate.compress(text) + deflate.flush(zlib.Z_SYNC_FLUSH)
-    payload = struct.pack(">IIH", stream, 0, 0) + block
-    return struct.pack(">HH", 0x8003, 1) + b"\0" + len(payload).to_bytes(3, "big") + payload
+from tests.http.spdy_frames import syn_stream
 
 
 def test_the_dictionary_is_that_of_the_protocol() -> None:

@@ -22,8 +22,8 @@ from orchestrator.kubelet.static import manifests
 from orchestrator.kubelet.static.mirrors import MirrorPodManager
 from orchestrator.kubelet.status import writer
 from orchestrator.kubelet.volumes.volume_manager import MinimalVolumeManager
-from tests.kubelet.eviction.test_pressure import MIB, node  # noqa: F401 - a fixture
-from tests.kubelet.static.test_manifests import WEB
+from tests.kubelet.eviction.harness import MIB, node  # noqa: F401 - a fixture
+from tests.kubelet.static.manifests import WEB
 from tests.support.degradations import read_causes
 from tests.support.planting import Plant, read_suspended
 

@@ -10,8 +10,8 @@ from orchestrator.client.kinds import PODS
 from orchestrator.kubelet.runtime.errors import ImageInUse, RuntimeFailure
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.settings import ImagePolicy
-from tests.kubelet.eviction.test_pressure import RefreshingVolumeManager
-from tests.kubelet.garbage.test_collector import engine, make_collector, use_images  # noqa: F401 - a fixture
+from tests.kubelet.eviction.harness import RefreshingVolumeManager
+from tests.kubelet.garbage.harness import engine, make_collector, use_images  # noqa: F401 - a fixture
 from tests.kubelet.harness import KubeletHarness
 from tests.kubelet.holding_node import Node
 from tests.kubelet.pod_builders import container, manifest

@@ -10,8 +10,8 @@ from aiohttp import web
 
 from orchestrator.client.kinds import SECRETS, SERVICES
 from orchestrator.pki.certificates import make_ca
-from tests.http.test_http2 import make_certificate_and_key
-from tests.network.ingress.test_forwarder import run_server
+from tests.http.certificates import make_certificate_and_key
+from tests.network.ingress.backend import run_server
 from tests.network.suspensions import list_warned_objects
 from tests.support.harness import InformerHarness
 from tests.support.polling import wait_until

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from tests.oracle.expectations import find_unlisted_differences
 from tests.oracle.groups import GROUPS
-from tests.oracle.test_versions import find_unlisted_differences
 from tests.oracle.versions import OTHER_VERSIONS
 
 pytestmark = [pytest.mark.nightly, pytest.mark.slow, pytest.mark.real_loop]

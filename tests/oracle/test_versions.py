@@ -9,8 +9,8 @@ from orchestrator.api.features.support import load_support
 from orchestrator.api.lifecycle import load_apis
 from orchestrator.api.openapi.documents import build_openapi_v3
 from orchestrator.apiserver.flags import read_features
-from tests.oracle.podium import collect_responses, serve_podium
-from tests.oracle.test_oracle import KNOWN_DIFFERENCES, expected_response, load_recorded
+from tests.oracle.expectations import KNOWN_DIFFERENCES, expected_response, find_unlisted_differences
+from tests.oracle.podium import serve_podium
 from tests.oracle.versions import (
     OTHER_VERSIONS,
     VARIANTS,
@@ -58,17 +58,6 @@ def test_discovery_and_gated_requests_agree(variant, tmp_path):
             assert response != recorded["responses"][name], f"{name} agrees now: remove it from known_versions.txt"
         else:
             assert response == expected_response(recorded["responses"][name]), name
-
-
-def find_unlisted_differences(version, groups, directory):
-    """Podium's response and the recorded one, for each case that differs and that no file lists."""
-    changed, known = load_variant(version)["changed"], KNOWN_DIFFERENCES | load_known_differences(version)
-    differences = {}
-    for group, responses in collect_responses(directory, VARIANTS[version], groups).items():
-        for name, recorded in (load_recorded(group) | changed[group]).items():
-            if f"{group}: {name}" not in known and responses[name] != expected_response(recorded):
-                differences[f"{group}: {name}"] = responses[name], recorded
-    return differences
 
 
 @pytest.mark.nightly_except(OTHER_VERSIONS[0])

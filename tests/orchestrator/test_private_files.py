@@ -13,7 +13,7 @@ from orchestrator.daemon.lifecycle import prepare_start
 from orchestrator.daemon.systemd import ServiceNotifier
 from orchestrator.private_files import create_private_directory
 from orchestrator.store.snapshot_file import write_snapshot_file
-from tests.apiserver.audit.test_log import write_lines
+from tests.apiserver.audit.log_lines import write_lines
 
 pytestmark = pytest.mark.usefixtures("open_umask")
 

@@ -6,7 +6,7 @@ from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTV
 from orchestrator.scheduler import actor, engine, queue, shapes
 from orchestrator.scheduler.volumes import info
 from orchestrator.scheduler.waiting import preemption, reports
-from tests.scheduler.test_actor import start_scheduler
+from tests.scheduler.harness import start_scheduler
 from tests.support.planting import Plant, read_suspended
 
 BAD = {"tolerations": [{"key": "bad", "operator": "Exists"}]}

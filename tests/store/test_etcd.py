@@ -8,13 +8,12 @@ import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
-from typing import Any
 
 import msgpack
 import pytest
 
-from actors import Mailbox, Ref, Refused, System, child
-from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
+from actors import Refused, System, child
+from orchestrator.store.etcd_api.server import GetGatewayUrl
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdUnavailable
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.log.memory_log import MemoryLog
@@ -45,33 +44,11 @@ from tests.store.conformance import (
     subscribe,
     write,
 )
+from tests.store.etcd_stores import start_etcd_store, store_over_gateway
 
 Guarantee = Callable[[RunningStore], Awaitable[None]]
 every_promise = pytest.mark.parametrize("promise", GUARANTEES, ids=lambda promise: promise.__name__)
 MEMORY_FOLDER = "/dev/shm" if Path("/dev/shm").is_dir() else None
-
-
-@asynccontextmanager
-async def start_etcd_store(url: str, system: System) -> AsyncIterator[RunningStore]:
-    def spec() -> Any:
-        return child(lambda: EtcdStore([url]), name="over-etcd", mailbox=Mailbox(8192), later=8192)
-
-    running = RunningStore(system, await system.spawn(spec()), restart=lambda: restart())
-
-    async def restart() -> None:
-        await system.stop_actor(running.store)
-        running.store = await system.spawn(spec())
-
-    yield running
-
-
-@asynccontextmanager
-async def store_over_gateway() -> AsyncIterator[RunningStore]:
-    async with System() as system:
-        store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
-        gateway: Ref[Any] = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
-        async with start_etcd_store(await gateway.ask(GetGatewayUrl()), system) as running:
-            yield running
 
 
 @asynccontextmanager

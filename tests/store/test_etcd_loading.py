@@ -13,7 +13,7 @@ from orchestrator.store.etcd_backend.rollback import find_restored_revision
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.protocol import Compact, Range
 from tests.store.conformance import list_keys, put, write
-from tests.store.test_etcd import store_over_gateway
+from tests.store.etcd_stores import store_over_gateway
 
 
 @pytest.mark.parametrize(

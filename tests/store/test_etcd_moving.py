@@ -10,7 +10,7 @@ from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, Txn
 from tests.store.etcd import run_etcd
-from tests.store.test_etcd_operation import (
+from tests.store.etcd_stores import (
     call_etcd,
     enable_authentication,
     list_keys,

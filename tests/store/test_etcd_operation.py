@@ -17,7 +17,6 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from actors import Ref, Refused, System, child
-from orchestrator.daemon.process import explain_start_failure
 from orchestrator.health import count_missed_events
 from orchestrator.pki import certificates
 from orchestrator.store.etcd_backend import client as client_module
@@ -27,8 +26,9 @@ from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.mvcc.retention import Retention
-from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, StoreStatus, Txn
+from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, StoreStatus, Txn
 from tests.store.etcd import run_etcd, run_etcd_cluster
+from tests.store.etcd_stores import call_etcd, enable_authentication, list_keys, put, read_start_failure, start_store
 from tests.support.degradations import read_causes
 from tests.support.polling import wait_until
 
@@ -38,35 +38,6 @@ pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.real_loop]
 @pytest.fixture(autouse=True)
 def short_start(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(store_module, "START_SECONDS", 3.0)
-
-
-@asynccontextmanager
-async def start_store(*urls: str, **options: Any) -> AsyncIterator[Ref[Any]]:
-    async with System() as system:
-        yield await system.spawn(child(lambda: EtcdStore(list(urls), **options), name="store"))
-
-
-async def read_start_failure(url: str, settings: EtcdSettings) -> str:
-    with pytest.raises(Exception, match="etcd") as failure:
-        async with start_store(url, settings=settings):
-            pass
-    return explain_start_failure(failure.value, Path("/data"))
-
-
-async def call_etcd(url: str, path: str, body: dict[str, Any], settings: EtcdSettings | None = None) -> Any:
-    client = EtcdClient([url], settings)
-    try:
-        return await client.call(path, body)
-    finally:
-        await client.close()
-
-
-async def put(store: Ref[Any], key: str, value: bytes = b"value") -> ChangeOutcome:
-    return (await store.ask(Batch([Change(key, (value,))]), 60)).results[0].outcome
-
-
-async def list_keys(store: Ref[Any]) -> list[str]:
-    return [value.key for value in (await store.ask(Range(""), 60)).values]
 
 
 async def create(store: Ref[Any], *keys: str, value: bytes = b"value") -> set[ChangeOutcome]:
@@ -148,18 +119,6 @@ async def test_tls_verifies_both_sides(tmp_path: Path, gateway_calls: list[str])
         )
     assert "certificate verify failed" in unknown_server
     assert unknown_client.startswith(f"no etcd answers at https://{address}: the connection was closed")
-
-
-async def enable_authentication(url: str) -> None:
-    """Create root, and the user podium with the permissions that the documentation lists."""
-    own_keys = {"permType": "WRITE", "key": encode_key("podium"), "range_end": encode_key("podiun")}
-    for name in ("root", "podium"):
-        await call_etcd(url, "auth/user/add", {"name": name, "password": "first"})
-        await call_etcd(url, "auth/role/add", {"name": name})
-        await call_etcd(url, "auth/user/grant", {"user": name, "role": name})
-    for permission in ({"permType": "READ", **ALL_KEYS}, own_keys):
-        await call_etcd(url, "auth/role/grant", {"name": "podium", "perm": permission})
-    await call_etcd(url, "auth/enable", {})
 
 
 async def test_a_user_logs_in_again_when_its_password_has_changed(tmp_path: Path, gateway_calls: list[str]) -> None:

@@ -37,7 +37,7 @@ from orchestrator.store.recovery import remove_other_members
 from orchestrator.store.replication.group import MemberLost
 from tests.store.conformance import RunningStore, list_keys, put, subscribe, write
 from tests.store.group import StoreGroup
-from tests.store.test_store import Guarantee, every_promise
+from tests.store.guarantees import Guarantee, every_promise
 
 
 @pytest.mark.parametrize("role", ["leader", "follower"])

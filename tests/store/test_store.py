@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import pytest
@@ -14,10 +13,8 @@ from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome
 from orchestrator.store.replication.group import FromMember
 from orchestrator.store.store import Store
-from tests.store.conformance import GUARANTEES, RunningStore
-
-Guarantee = Callable[[RunningStore], Awaitable[None]]
-every_promise = pytest.mark.parametrize("promise", GUARANTEES, ids=lambda promise: promise.__name__)
+from tests.store.conformance import RunningStore
+from tests.store.guarantees import Guarantee, every_promise
 
 
 async def check_guarantee(guarantee: Guarantee, log: StoreLog) -> None:

@@ -9,10 +9,11 @@ from orchestrator.kubelet.csi import drivers
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.network.gateway_api.router import GatewayRouter
 from orchestrator.network.ingress import write_queue
-from tests.kubelet.csi.test_volumes import NAME, NODE, start_node
-from tests.kubelet.volumes.test_certificates import signer  # noqa: F401
-from tests.network.gateway_api.test_failing_objects import KINDS, GatewayHarness
-from tests.network.ingress.test_failing_objects import start_router
+from tests.csi.driver import NAME
+from tests.kubelet.csi.harness import NODE, start_node
+from tests.kubelet.volumes.signer import signer  # noqa: F401
+from tests.network.gateway_api.harness import KINDS, GatewayHarness
+from tests.network.ingress.harness import start_router
 from tests.network.routers import ALLOWED_NETWORKS
 from tests.support.polling import wait_until
 from tests.sweep.calls import describe_request

@@ -5,9 +5,12 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+
+import pytest
 
 USER = "nobody"
 """PostgreSQL refuses to run as root."""
@@ -41,3 +44,9 @@ def run_postgres(folder: Path) -> Iterator[str]:
         yield f"postgresql://test@/postgres?host={folder}"
     finally:
         run(control, "-D", data, "-w", "-m", "immediate", "stop")
+
+
+@pytest.fixture(scope="module")
+def url() -> Iterator[str]:
+    with tempfile.TemporaryDirectory() as folder, run_postgres(Path(folder)) as postgres_url:
+        yield postgres_url

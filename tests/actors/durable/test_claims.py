@@ -13,8 +13,6 @@ from actors import (
     Actor,
     Ask,
     Down,
-    Durable,
-    Exit,
     Job,
     Jobs,
     Keyed,
@@ -27,18 +25,10 @@ from actors import (
     submit,
 )
 from actors.testing import MemoryNetwork, SharedMemoryStore
+from tests.actors.durable.purse import Add, Purse, Where
 
 SECRET = Secret(b"a secret of the tests")
 LEASE_SECONDS = 10.0
-
-
-class Add(Ask[int]):
-    amount: int
-    seconds: float = 0.0
-
-
-class Where(Ask[str]):
-    pass
 
 
 class Print(Ask[int]):
@@ -53,30 +43,6 @@ class Printer(Actor):
         await self.context.clock.sleep(1.0)
         self.done.append(message.number)
         return message.number
-
-
-class Purse(Actor):
-    """Fails the test if two instances of a key run at the same time."""
-
-    coins: Durable[int] = 0
-
-    def __init__(self, owner: str, running: list[str]) -> None:
-        self.owner = owner
-        self.running = running
-
-    async def start(self) -> None:
-        assert self.owner not in self.running, f"two actors hold {self.owner}"
-        self.running.append(self.owner)
-
-    async def stop(self, exit: Exit) -> None:
-        self.running.remove(self.owner)
-
-    async def receive(self, message: Add | Where) -> int | str:
-        if isinstance(message, Where):
-            return self.context.system.name
-        await self.context.clock.sleep(message.seconds)
-        self.coins += message.amount
-        return self.coins
 
 
 class Shop:

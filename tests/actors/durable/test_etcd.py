@@ -17,8 +17,8 @@ from actors.durable.etcd_client import OutcomeUnknown
 from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable.conformance import CONFORMANCE_CHECKS
+from tests.actors.durable.purse import Add, Purse, Where
 from tests.actors.durable.releases_model import compare_with_model
-from tests.actors.durable.test_claims import Add, Purse, Where
 from tests.store import etcd
 
 pytestmark = [

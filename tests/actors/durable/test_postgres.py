@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-import tempfile
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
-from pathlib import Path
 
 import pytest
 
@@ -15,12 +13,13 @@ from actors.durable.store import Change, Holder, Stored
 from actors.errors import LeaseLost
 from tests.actors.durable import postgres
 from tests.actors.durable.conformance import CONFORMANCE_CHECKS
+from tests.actors.durable.purse import Add, Purse, Where
 from tests.actors.durable.releases_model import compare_with_model
-from tests.actors.durable.test_claims import Add, Purse, Where
 from tests.e2e.binaries import needs_program
 
 pytest.importorskip("asyncpg")
 from actors.durable.postgres import PostgresSession, PostgresStore
+from tests.actors.durable.postgres import url  # noqa: F401
 
 pytestmark = [
     pytest.mark.real_loop,
@@ -31,14 +30,8 @@ SECRET = Secret(b"a secret of the tests")
 LEASE_SECONDS = 300.0
 
 
-@pytest.fixture(scope="module")
-def url() -> Iterator[str]:
-    with tempfile.TemporaryDirectory() as folder, postgres.run_postgres(Path(folder)) as postgres_url:
-        yield postgres_url
-
-
 @pytest.fixture
-async def session(url: str, request: pytest.FixtureRequest) -> AsyncIterator[PostgresSession]:
+async def session(url: str, request: pytest.FixtureRequest) -> AsyncIterator[PostgresSession]:  # noqa: F811
     postgres_session = PostgresStore(url, request.node.name.partition("[")[0], lease_seconds=LEASE_SECONDS).session("a")
     await postgres_session.open()
     yield postgres_session
@@ -50,7 +43,7 @@ async def test_postgres_keeps_the_promises_of_a_store(session: PostgresSession) 
         await check(session)
 
 
-async def test_a_key_has_one_holder(session: PostgresSession, url: str) -> None:
+async def test_a_key_has_one_holder(session: PostgresSession, url: str) -> None:  # noqa: F811
     """SEMANTICS 24.1"""
     other = PostgresStore(url, "test_a_key_has_one_holder", lease_seconds=LEASE_SECONDS).session("b")
     await other.open()
@@ -83,7 +76,7 @@ async def test_lost_connections_are_replaced(session: PostgresSession) -> None:
     assert await session.load(["a"]) == [Stored(b"4")]
 
 
-async def test_systems_share_their_keys(url: str) -> None:
+async def test_systems_share_their_keys(url: str) -> None:  # noqa: F811
     """SEMANTICS 24.1"""
     running: list[str] = []
     async with AsyncExitStack() as stack:
@@ -103,7 +96,7 @@ async def test_systems_share_their_keys(url: str) -> None:
         assert [await again.of(key).ask(Add(0)) for key in keys] == [2] * 20
 
 
-async def test_actors_match_a_plain_model_across_releases(url: str) -> None:
+async def test_actors_match_a_plain_model_across_releases(url: str) -> None:  # noqa: F811
     """SEMANTICS 22.17"""
     for seed in range(4):
         await compare_with_model(PostgresStore(url, "releases"), seed)

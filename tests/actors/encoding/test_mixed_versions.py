@@ -8,24 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.binaries import skip_unavailable
+from tests.actors.encoding.release_trees import (
+    trees,  # noqa: F401
+)
 
 pytestmark = pytest.mark.slow
 
-RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230")
-CURRENT_TREE = Path(__file__).parents[3]
 PROGRAM = Path(__file__).with_name("mixed_versions.py")
-
-
-@pytest.fixture(scope="module", params=RELEASES)
-def trees(request, tmp_path_factory):
-    """The directories that contain the package ``actors``."""
-    archive = subprocess.run(["git", "-C", CURRENT_TREE, "archive", request.param, "actors"], capture_output=True)
-    if archive.returncode:
-        skip_unavailable(f"the commit {request.param} is not in this clone; `git fetch --unshallow` gets it")
-    tree = tmp_path_factory.mktemp("release")
-    subprocess.run(["tar", "-x", "-C", tree], input=archive.stdout, check=True)
-    return {"release": tree, "current": CURRENT_TREE}
 
 
 def start(tree, *arguments, **variables):
@@ -44,14 +33,14 @@ def run(tree, *arguments, **variables):
 @pytest.mark.parametrize(
     ("writer", "reader", "variables"), [("release", "current", {"OFFERS_EXPIRED": "1"}), ("current", "release", {})]
 )
-def test_state_events_reminders_and_jobs_of_the_other_version_open(trees, tmp_path, writer, reader, variables):
+def test_state_events_reminders_and_jobs_of_the_other_version_open(trees, tmp_path, writer, reader, variables):  # noqa: F811
     """SEMANTICS 22.9, 22.15"""
     run(trees[writer], "write", tmp_path / "shop.db")
     assert run(trees[reader], "read", tmp_path / "shop.db", **variables) == "['1', '2', '3'] True\n"
 
 
 @pytest.mark.parametrize(("server", "client"), [("release", "current"), ("current", "release")])
-def test_systems_of_both_versions_exchange_messages_replies_refusals_and_jobs(trees, server, client):
+def test_systems_of_both_versions_exchange_messages_replies_refusals_and_jobs(trees, server, client):  # noqa: F811
     with tempfile.TemporaryDirectory() as folder, start(trees[server], "serve", f"{folder}/socket") as process:
         assert process.stdout.readline() == "ready\n", process.stderr.read()
         run(trees[client], "call", f"{folder}/socket")

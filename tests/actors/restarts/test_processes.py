@@ -11,8 +11,8 @@ import pytest
 
 from actors import Keyed, System
 from tests.actors.durable import postgres
-from tests.actors.durable.test_postgres import url  # noqa: F401
-from tests.actors.encoding.test_mixed_versions import CURRENT_TREE, trees  # noqa: F401
+from tests.actors.durable.postgres import url  # noqa: F401
+from tests.actors.encoding.release_trees import CURRENT_TREE, trees  # noqa: F401
 from tests.actors.restarts.accounts import KEYS, Account, ListEntries, check_entries
 from tests.e2e.binaries import needs_program
 from tests.support.polling import wait_until

@@ -2,45 +2,16 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
 from orchestrator.api.openapi.custom_types import build_type_from_openapi
-from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.managed_fields.apply import (
     MAX_UPDATE_MANAGERS,
     RESET_STATUS,
-    apply,
     update_managed_fields,
 )
-
-TYPE = load_schema().type("apps", "v1", "Deployment")
-NOW = 1_767_323_045.0
-
-
-def deployment(**spec: Any) -> dict[str, Any]:
-    template = {"spec": {"containers": [{"name": "c", "image": "busybox"}]}}
-    return {
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": "x", "namespace": "d"},
-        "spec": {"template": template, **spec},
-    }
-
-
-def apply_as(live: Any, body: Any, manager: str, force: bool = False, now: float = NOW) -> Any:
-    return apply(live, body, TYPE, manager, force=force, version="apps/v1", now=now)
-
-
-def update_as(live: Any, new: Any, manager: str, **options: Any) -> Any:
-    entries = update_managed_fields(live, new, TYPE, manager, version="apps/v1", now=NOW, **options)
-    return {**new, "metadata": {**new["metadata"], "managedFields": entries}}
-
-
-def fields_by_manager(obj: Any) -> dict[str, Any]:
-    return {entry["manager"]: entry["fieldsV1"] for entry in obj["metadata"]["managedFields"]}
+from tests.apimachinery.managed_fields.managers import NOW, TYPE, apply_as, deployment, fields_by_manager, update_as
 
 
 def test_an_apply_creates_and_owns_its_fields() -> None:

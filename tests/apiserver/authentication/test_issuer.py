@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import hashlib
-import json
 import time
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -14,17 +13,14 @@ import aiohttp
 import jwt
 import pytest
 import yaml
-from cryptography.hazmat.primitives.asymmetric import rsa
 
 from orchestrator.apiserver.authentication.configuration import load_authentication_config
-from orchestrator.apiserver.config import ServerConfig
+from tests.apiserver.authentication.issuer import USERNAME, config_with_issuer, publish_keys, sign_token
 from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import start_api_server
 
 pytestmark = pytest.mark.real_loop
-KEYS = {name: rsa.generate_private_key(65537, 2048) for name in ("a", "b")}
-USERNAME = {"username": {"claim": "sub", "prefix": "oidc:"}, "groups": {"claim": "groups", "prefix": "oidc:"}}
 
 
 @pytest.fixture
@@ -32,27 +28,6 @@ async def issuer(tmp_path: Path) -> AsyncIterator[ExternalService]:
     async with run_external_service(tmp_path) as service:
         publish_keys(service, "a")
         yield service
-
-
-def publish_keys(service: ExternalService, *names: str) -> None:
-    """Publish the keys."""
-    keys = [json.loads(jwt.algorithms.RSAAlgorithm.to_jwk(KEYS[name].public_key())) | {"kid": name} for name in names]
-    service.answers["/keys"] = lambda _: {"keys": keys}
-    document = {"issuer": service.url, "jwks_uri": f"{service.url}/keys"}
-    service.answers["/.well-known/openid-configuration"] = lambda _: document
-
-
-def sign_token(service: ExternalService, key: str = "a", *, signer: str = "", **claims: Any) -> str:
-    body = {"iss": service.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60, "groups": ["dev"], **claims}
-    return jwt.encode(body, KEYS[signer or key], "RS256", headers={"kid": key})
-
-
-def config_with_issuer(service: ExternalService, folder: Path, mappings: Any = None, **fields: Any) -> ServerConfig:
-    issuer = {"url": service.url, "audiences": ["podium"], "certificateAuthority": service.authority}
-    entry = {"issuer": issuer, "claimMappings": mappings or USERNAME, **fields}
-    head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration"}
-    (folder / "authn.yaml").write_text(yaml.safe_dump({**head, "jwt": [entry]}))
-    return ServerConfig(authentication=load_authentication_config(folder / "authn.yaml"))
 
 
 async def test_a_token_names_user_and_groups(issuer: ExternalService, tmp_path: Path) -> None:

@@ -19,10 +19,10 @@ from orchestrator.pki.certificates import (
     make_client_cert,
     make_serving_cert,
 )
-from tests.apiserver.authentication.test_issuer import config_with_issuer, publish_keys, sign_token
+from tests.apiserver.authentication.issuer import config_with_issuer, publish_keys, sign_token
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.apiserver.kubelets.test_port import start_kubelet_port
+from tests.apiserver.kubelets.harness import start_kubelet_port
 from tests.http.limits.clients import settle
 from tests.pki.serving import build_server_tls_context
 

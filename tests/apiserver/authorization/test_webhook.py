@@ -6,37 +6,15 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-import yaml
 
-from orchestrator.apiserver.authorization.configuration import load_authorization_config
-from orchestrator.apiserver.config import ServerConfig
-from orchestrator.client.protocol import Identity, Verb
-from tests.apiserver.external_service import ExternalService, run_external_service
-from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
-from tests.apiserver.registry.test_claim_status import GPU, create_allocated_claim, device_entry, patch_claim_status
+from orchestrator.client.protocol import Verb
+from tests.apiserver.authorization.callers import as_remote_user, config_with_webhook
+from tests.apiserver.external_service import run_external_service
+from tests.apiserver.harness import body_of, request, start_api_server
+from tests.apiserver.registry.claims import GPU, create_allocated_claim, device_entry, patch_claim_status
 
 pytestmark = pytest.mark.real_loop
 RBAC = {"type": "RBAC", "name": "rbac"}
-
-
-def as_remote_user(api: ApiServerHarness, name: str, *groups: str) -> ApiServerHarness:
-    return ApiServerHarness(api.system, api.api, Identity(name, groups, remote=True))
-
-
-def config_with_webhook(service: ExternalService, folder: Path, *others: Any, **fields: Any) -> ServerConfig:
-    connection = {"type": "KubeConfigFile", "kubeConfigFile": str(service.kubeconfig(folder, "/authorize"))}
-    webhook = {
-        "timeout": "3s",
-        "subjectAccessReviewVersion": "v1",
-        "failurePolicy": "NoOpinion",
-        "connectionInfo": connection,
-        "matchConditionSubjectAccessReviewVersion": "v1",
-        **fields,
-    }
-    entries = [{"type": "Webhook", "name": "w", "webhook": webhook}, *others]
-    head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration"}
-    (folder / "authz.yaml").write_text(yaml.safe_dump({**head, "authorizers": entries}))
-    return ServerConfig(authorizers=load_authorization_config(folder / "authz.yaml"))
 
 
 def decide_by_user(body: Any) -> Any:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.apiserver.authorization import webhook
+from tests.apiserver.authorization.callers import as_remote_user, config_with_webhook
 from tests.apiserver.authorization.rules import rule
-from tests.apiserver.authorization.test_webhook import as_remote_user, config_with_webhook
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import body_of, config_map, start_api_server
-from tests.apiserver.registry.test_signing_requests import CONDITION, CSR, signing_request
+from tests.apiserver.registry.certificate_requests import CONDITION, CSR, signing_request
 from tests.oracle.restrictions.caller import build_binding, build_object, name_of
 
 pytestmark = pytest.mark.real_loop

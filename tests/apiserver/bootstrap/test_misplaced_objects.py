@@ -21,7 +21,7 @@ from orchestrator.client.protocol import ApiRequest, Identity, Verb
 from orchestrator.embedding.forks.forking import decode_store_objects
 from orchestrator.store.protocol import Batch, Change, Get, Range, SetQuota
 from tests.apiserver.harness import request, start_api_server
-from tests.store.test_released_data import ARCHIVE, stable_fields
+from tests.store.released_data import ARCHIVE, stable_fields
 from tests.support.archives import extract_archive
 from tests.support.grants import build_binding
 

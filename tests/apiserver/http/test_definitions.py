@@ -17,7 +17,7 @@ from orchestrator.apiserver.http.documents.server_documents import Document, fin
 from tests.api.custom.definitions import definition
 from tests.apiserver.harness import install_crd
 from tests.apiserver.http.harness import start_http_server
-from tests.apiserver.reads.test_selectable_fields import WIDGETS
+from tests.apiserver.reads.objects import WIDGETS
 
 pytestmark = pytest.mark.real_loop
 NAME = "widgets.example.com"

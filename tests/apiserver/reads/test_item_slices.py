@@ -14,7 +14,7 @@ from orchestrator.apiserver.reads.item_slices import LONG_LIST_BYTES, ItemCollec
 from orchestrator.store.protocol import VALUE_OVERHEAD_BYTES
 from tests.apiserver.harness import config_map, pod, start_api_server
 from tests.apiserver.http.secured_server import CONFIG_MAPS, start_secured_server
-from tests.apiserver.reads.test_list import create_config_maps, item_names
+from tests.apiserver.reads.objects import create_config_maps, item_names
 
 ALL_NAMES = ["c0", "c1", "c2", "c3", "c4"]
 

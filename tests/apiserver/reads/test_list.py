@@ -6,18 +6,8 @@ import pytest
 
 from orchestrator.client.protocol import Options, Verb
 from orchestrator.store.protocol import Changes
-from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, request, start_api_server
-
-
-async def create_config_maps(api: ApiServerHarness, count: int = 5) -> None:
-    for number in range(count):
-        body = config_map(f"c{number}")
-        body["metadata"]["labels"] = {"even": str(number % 2 == 0)}
-        await api.create("configmaps", body)
-
-
-def item_names(response: object) -> list[str]:
-    return [item.decode_metadata()["name"] for item in response.items or ()]  # type: ignore[attr-defined]
+from tests.apiserver.harness import body_of, config_map, pod, request, start_api_server
+from tests.apiserver.reads.objects import create_config_maps, item_names
 
 
 async def test_pages_hold_the_revision_of_the_first() -> None:

@@ -14,25 +14,9 @@ from orchestrator.apiserver.reads.history import MAX_RESPONSE_BYTES, VersionColl
 from orchestrator.client.protocol import ApiRequest, Identity, Options, Request, Response, Target, Verb
 from orchestrator.store.protocol import CommittedChange, Compact, Get, Value
 from tests.apiserver.harness import ADMIN, body_of, encode
+from tests.apiserver.reads.objects import ROLE, secret
 
 real_loop = pytest.mark.real_loop
-ROLE = """
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata: {name: reader}
-rules: [{apiGroups: [""], resources: [secrets], verbs: [get, list]}]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata: {name: reader}
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: reader}
-subjects: [{kind: User, name: jane, apiGroup: rbac.authorization.k8s.io}]
-"""
-
-
-def secret(value: str, **labels: str) -> dict[str, Any]:
-    metadata = {"name": "door", "labels": labels}
-    return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"code": value}}
 
 
 @pytest.fixture

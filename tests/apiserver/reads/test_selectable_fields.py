@@ -9,31 +9,7 @@ import msgspec
 
 from orchestrator.client.protocol import Options, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, request, start_api_server
-
-
-def version(name: str, field: str, default: str, *, stored: bool) -> dict[str, Any]:
-    """A version with ``field`` as a selectable field. Only this version has a default for it."""
-    fields = {field_name: {"type": "string"} for field_name in ("old", "new")}
-    fields[field] = {"type": "string", "default": default}
-    spec = {"type": "object", "default": {}, "properties": fields}
-    return {
-        "name": name,
-        "served": True,
-        "storage": stored,
-        "schema": {"openAPIV3Schema": {"type": "object", "properties": {"spec": spec}}},
-        "selectableFields": [{"jsonPath": f".spec.{field}"}],
-    }
-
-
-WIDGETS: dict[str, Any] = {
-    "metadata": {"name": "widgets.example.com"},
-    "spec": {
-        "group": "example.com",
-        "scope": "Namespaced",
-        "names": {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"},
-        "versions": [version("v1", "old", "a", stored=True), version("v2", "new", "b", stored=False)],
-    },
-}
+from tests.apiserver.reads.objects import WIDGETS
 
 
 async def create_widget(api: ApiServerHarness, name: str, **spec: str) -> None:

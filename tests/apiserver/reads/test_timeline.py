@@ -11,7 +11,7 @@ from orchestrator import Cluster
 from orchestrator.apiserver.frontend_messages import ReadTimeline
 from orchestrator.client.protocol import Identity
 from tests.apiserver.harness import ADMIN
-from tests.apiserver.reads.test_past import ROLE, secret
+from tests.apiserver.reads.objects import ROLE, secret
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

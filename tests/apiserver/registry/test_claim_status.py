@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
-from typing import Any
 
 import pytest
 
@@ -11,15 +10,22 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.registry.claim_status import NODE_NAME
 from orchestrator.client.protocol import Identity, Options, PatchType, Response, Verb
 from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
+from tests.apiserver.registry.claims import (
+    BY_NAME,
+    CLAIMS,
+    GPU,
+    NIC,
+    ON_NODE,
+    allocation,
+    create_allocated_claim,
+    device_entry,
+    patch_claim_status,
+)
 from tests.scheduler.devices.objects import claim
 
-CLAIMS = "resourceclaims"
-GPU, NIC = "gpu.example.com", "nic.example.com"
 ACCOUNT = "system:serviceaccount:default:driver"
 CONSUMER = {"resource": "pods", "name": "p", "uid": "1"}
 SHARE = "11111111-2222-4333-8444-555555555555"
-BY_NAME = {"key": "metadata.name", "operator": "In", "values": ["n1"]}
-ON_NODE = {"matchFields": [BY_NAME]}
 
 
 @pytest.fixture
@@ -27,24 +33,6 @@ async def api() -> AsyncIterator[ApiServerHarness]:
     async with start_api_server() as harness:
         await grant(harness, "status", "get update patch")
         yield harness
-
-
-def device_entry(driver: str, **fields: Any) -> Object:
-    return {"driver": driver, "pool": "p", "device": "d", **fields}
-
-
-def allocation(*terms: Object) -> Object:
-    selector = {"nodeSelector": {"nodeSelectorTerms": list(terms)}} if terms else {}
-    return {"devices": {"results": [device_entry(driver, request="gpu") for driver in (GPU, NIC)]}, **selector}
-
-
-async def create_allocated_claim(api: ApiServerHarness, terms: tuple[Object, ...] = (ON_NODE,), **status: Any) -> None:
-    assert (await api.create(CLAIMS, claim("c"))).code == 201
-    assert (await patch_claim_status(api, allocation=allocation(*terms), **status)).code == 200
-
-
-async def patch_claim_status(api: ApiServerHarness, **status: Any) -> Response:
-    return await api.patch(CLAIMS, "c", {"status": status}, subresource="status")
 
 
 async def grant(api: ApiServerHarness, subresource: str, verbs: str, *names: str, namespace: str = "") -> None:

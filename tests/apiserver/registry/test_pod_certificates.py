@@ -16,21 +16,9 @@ from orchestrator.apimachinery.meta import rfc3339
 from orchestrator.client.protocol import Verb
 from orchestrator.pki.certificates import make_ca, new_key
 from tests.apiserver.harness import ApiServerHarness, body_of, request, start_api_server
+from tests.apiserver.registry.certificate_requests import make_stub_csr, pod_request
 
 PCR = "podcertificaterequests"
-DER = serialization.Encoding.DER
-UID = "8a5b"
-
-
-def make_stub_csr(key: Any) -> str:
-    csr = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(key, hashes.SHA256())
-    return base64.b64encode(csr.public_bytes(DER)).decode()
-
-
-def pod_request(**spec: Any) -> Object:
-    pod_identity = {"podName": "p", "podUID": UID, "serviceAccountName": "default", "serviceAccountUID": "1"}
-    full_spec = {"signerName": "example.com/s", **pod_identity, "nodeName": "n", "nodeUID": "2", **spec}
-    return {"metadata": {"name": "r"}, "spec": full_spec}
 
 
 def status_message(response: Any) -> str:

@@ -7,23 +7,11 @@ from datetime import UTC, datetime
 from typing import Any
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
 
-from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.protocol import Options, PatchType
-from orchestrator.pki.certificates import make_ca, new_key
+from orchestrator.pki.certificates import make_ca
 from tests.apiserver.harness import body_of, start_api_server
-
-CSR = "certificatesigningrequests"
-CONDITION = {"type": "ApprovalPatch", "status": "True", "reason": "e2e"}
-
-
-def signing_request() -> Object:
-    csr = x509.CertificateSigningRequestBuilder().subject_name(x509.Name([])).sign(new_key(), hashes.SHA256())
-    text = base64.b64encode(csr.public_bytes(serialization.Encoding.PEM)).decode()
-    spec = {"request": text, "signerName": "example.com/signer", "usages": ["client auth"]}
-    return {"metadata": {"name": "r"}, "spec": spec}
+from tests.apiserver.registry.certificate_requests import CONDITION, CSR, signing_request
 
 
 @pytest.mark.parametrize("kind", list(PatchType))

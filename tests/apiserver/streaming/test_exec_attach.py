@@ -8,8 +8,8 @@ from multidict import MultiDict
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.streaming.exec_attach import parse_connect_options
 from orchestrator.apiserver.writes.write import Operation, Write
-from tests.apiserver.streaming.test_proxy import start_pod_proxy
-from tests.apiserver.streaming.test_remote_spdy import open_spdy_connection
+from tests.apiserver.streaming.harness import start_pod_proxy
+from tests.apiserver.streaming.spdy_client import open_spdy_connection
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ from orchestrator.http.spdy import (
     SpdyConnection,
     SpdyError,
 )
-from tests.http.test_spdy import syn_stream
+from tests.http.spdy_frames import syn_stream
 
 FULL_CHUNK = bytes(MAX_FRAME_BYTES - FRAME_OVERHEAD_BYTES)
 """Data that counts as exactly one full frame."""

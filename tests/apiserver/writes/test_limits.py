@@ -14,7 +14,7 @@ from orchestrator.apiserver.writes.delete_options import MAX_OPTIONS_BYTES
 from orchestrator.client.protocol import Options, PatchType, Verb
 from orchestrator.store.protocol import Batch, Change, Get
 from tests.apiserver.harness import body_of, config_map, encode, install_crd, pod, request, start_api_server
-from tests.apiserver.http.encoding.test_bodies import nest
+from tests.apiserver.http.encoding.nesting import nest
 
 ANYTHING = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 APPLYING = Options(field_manager="test")

@@ -12,7 +12,7 @@ from orchestrator.apiserver.writes import stages
 from orchestrator.client.protocol import Options, PatchType
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, start_api_server
 from tests.apiserver.writes import changing_settings as settings
-from tests.apiserver.writes.test_template_cache import FixedStartClock
+from tests.apiserver.writes.clocks import FixedStartClock
 
 MAP = {"apiVersion": "v1", "kind": "ConfigMap", **config_map("a", color="red")}
 

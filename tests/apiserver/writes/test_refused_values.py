@@ -7,7 +7,7 @@ import pytest
 from orchestrator.api.rules import find_rules
 from orchestrator.client.protocol import PatchType
 from tests.apiserver.harness import body_of, pod, start_api_server
-from tests.apiserver.writes.test_sequences import create
+from tests.apiserver.writes.objects import create
 
 DEVICE = {"name": "a", "devicePath": "/dev/a"}
 TARGET = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "a"}

@@ -4,15 +4,21 @@ from __future__ import annotations
 
 import pytest
 
-from orchestrator.client.protocol import Options, PatchType
+from orchestrator.client.protocol import PatchType
 from tests.apiserver.harness import body_of, install_crd, pod, start_api_server
+from tests.apiserver.writes.objects import (
+    JOB,
+    METADATA,
+    TEMPLATE,
+    VOLUME,
+    WORKLOAD,
+    apply,
+    create,
+    get_managed_fields,
+    put_bare_status,
+)
 
-METADATA = {"name": "a", "labels": {"team": "a"}, "annotations": {"note": "b"}, "finalizers": ["example.com/wipe"]}
 WIDGET = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}}
-TEMPLATE = {"metadata": {"labels": {"app": "a"}}, "spec": pod()["spec"]}
-WORKLOAD = {"selector": {"matchLabels": {"app": "a"}}, "template": TEMPLATE}
-JOB = {"template": TEMPLATE | {"spec": pod(restartPolicy="Never")["spec"]}}
-VOLUME = {"capacity": {"storage": "1Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": "/a"}}
 CLAIM = {"resources": {"requests": {"storage": "1Gi"}}, "accessModes": ["ReadWriteOnce"]}
 TEXT = {"type": "string"}
 
@@ -29,27 +35,6 @@ async def install_widgets(api):
     names = {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"}
     definition = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}
     await install_crd(api, {"metadata": {"name": "widgets.example.com"}, "spec": definition})
-
-
-async def create(api, resource, spec, **fields):
-    response = await api.create(resource, {"metadata": METADATA, "spec": spec} | fields)
-    assert response.code == 201, body_of(response)
-    return body_of(response)
-
-
-async def apply(api, resource, body, subresource="", force=False):
-    options = Options(field_manager="applier", force=force)
-    return await api.patch(resource, "a", body, PatchType.APPLY, subresource=subresource, options=options)
-
-
-async def put_bare_status(api, resource, status):
-    version = (await api.get(resource, "a"))["metadata"]["resourceVersion"]
-    body = {"metadata": {"name": "a", "resourceVersion": version}, "status": status}
-    return body_of(await api.update(resource, body, "status"))
-
-
-def get_managed_fields(obj, subresource=None):
-    return [entry["fieldsV1"] for entry in obj["metadata"]["managedFields"] if entry.get("subresource") == subresource]
 
 
 async def test_a_status_write_keeps_the_metadata_of_a_custom_object_and_its_managers():

@@ -10,7 +10,7 @@ from orchestrator.apimachinery.managed_fields.apply import LAST_APPLIED
 from orchestrator.apimachinery.managed_fields.deduced import DEDUCED
 from orchestrator.client.protocol import Options, PatchType
 from tests.apiserver.harness import body_of, config_map, pod, start_api_server
-from tests.apiserver.writes.test_sequences import (
+from tests.apiserver.writes.objects import (
     JOB,
     VOLUME,
     WORKLOAD,

@@ -6,23 +6,14 @@ from typing import Any
 
 import pytest
 
-from actors.clock import LoopClock
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.client.protocol import PatchType, Response, Verb
 from orchestrator.store.protocol import Range, RangeReply
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
+from tests.apiserver.writes.clocks import FixedStartClock
 from tests.apiserver.writes.random_writes import RandomWriter, running_pod_status, scheduled_event, succeeded_pod_status
-
-
-class FixedStartClock(LoopClock):
-    """A clock whose wall time starts at the same timestamp in each cluster."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        started_at = self.monotonic()
-        self.time = lambda: 1_767_225_600.0 + self.monotonic() - started_at
 
 
 async def run_random_writes(seed: int, writes: int, *, reuse: bool) -> tuple[list[Any], dict[int, int], int]:

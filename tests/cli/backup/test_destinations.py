@@ -13,7 +13,7 @@ import pytest
 
 from orchestrator.cluster.backup_policy import RETENTION_WARNING
 from tests.cli.backup.harness import create_keys, original, podium  # noqa: F401
-from tests.e2e.test_backup_s3 import isolate_sdk
+from tests.e2e.s3_credentials import isolate_sdk
 
 pytestmark = pytest.mark.slow
 

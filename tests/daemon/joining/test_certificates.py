@@ -7,8 +7,6 @@ from functools import partial
 
 import pytest
 
-from orchestrator.cli.joining_roles import build_joining_rbac_objects
-from orchestrator.client.kinds import Kind
 from orchestrator.client.nodes.joining import JOINING_GROUP
 from orchestrator.client.protocol import Identity
 from orchestrator.daemon.joining.certificates import read_issued_certificate, request_certificate
@@ -16,7 +14,8 @@ from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.daemon.joining.renewal import renewal_time
 from orchestrator.pki.certificates import make_ca, make_client_cert
 from orchestrator.pki.signing import requested_kubelet_user, sign_request_spec
-from tests.controllers.control_plane import ControlPlaneHarness, start_control_plane
+from tests.controllers.control_plane import start_control_plane
+from tests.daemon.joining.permissions import grant_joining_permissions
 
 NOW = datetime.datetime(2026, 1, 1, tzinfo=datetime.UTC)
 CA = make_ca(NOW)
@@ -27,15 +26,6 @@ NODE = Identity("system:node:other", ("system:nodes", "system:authenticated"), r
 start_signing_control_plane = partial(
     start_control_plane, "certificate-signing", sign=partial(sign_request_spec, CA), kubelet_of=requested_kubelet_user
 )
-
-
-async def grant_joining_permissions(harness: ControlPlaneHarness, *, approved: bool = True) -> None:
-    for path, obj in build_joining_rbac_objects():
-        if obj["metadata"]["name"] == "podium:joining-nodes-approved" and not approved:
-            continue
-        await harness.client.create(
-            Kind("rbac.authorization.k8s.io", "v1", path.rpartition("/")[2], obj["kind"], False), obj
-        )
 
 
 def get_certificate_subject(certificate: bytes) -> str:

@@ -34,7 +34,7 @@ from orchestrator.daemon.joining.renewal import NodeCredentials
 from orchestrator.pki.certificates import CertKeyPair, load_key, make_ca, make_client_cert
 from orchestrator.pki.inspection import is_issued_by
 from orchestrator.pki.recovery import create_recovery_token
-from tests.daemon.joining.test_certificates import grant_joining_permissions
+from tests.daemon.joining.permissions import grant_joining_permissions
 from tests.support.degradations import read_causes
 from tests.support.polling import wait_until
 

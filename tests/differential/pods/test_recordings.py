@@ -6,10 +6,10 @@ import pytest
 
 from actors.testing.loop import run
 from tests.differential.pods.__main__ import replay_on_daemon, replay_simulated
+from tests.differential.pods.fixtures import daemon  # noqa: F401
 from tests.differential.pods.play import can_replay, compare_observations
 from tests.differential.pods.scenario import RECORDINGS, read_recordings
 from tests.e2e.conftest import containerd, newest_kubectl, runtime  # noqa: F401
-from tests.e2e.daemon import Daemon
 
 SAMPLE = {"docker": range(6), "cri": range(6, 12), "process": range(12, 18)}
 UNEXPLAINED = {124, 192, 286}
@@ -19,16 +19,6 @@ UNEXPLAINED = {124, 192, 286}
 def select_recordings(runtime_name, seeds):
     recordings = [each for each in read_recordings(RECORDINGS) if each.scenario.seed in seeds]
     return [each for each in recordings if can_replay(each.scenario, runtime_name)]
-
-
-@pytest.fixture
-def daemon(runtime, newest_kubectl, tmp_path_factory):  # noqa: F811
-    daemon = Daemon(tmp_path_factory.mktemp("podium"), runtime, newest_kubectl)
-    config = daemon.data_dir / "podium.yaml"
-    config.write_text("images: {busybox: [busybox]}")
-    daemon.up("--config", str(config))
-    yield daemon
-    daemon.down("--grace-period", "0")
 
 
 @pytest.mark.nightly_except(0)
@@ -45,7 +35,7 @@ def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):
 @pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.parametrize("runtime", SAMPLE, indirect=True)
-def test_real_containers_behave_as_with_a_real_kubelet(daemon, tmp_path):
+def test_real_containers_behave_as_with_a_real_kubelet(daemon, tmp_path):  # noqa: F811
     recordings = select_recordings(daemon.runtime, SAMPLE[daemon.runtime])
     comparisons = asyncio.run(replay_on_daemon(daemon.kubeconfig, tmp_path, daemon.runtime, recordings, jobs=6))
     assert comparisons

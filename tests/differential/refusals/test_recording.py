@@ -6,7 +6,7 @@ import json
 import pytest
 
 from orchestrator import Cluster
-from tests.differential.pods.test_recordings import daemon  # noqa: F401
+from tests.differential.pods.fixtures import daemon  # noqa: F401
 from tests.differential.refusals.cases import CASES, NEEDS_MACHINE
 from tests.differential.refusals.play import RECORDING, RUNS, play_cases, play_on_cluster
 from tests.e2e.conftest import containerd, newest_kubectl, runtime  # noqa: F401

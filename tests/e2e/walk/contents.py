@@ -14,7 +14,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import BestAvailableEncryption, Encoding, NoEncryption, PrivateFormat
 
 from orchestrator.api.ingress import NGINX, SUPPORTED_VALUES
-from tests.e2e.test_gateway import GROUP
+from tests.e2e.gateway_definitions import GROUP
 from tests.e2e.walk.entries import NUMBER, PAUSE, Entry, build, build_pod, build_service
 from tests.e2e.walk.recorded import WORKLOADS
 from tests.oracle.validation.manifests import apply_changes

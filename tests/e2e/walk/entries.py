@@ -8,7 +8,7 @@ from ssl import SSLEOFError
 
 import orjson
 
-from tests.e2e.test_gateway import GROUP
+from tests.e2e.gateway_definitions import GROUP
 from tests.oracle.cases import MERGE, NAMESPACE, collection
 from tests.oracle.generated.episodes import resolve_kind
 from tests.oracle.record import ApiServerClient

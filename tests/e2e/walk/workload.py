@@ -11,8 +11,8 @@ from http.client import HTTPException
 from dns.exception import DNSException
 from dns.message import make_query
 
-from tests.e2e.test_gateway import GROUP, KINDS, definition
-from tests.e2e.test_ingress import http_get
+from tests.e2e.gateway_definitions import GROUP, KINDS, definition
+from tests.e2e.traffic import http_get
 from tests.e2e.walk.contents import build_ingress, build_route, build_secret, get_valid_key_pair
 from tests.e2e.walk.entries import Refused, Writer, build, build_pod, build_service
 from tests.e2e.walk.recorded import WORKLOADS

@@ -9,28 +9,13 @@ from orchestrator.embedding.cluster import Fork
 from orchestrator.embedding.forks.forking import decode_store_objects
 from orchestrator.embedding.forks.inventory import identify_object
 from orchestrator.store.protocol import Range
+from tests.embedding.forks.objects import DEFINITION, build
 
 pytestmark = pytest.mark.slow
 
-DEFINITION = """
-apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: PLURAL.example.com}
-spec:
-  group: example.com
-  scope: Namespaced
-  names: {kind: KIND, plural: PLURAL}
-  versions:
-  - {name: v1, served: true, storage: true, subresources: {status: {}},
-     schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
-"""
 HOLD = ["example.com/hold"]
 STORAGE = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
 STATUS = {"phase": "Ready", "observedGeneration": 2}
-
-
-def build(kind, name, api_version="v1", meta=None, **fields):
-    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, **(meta or {})}, **fields}
 
 
 def build_pod_spec(image="app:1", **fields):

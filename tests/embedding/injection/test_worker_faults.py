@@ -14,7 +14,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.embedding.daemon import FaultyDaemon
 from orchestrator.embedding.faults import CrashAfterWrite, FailStarts, Lag
 from tests.cluster.objects import walk_tree
-from tests.cluster.test_placement import list_worker_pids, web_deployment
+from tests.cluster.placement import list_worker_pids, web_deployment
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.slow, pytest.mark.real_loop]

@@ -16,7 +16,7 @@ from orchestrator.http.http2.connection import (
     Http2Connection,
 )
 from tests.http.limits.clients import run_until
-from tests.http.limits.test_web_server import Http2Caller, start_server
+from tests.http.limits.harness import Http2Caller, start_server
 
 pytestmark = pytest.mark.real_loop
 FRAME_BYTES = 16_384

@@ -1,14 +1,10 @@
 """The limits of HTTP/1.1 and HTTP/2, on the server that Ingresses and Gateways use."""
 
-import asyncio
 import gzip
-from contextlib import asynccontextmanager
 
 import pytest
 from aiohttp import web
-from h2.connection import H2Connection
 from h2.errors import ErrorCodes
-from h2.events import StreamReset
 from h2.settings import SettingCodes
 
 from orchestrator.http.http2.connection import MAX_STREAMS
@@ -24,38 +20,12 @@ from orchestrator.http.limits.web_server import (
     LimitedConnection,
     LimitedWebServer,
 )
-from orchestrator.http.server import HTTP2_PREFACE, DualProtocolServer
+from orchestrator.http.server import HTTP2_PREFACE
 from tests.http.limits.clients import ManualTime, RawClients, run_until, settle
+from tests.http.limits.harness import Http2Caller, handle_request, start_server
 
 pytestmark = pytest.mark.real_loop
 GET = b"GET / HTTP/1.1\r\nHost: a\r\n\r\n"
-
-
-async def handle_request(request):
-    if request.path == "/wait":
-        await asyncio.Event().wait()
-    if request.path == "/endless":
-        response = web.StreamResponse()
-        await response.prepare(request)
-        while True:
-            await response.write(bytes(1 << 20))
-    if request.path == "/socket":
-        socket = web.WebSocketResponse()
-        await socket.prepare(request)
-        await socket.receive()
-        return socket
-    return web.Response(body=b"".join([chunk async for chunk in request.content.iter_any()]))
-
-
-@asynccontextmanager
-async def start_server(table=None):
-    time, server = ManualTime(), DualProtocolServer(handle_request)
-    if table is not None:
-        server.connection_table = table
-    with RawClients(server.listen(await bind_sockets(host="127.0.0.1", port=0)).port) as clients:
-        yield time, server, clients
-    await run_until(lambda: len(server.connection_table) == 0)
-    await server.close(0.1)
 
 
 @pytest.mark.parametrize(
@@ -176,29 +146,6 @@ async def test_an_address_with_too_many_connections_gets_429():
         sources = ("127.0.0.1", "127.0.0.1", "127.0.0.2")
         assert [await (await clients.connect(source).send(GET)).read_status() for source in sources] == [200, 429, 200]
         assert [client.is_closed for client in clients] == [False, True, False]
-
-
-class Http2Caller:
-    def __init__(self, client):
-        self.client, self.frames, self.resets = client, H2Connection(), []
-        self.frames.initiate_connection()
-
-    def open_stream(self, path, content_type="text/plain", *, end=False):
-        number = self.frames.get_next_available_stream_id()
-        headers = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": content_type}
-        self.frames.send_headers(number, list(headers.items()), end_stream=end)
-        return number
-
-    async def exchange_frames(self):
-        """Send and receive the pending frames, and return the error codes of all streams that were reset."""
-        await self.client.send(self.frames.data_to_send())
-        return self.receive_frames()
-
-    def receive_frames(self):
-        events = self.frames.receive_data(bytes(self.client.read()))
-        self.client.received.clear()
-        self.resets += [event.error_code for event in events if isinstance(event, StreamReset)]
-        return self.resets
 
 
 @pytest.mark.parametrize(

@@ -6,9 +6,6 @@ import asyncio
 import json
 import os
 import stat
-import tempfile
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -17,12 +14,10 @@ import pytest
 
 pytest.importorskip("grpclib")
 
-from grpclib.server import Server
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import (
-    CSIDRIVERS,
     CSINODES,
     NODES,
     PERSISTENTVOLUMECLAIMS,
@@ -34,81 +29,19 @@ from orchestrator.client.kinds import (
 from orchestrator.kubelet.csi import api_pb2 as api
 from orchestrator.kubelet.csi import drivers, volumes
 from orchestrator.kubelet.csi.driver import CsiDriver, GrpcSocket
-from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import attachment_name
-from orchestrator.kubelet.csi.volumes import CsiVolumes
 from orchestrator.kubelet.devices import connection
 from orchestrator.kubelet.pods.pod import Pod, PodMetadata, PodSpec
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.access import VolumeAccess
-from orchestrator.kubelet.volumes.mounts import VolumeMounter
-from orchestrator.kubelet.volumes.sources import VolumeSources
-from tests.csi.driver import NAME, TOPOLOGY, DirectoryDriver, fake_mount
+from tests.csi.driver import NAME, TOPOLOGY
+from tests.kubelet.csi.harness import HANDLE, NODE, start_node
 from tests.kubelet.lossy_relay import start_lossy_relay
 from tests.support.degradations import read_causes, run_in_actor
-from tests.support.harness import InformerHarness
 from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
-NODE = "n1"
 VOLUME = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
-HANDLE = "volume-1"
-
-
-class CsiNodeHarness:
-    """A node with a driver."""
-
-    def __init__(self, harness: InformerHarness, folder: Path) -> None:
-        self.client: Client = harness.client
-        self.system = harness.system
-        self.folder = folder
-        self.clock = harness.system.clock
-        self.root = KubeletRoot(folder, folder.resolve() / "kubelet")
-        self.root.prepare()
-        self.driver = DirectoryDriver(folder / "driver", NODE, mount=fake_mount)
-        self.server = Server([self.driver])
-        self.sources = VolumeSources(harness.client, self.clock)
-        self.kubelet()
-
-    def kubelet(self) -> None:
-        self.csi = CsiVolumes(self.client, NODE, self.root, self.sources, self.clock, self.folder / "csi.json")
-        self.mounts = VolumeMounter(self.root, self.sources, self.csi)
-
-    async def register(self) -> None:
-        await self.server.start(path=str(self.root.real / "plugins_registry/driver.sock"))
-        await self.csi.open()
-        await wait_until(lambda: self.asked("NotifyRegistrationStatus"))
-
-    def asked(self, method: str) -> list[Any]:
-        return [request for name, request in self.driver.asked if name == method]
-
-    def target(self, uid: str = "u1", volume: str = "pv") -> Path:
-        return self.root.real / f"pods/{uid}/volumes/kubernetes.io~csi/{volume}/mount"
-
-
-@asynccontextmanager
-async def start_node(**driver: Any) -> AsyncIterator[CsiNodeHarness]:
-    """Start a node with a registered driver. ``driver`` is the spec of the CSIDriver."""
-    async with InformerHarness.start() as harness:
-        with tempfile.TemporaryDirectory() as folder:
-            node = CsiNodeHarness(harness, Path(folder))
-            await harness.client.create(NODES, {"apiVersion": "v1", "kind": "Node", "metadata": {"name": NODE}})
-            spec = {"attachRequired": False, "volumeLifecycleModes": ["Persistent", "Ephemeral"], **driver}
-            csi_driver = {
-                "apiVersion": "storage.k8s.io/v1",
-                "kind": "CSIDriver",
-                "metadata": {"name": NAME},
-                "spec": spec,
-            }
-            await harness.client.create(CSIDRIVERS, csi_driver)
-            (node.folder / "driver/volumes" / HANDLE).mkdir()
-            await node.register()
-            try:
-                yield node
-            finally:
-                await node.csi.close()
-                node.server.close()
-                await node.server.wait_closed()
 
 
 def pod(name: str = "p", uid: str = "u1") -> Pod:

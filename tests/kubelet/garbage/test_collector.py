@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import random
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -13,84 +11,24 @@ from actors import LoopClock, System
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import PODS
 from orchestrator.client.mailbox import MailboxTransport
-from orchestrator.client.nodes.images import NodeImage
-from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.client.protocol import Identity
 from orchestrator.client.recorder import EventRecorder
-from orchestrator.kubelet.garbage.collector import ImageCollector
-from orchestrator.kubelet.garbage.pulled import PulledImages
 from orchestrator.kubelet.kubelet import Kubelet
 from orchestrator.kubelet.node.heartbeats import HeartbeatScheduler
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.node.registrations import RegistrationLimiter
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.probes.prober import SimulatedProber
-from orchestrator.kubelet.runtime.behaviour import Behaviours
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import FindLogins, Logins
-from orchestrator.kubelet.runtime.simulated import SimulatedRuntime, SimulatedWorld
 from orchestrator.kubelet.settings import ImagePolicy
 from tests.client.fake import FakeApi
-from tests.kubelet.eviction.test_pressure import RefreshingVolumeManager
+from tests.kubelet.eviction.harness import RefreshingVolumeManager
+from tests.kubelet.garbage.harness import (
+    FakeImageRuntime,
+    make_collector,
+    use_images,
+)
 from tests.kubelet.pod_builders import container, manifest
-
-GIB = 1024**3
-DEFAULT_POLICY = ImagePolicy()
-
-
-class FakeImageRuntime(SimulatedRuntime):
-    """Its disk has 100 GiB, of which each image takes 4. The id of an image is its name without the tag."""
-
-    def __init__(self, world: SimulatedWorld) -> None:
-        super().__init__(world)
-        self.names: dict[str, list[str]] = {}
-        self.other_gib = 0.0
-        self.busy = ""
-
-    async def ensure_image(self, image: str, policy: str, logins: FindLogins | None = None) -> str:
-        names = self.names.get(image_id := image.partition(":")[0], [])
-        if logins is not None and (image not in names or policy == "Always"):
-            await logins(image)
-        self.names[image_id] = sorted({*names, image})
-        return image_id
-
-    async def image_store_id(self) -> str:
-        return "engine"
-
-    async def images(self) -> list[NodeImage]:
-        return [NodeImage(image_id, [*names]) for image_id, names in self.names.items()]
-
-    async def remove_image(self, name: str) -> None:
-        if name == self.busy:
-            raise RuntimeFailure("RemoveFailed", "a container uses it")
-        self.names.pop(name, None)
-        self.names = {
-            image_id: [tag for tag in names if tag != name] for image_id, names in self.names.items() if names != [name]
-        }
-
-    async def disk(self) -> FilesystemStats:
-        return FilesystemStats(100 * GIB, int((100 - self.other_gib - 4 * len(self.names)) * GIB), 0, 0, 0)
-
-    async def machine_usage(self) -> MachineUsage:
-        return MachineUsage(0, 0, disk=await self.disk())
-
-
-@pytest.fixture
-async def engine() -> AsyncIterator[FakeImageRuntime]:
-    world = SimulatedWorld(LoopClock(), random.Random(1), Behaviours(()))
-    yield FakeImageRuntime(world)
-    world.close()
-
-
-def make_collector(engine: FakeImageRuntime, folder: Path, policy: ImagePolicy = DEFAULT_POLICY) -> ImageCollector:
-    pulled = PulledImages(folder / "pulled.json")
-    return ImageCollector("node-1", engine, pulled, policy=policy, disk=engine.disk, clock=LoopClock())
-
-
-async def use_images(images: ImageCollector, *names: str, policy: str = "IfNotPresent") -> None:
-    for name in names:
-        await images.ensure_image(name, policy)
-        await asyncio.sleep(200)
 
 
 async def test_the_least_recently_used_go_from_the_high_threshold_to_the_low(

@@ -16,7 +16,7 @@ from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.nodes.shutdown import shut_down_nodes
 from orchestrator.cluster.nodes.stopping import PodStopOptions
 from orchestrator.cluster.runtime import ClusterRuntime
-from tests.kubelet.static.test_manifests import WEB
+from tests.kubelet.static.manifests import WEB
 
 pytestmark = pytest.mark.slow
 PERIODS = {"shutdownGracePeriod": "45s", "shutdownGracePeriodCriticalPods": "15s"}

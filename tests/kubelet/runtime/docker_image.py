@@ -6,6 +6,8 @@ import subprocess
 import tarfile
 from pathlib import Path
 
+import pytest
+
 from tests.e2e.binaries import skip_unavailable
 
 IMAGE = "podium.test/busybox:1"
@@ -35,3 +37,8 @@ def import_busybox_image() -> str:
             ["docker", "import", "-", IMAGE], input=build_busybox_archive(), check=True, capture_output=True, timeout=60
         )
     return IMAGE
+
+
+@pytest.fixture(scope="module")
+def image() -> str:
+    return import_busybox_image()

@@ -17,7 +17,11 @@ from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
 from tests.e2e.images import is_podman
-from tests.kubelet.runtime.docker_image import APPLETS, build_busybox_archive, import_busybox_image
+from tests.kubelet.runtime.docker_image import (
+    APPLETS,
+    build_busybox_archive,
+    image,  # noqa: F401
+)
 from tests.kubelet.runtime_conformance import (
     COMMON_GUARANTEES,
     REAL_PROGRAM_GUARANTEES,
@@ -38,13 +42,8 @@ pytestmark = pytest.mark.e2e
 FOREVER = ("sh", "-c", "trap 'exit 0' TERM; echo up; while :; do sleep 0.05; done")
 
 
-@pytest.fixture(scope="module")
-def image() -> str:
-    return import_busybox_image()
-
-
 @pytest.fixture
-async def kit(tmp_path: Path, image: str) -> AsyncIterator[RuntimeKit]:
+async def kit(tmp_path: Path, image: str) -> AsyncIterator[RuntimeKit]:  # noqa: F811
     runtime = DockerRuntime(f"test-{tmp_path.name}/node-1", tmp_path)
     yield RuntimeKit(runtime, image, shell=True, run_forever=FOREVER, keeps_input=not is_podman())
     for pod in await runtime.pods():
@@ -283,7 +282,7 @@ async def test_the_kernel_has_the_limits_of_a_container(kit: RuntimeKit) -> None
     await kit.runtime.remove_pod(UID)
 
 
-async def test_a_restarted_kubelet_uses_an_engine_that_was_lost_before_the_restart(tmp_path: Path, image: str) -> None:
+async def test_a_restarted_kubelet_uses_an_engine_that_was_lost_before_the_restart(tmp_path: Path, image: str) -> None:  # noqa: F811
     runtime = DockerRuntime(f"test-{tmp_path.name}/node-1", tmp_path)
     runtime.problem = "the engine does not answer"
     try:

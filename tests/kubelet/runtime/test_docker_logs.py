@@ -12,7 +12,7 @@ import pytest
 from orchestrator.kubelet.runtime.docker.logs.entries import HEADER_BYTES
 from orchestrator.kubelet.runtime.docker.logs.reader import read_log
 from orchestrator.kubelet.runtime.runtime import LogOptions
-from tests.kubelet.runtime.test_log_entries import frame
+from tests.kubelet.runtime.builders import frame
 
 START = 1_800_000_000
 

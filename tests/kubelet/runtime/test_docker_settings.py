@@ -6,7 +6,7 @@ import pytest
 
 from orchestrator.kubelet.runtime.docker.engine import ICC_OPTION, EngineSettings, parse_engine_settings
 from orchestrator.kubelet.runtime.docker.parsing import parse_sandbox
-from tests.kubelet.runtime.test_specification import container, sandbox
+from tests.kubelet.runtime.builders import container, sandbox
 
 
 def test_pods_ignore_the_default_init_and_log_driver_of_the_engine() -> None:

@@ -14,12 +14,9 @@ from orchestrator.kubelet.runtime.docker.logs.entries import (
     count_tail_entries,
     format_cri_lines,
 )
+from tests.kubelet.runtime.builders import frame
 
 TIME = b"2026-01-02T03:04:05.000000006Z"
-
-
-def frame(text: bytes, stream: int = 1) -> bytes:
-    return bytes((stream, 0, 0, 0)) + len(text).to_bytes(4, "big") + text
 
 
 @pytest.mark.parametrize("size", [1, 7, 10_000])

@@ -2,36 +2,17 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 import pytest
 
-from orchestrator.kubelet.runtime.docker.specification import (
-    EngineSpec,
-    JoinedNamespaces,
-    build_container_spec,
-    build_sandbox_spec,
-)
 from orchestrator.kubelet.runtime.runtime import (
     Confinement,
-    ContainerConfig,
     HostPort,
     Mount,
     PidNamespaceMode,
     PodSharedSettings,
     Relabel,
-    SandboxConfig,
 )
-
-
-def sandbox(**fields: Any) -> EngineSpec:
-    return build_sandbox_spec("owner", SandboxConfig("uid", "default", "web", 0, **fields))
-
-
-def container(image_user: str = "", target: str = "", **fields: Any) -> EngineSpec:
-    config = ContainerConfig("app", 0, "image", "sha", **fields)
-    pod = SandboxConfig("uid", "default", "web", 0)
-    return build_container_spec("owner", pod, config, JoinedNamespaces("S", target), "/message", image_user=image_user)
+from tests.kubelet.runtime.builders import container, sandbox
 
 
 def test_host_ports_are_published_by_the_sandbox() -> None:

@@ -9,8 +9,8 @@ import pytest
 
 from orchestrator.apiserver.authorization.nodes.references import find_api_reference
 from orchestrator.kubelet.static.manifests import ManifestReader
+from tests.kubelet.static.manifests import WEB
 
-WEB = "apiVersion: v1\nkind: Pod\nmetadata:\n  name: web\nspec:\n  containers:\n  - {name: app, image: 'web:1'}\n"
 POD = {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web"}}
 POD |= {"spec": {"containers": [{"name": "app", "image": "web:1"}]}}
 

@@ -16,7 +16,7 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.embedding.diagnosis import find_reason
 from orchestrator.kubelet.runtime.runtime import RunState
-from tests.kubelet.static.test_manifests import WEB
+from tests.kubelet.static.manifests import WEB
 
 pytestmark = pytest.mark.slow
 NAME = "web-node-1"

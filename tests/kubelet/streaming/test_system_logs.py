@@ -15,8 +15,8 @@ from orchestrator.client.nodes.sessions import MAX_FRAME_BYTES, OUTPUT_CREDIT, O
 from orchestrator.kubelet.settings import DEFAULT_SETTINGS, NodeSettings
 from orchestrator.kubelet.streaming.log_query import parse_log_query
 from orchestrator.kubelet.streaming.system_logs import open_system_log
-from tests.apiserver.kubelets.test_port import start_kubelet_port
-from tests.kubelet.remote.test_kubelet import start_remote_kubelet
+from tests.apiserver.kubelets.harness import start_kubelet_port
+from tests.kubelet.remote.harness import start_remote_kubelet
 
 pytestmark = pytest.mark.real_loop
 JOURNALCTL = """#!/bin/sh

@@ -10,7 +10,7 @@ from orchestrator.network.dns.messages import (
     parse_query,
 )
 from orchestrator.network.dns.server import DnsServer
-from tests.network.dns.test_upstream import serve_response_code
+from tests.network.dns.upstream import serve_response_code
 
 pytestmark = pytest.mark.real_loop
 HOSTS = {"DB.Example.Test.": ["192.0.2.7", "2001:db8::7"], "v4.test": "192.0.2.8", "alias.test": "db.example.test"}

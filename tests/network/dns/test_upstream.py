@@ -2,31 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
 from types import SimpleNamespace
 
 import pytest
-from dns.message import from_wire, make_query, make_response
-from dns.rcode import Rcode
+from dns.message import from_wire, make_query
 
 from orchestrator.network.dns.resolv import RELOAD_SECONDS, MachineNameservers
 from orchestrator.network.dns.upstream import UpstreamResolver
+from tests.network.dns.upstream import serve_response_code
 
 pytestmark = pytest.mark.real_loop
-
-
-@contextlib.asynccontextmanager
-async def serve_response_code(code):
-    class Server(asyncio.DatagramProtocol):
-        def datagram_received(self, data, address):
-            reply = make_response(from_wire(data))
-            reply.set_rcode(Rcode[code])
-            transport.sendto(reply.to_wire(), address)
-
-    transport, _ = await asyncio.get_running_loop().create_datagram_endpoint(Server, local_addr=("127.0.0.1", 0))
-    with contextlib.closing(transport):
-        yield f"127.0.0.1:{transport.get_extra_info('sockname')[1]}"
 
 
 async def query_response_code(resolver):

@@ -4,7 +4,7 @@ import pytest
 
 from orchestrator.client.kinds import NAMESPACES, SERVICES
 from orchestrator.network.gateway_api.cluster_info import GROUP
-from tests.network.gateway_api.test_failing_objects import KINDS, start_router
+from tests.network.gateway_api.harness import KINDS, start_router
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]

@@ -26,21 +26,13 @@ from orchestrator.network.ingress.router import IngressRouter
 from orchestrator.network.ingress.table import CandidateRules
 from orchestrator.pki.certificates import make_ca
 from tests.apiserver.harness import ApiServerHarness
-from tests.http.test_http2 import make_certificate_and_key
-from tests.network.ingress.test_forwarder import run_server
+from tests.http.certificates import make_certificate_and_key
+from tests.network.ingress.backend import run_server
+from tests.network.ingress.manifests import PASSWORD, build_ingress
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 API = "/api(/|$)(.*)"
-PASSWORD = {"auth-type": "basic"}
-
-
-def build_ingress(name, annotations, path="/", class_name="podium", **spec):
-    annotations = {key if "/" in key else NGINX + key: value for key, value in annotations.items()}
-    backend = {"service": {"name": "web", "port": {"number": 80}}}
-    paths = [{"path": path, "pathType": "ImplementationSpecific", "backend": backend}]
-    spec |= {"ingressClassName": class_name, "rules": [{"host": "a.test", "http": {"paths": paths}}]}
-    return {"metadata": {"name": name, "namespace": "default", "annotations": annotations}, "spec": spec}
 
 
 async def echo_target(request):

@@ -9,8 +9,8 @@ import pytest
 from orchestrator.api.ingress import CONTROLLER
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, SECRETS
 from orchestrator.pki.certificates import make_ca
-from tests.http.test_http2 import make_certificate_and_key
-from tests.network.ingress.test_failing_objects import start_router
+from tests.http.certificates import make_certificate_and_key
+from tests.network.ingress.harness import start_router
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]

@@ -1,46 +1,15 @@
 """An Ingress that the router cannot handle fails alone."""
 
-from contextlib import asynccontextmanager
-
 import pytest
 from cryptography.hazmat.primitives import serialization
 
 from orchestrator.client.kinds import EVENTS, INGRESSES
-from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.network.ingress import router, table
-from tests.network.routers import ALLOWED_NETWORKS, RouterHarness
+from tests.network.ingress.harness import start_router
 from tests.network.suspensions import describe_failures, plant_exception
 from tests.support.polling import wait_until
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
-
-
-class IngressHarness(RouterHarness):
-    def build_spec(self, host):
-        backend = {"service": {"name": "web", "port": {"number": self.backend_port}}}
-        return {"ingressClassName": "podium", "rules": [{"host": host, "http": {"paths": [{"backend": backend}]}}]}
-
-    async def create_ingress(self, name, **spec):
-        ingress = {"metadata": {"name": name}, "spec": self.build_spec(name) | spec}
-        await self.client.create(INGRESSES, ingress, "default")
-
-    async def serve_ingress(self, name, **spec):
-        async def has_status():
-            return (await self.client.get(INGRESSES, name, "default")).get("status")
-
-        await self.create_ingress(name, **spec)
-        await wait_until(has_status)
-        await self.wait_for_answer(self.port, name)
-
-
-@asynccontextmanager
-async def start_router():
-    async with IngressHarness.start() as harness:
-        ports = tuple(find_free_ports(2))
-        arguments = harness.informers, harness.recorder, ["127.0.0.1"], lambda: harness.pair, ALLOWED_NETWORKS
-        await harness.system.spawn(lambda: router.IngressRouter(harness.client, *arguments, ports=ports))
-        harness.port = ports[0]
-        yield harness
 
 
 async def test_an_ingress_that_raises_keeps_its_routes_until_a_retry_succeeds(monkeypatch, contained_exceptions):

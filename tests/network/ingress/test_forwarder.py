@@ -15,6 +15,7 @@ from aiohttp import web
 from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges
 from orchestrator.network.ingress.mirroring import MirrorTarget
 from orchestrator.network.proxy.service_ports import Endpoint
+from tests.network.ingress.backend import run_server
 
 pytestmark = pytest.mark.real_loop
 CHUNK = b"x" * 65_536
@@ -36,17 +37,6 @@ async def echo_request(request: web.BaseRequest) -> web.StreamResponse:
     return web.json_response(
         {"path": request.raw_path, "size": size, "hash": body.hexdigest(), "headers": headers}, status=201
     )
-
-
-@asynccontextmanager
-async def run_server(handler: object) -> AsyncIterator[int]:
-    runner = web.ServerRunner(web.Server(handler), shutdown_timeout=0.1)  # type: ignore[arg-type]
-    await runner.setup()
-    await web.TCPSite(runner, "127.0.0.1", 0).start()
-    try:
-        yield runner.addresses[0][1]
-    finally:
-        await runner.cleanup()
 
 
 @asynccontextmanager

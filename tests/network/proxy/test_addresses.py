@@ -6,8 +6,8 @@ from collections.abc import Collection
 
 from orchestrator.client.kinds import SERVICES
 from orchestrator.network.proxy.addresses import LoopbackAddresses
+from tests.network.proxy.harness import start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_actor import start_proxy
 
 
 class RecordingAddresses(LoopbackAddresses):

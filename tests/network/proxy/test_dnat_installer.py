@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
@@ -10,26 +10,13 @@ import pytest
 from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
 from orchestrator.network.proxy.entry_rules import DnatPlan
 from orchestrator.network.proxy.errors import RulesError
-from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.flows import AllowedDestinations
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
+from tests.network.proxy.fake_kernel import FakeBridgeNetfilter
 
 FIRST_ENDPOINT, SECOND_ENDPOINT = Endpoint("10.0.0.1", 53), Endpoint("10.0.0.2", 53)
 FRONTEND = Frontend("UDP", "10.96.0.7", 53)
-
-
-class FakeBridgeNetfilter(BridgeNetfilter):
-    """Bridges of a kernel without ``br_netfilter`` if ``problem`` is set."""
-
-    problem = ""
-    exposed: tuple[str, ...] = ()
-
-    def enable_for_pods(self, pods: Iterable[str]) -> list[str]:
-        if self.problem:
-            raise RulesError(self.problem)
-        self.exposed = tuple(pods)
-        return []
 
 
 class InstallerHarness:

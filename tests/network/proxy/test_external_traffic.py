@@ -11,8 +11,8 @@ from orchestrator.network.proxy.balancer_addresses import BalancerRole, choose_b
 from orchestrator.network.proxy.dnat_rules import build_dnat_ruleset
 from orchestrator.network.proxy.nftables.flows import find_allowed_destinations
 from orchestrator.network.proxy.service_ports import Frontend, ProxyLocation, build_service_ports
-from tests.network.proxy.test_dnat_rules import find_destinations
-from tests.network.proxy.test_service_ports import endpoint, endpoint_slice, service
+from tests.network.proxy.destinations import find_destinations
+from tests.network.proxy.manifests import endpoint, endpoint_slice, service
 
 MACHINE, BALANCER, POD, OUTSIDER = "192.0.2.1", "192.0.2.200", "10.0.0.9", "203.0.113.5"
 ENDPOINTS = {"here": "10.0.0.1", "near": "10.0.1.1", "far": "10.0.2.1"}

@@ -5,21 +5,9 @@ import pytest
 from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, NETWORKPOLICIES, SERVICES
 from orchestrator.network.proxy import service_table
 from orchestrator.network.proxy.service_ports import ProxyLocation, build_service_ports
+from tests.network.proxy.harness import FakeDnatInstaller, create_service, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_actor import FakeDnatInstaller, start_proxy
 from tests.network.suspensions import describe_failures, list_warned_objects, plant_exception
-
-
-async def create_service(harness, name, number, slice_fields=None, **spec):
-    spec = {"clusterIP": f"10.96.0.{number}", "ports": [{"port": 80}], **spec}
-    await harness.client.create(SERVICES, {"metadata": {"name": name}, "spec": spec}, "default")
-    endpoint_slice = {
-        "metadata": {"name": name, "labels": {"kubernetes.io/service-name": name}},
-        "ports": [{"port": 8080}],
-        "endpoints": [{"addresses": [f"10.0.0.{number}"]}],
-    }
-    await harness.client.create(ENDPOINTSLICES, endpoint_slice | (slice_fields or {}), "default")
-    await harness.settle()
 
 
 async def move_endpoint(harness, name, address):

@@ -10,9 +10,8 @@ from orchestrator.client.kinds import ENDPOINTSLICES, EVENTS, NETWORKPOLICIES, S
 from orchestrator.health import list_lasting_failures
 from orchestrator.network.proxy.node_ports import PortReservations
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend
+from tests.network.proxy.harness import FakeDnatInstaller, create_service, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_actor import FakeDnatInstaller, start_proxy
-from tests.network.proxy.test_failing_objects import create_service
 
 MACHINE, OTHER_MACHINE, DNS = "192.0.2.1", "192.0.2.2", "10.96.0.10"
 ON_LOOPBACK = {"endpoints": [{"addresses": ["127.0.0.1"]}]}

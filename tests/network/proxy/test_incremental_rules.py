@@ -11,29 +11,15 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import ENDPOINTSLICES, NAMESPACES, NETWORKPOLICIES, PODS, SERVICES
 from orchestrator.network.proxy.actor import RetryListeners
 from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
-from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
-from orchestrator.network.proxy.nftables.worker import DRY_RUN
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
-from tests.network.proxy.nftables.loading import FakeKernel
+from tests.network.proxy.fake_kernel import MACHINE, FakeBridgeNetfilter, UnreliableKernel
+from tests.network.proxy.harness import RecordingAddresses, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_actor import RecordingAddresses, start_proxy
-from tests.network.proxy.test_dnat_installer import FakeBridgeNetfilter
 from tests.support.harness import InformerHarness
 
 pytestmark = pytest.mark.parametrize("seed", range(2))
-MACHINE = "192.0.2.1"
-
-
-class UnreliableKernel(FakeKernel):
-    is_broken = False
-
-    async def execute(self, commands):
-        if self.is_broken:
-            raise RulesError("broken")
-        if not commands.startswith(DRY_RUN):
-            self.load(commands)
 
 
 async def make_random_change(harness, rng, builders, namespaces=("default",)):

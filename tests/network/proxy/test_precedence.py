@@ -5,9 +5,8 @@ import pytest
 from orchestrator.client.kinds import EVENTS, SERVICES
 from orchestrator.network.proxy.precedence import merge_service_ports
 from orchestrator.network.proxy.service_ports import ExternalPolicy, Frontend, ServicePort
+from tests.network.proxy.harness import FakeDnatInstaller, create_service, start_proxy
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_actor import FakeDnatInstaller, start_proxy
-from tests.network.proxy.test_failing_objects import create_service
 
 SHARED = Frontend("TCP", "192.0.2.1", 30080)
 

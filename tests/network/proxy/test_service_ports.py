@@ -1,7 +1,5 @@
 from __future__ import annotations
 
-from typing import Any
-
 from orchestrator.network.proxy.plan import plan_dataplane
 from orchestrator.network.proxy.service_ports import (
     Endpoint,
@@ -11,24 +9,10 @@ from orchestrator.network.proxy.service_ports import (
     ServicePort,
     build_service_ports,
 )
+from tests.network.proxy.manifests import METADATA, Object, endpoint, endpoint_slice, service
 
-Object = dict[str, Any]
-METADATA = {"namespace": "default", "name": "web"}
 CLUSTER = Frontend("TCP", "127.96.0.9", 80)
 NODE = Frontend("TCP", "127.0.0.1", 30080)
-
-
-def service(**spec: Any) -> Object:
-    port = {"name": "http", "port": 80, "targetPort": 8080, "nodePort": 30080, "protocol": "TCP"}
-    return {"metadata": METADATA, "spec": {"type": "NodePort", "clusterIP": "127.96.0.9", "ports": [port], **spec}}
-
-
-def endpoint(address: str, node: str = "n1", **conditions: bool) -> Object:
-    return {"addresses": [address], "nodeName": node, "conditions": conditions or {"ready": True}}
-
-
-def endpoint_slice(*endpoints: Object, port: str = "http") -> Object:
-    return {"ports": [{"name": port, "port": 8080}], "endpoints": list(endpoints)}
 
 
 def test_cluster_ip_and_node_port_have_the_ready_endpoints() -> None:

@@ -11,7 +11,7 @@ from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, StoreStatus
 from orchestrator.store.store import Store
 from tests.http.limits.clients import RawClients, run_until, settle
-from tests.store.etcd_api.test_server import b64
+from tests.store.etcd_api.wire import b64
 
 pytestmark = pytest.mark.real_loop
 MEBIBYTE = 1 << 20

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-from base64 import b64decode, b64encode
+from base64 import b64decode
 from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,7 @@ from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Get, SetQuota
 from orchestrator.store.snapshot_file import verify_snapshot_file
 from orchestrator.store.store import Store
+from tests.store.etcd_api.wire import b64
 
 pytestmark = pytest.mark.real_loop
 
@@ -40,10 +41,6 @@ async def door() -> AsyncIterator[GatewayHarness]:
         store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192), later=8192))
         gateway: Ref[Any] = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
         yield GatewayHarness(system, store, await gateway.ask(GetGatewayUrl()), session)
-
-
-def b64(text: str) -> str:
-    return b64encode(text.encode()).decode()
 
 
 async def test_puts_of_many_clients_each_have_their_own_revision(door: GatewayHarness) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+from base64 import b64encode
 from typing import Any, cast
 
 from orchestrator.http.http1_server import Http1ServerConnection
@@ -70,3 +71,7 @@ class _FakeTransport:
 
     def __getattr__(self, name: str) -> Any:
         raise AssertionError(f"a connection has no use for {name}")
+
+
+def b64(text: str) -> str:
+    return b64encode(text.encode()).decode()

@@ -4,7 +4,7 @@ import asyncio
 
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.protocol import Verb
-from tests.apiserver.authorization.nodes.test_restricted_nodes import as_kubelet
+from tests.apiserver.authorization.callers import as_kubelet
 from tests.apiserver.harness import pod, request, start_api_server
 
 

@@ -7,15 +7,11 @@ from typing import Any
 
 import pytest
 
-from orchestrator.client.protocol import Identity, Options, PatchType, Verb
+from orchestrator.client.protocol import Options, PatchType, Verb
+from tests.apiserver.authorization.callers import as_kubelet
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, request, start_api_server
 
 MIRROR = "kubernetes.io/config.mirror"
-
-
-def as_kubelet(api: ApiServerHarness, name: str) -> ApiServerHarness:
-    identity = Identity(f"system:node:{name}", ("system:nodes", "system:authenticated"), remote=True)
-    return ApiServerHarness(api.system, api.api, identity)
 
 
 @pytest.fixture

@@ -12,15 +12,9 @@ from orchestrator.apimachinery.quoting import MAX_QUOTED_BYTES
 from orchestrator.apiserver.http.encoding.bodies import body_to_msgpack, patch_to_msgpack
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML
 from orchestrator.client.protocol import PatchType
+from tests.apiserver.http.encoding.nesting import nest
 
 FORMATS = [JSON, YAML, PROTOBUF, *PatchType]
-
-
-def nest(depth):
-    value = {}
-    for _ in range(depth - 1):
-        value = {"a": value}
-    return value
 
 
 def decode(body, body_format):

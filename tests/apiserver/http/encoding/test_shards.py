@@ -8,8 +8,8 @@ import pytest
 
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apiserver.http.encoding.shards import hash_text, parse_shard_selector
-from tests.apiserver.admission.test_gap_warnings import open_session
 from tests.apiserver.harness import config_map
+from tests.apiserver.sessions import open_session
 
 MAPS = "/api/v1/namespaces/default/configmaps"
 ZERO, HALF, END = "0x0000000000000000", "0x8000000000000000", "0x10000000000000000"

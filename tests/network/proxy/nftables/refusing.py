@@ -18,9 +18,9 @@ from orchestrator.network.proxy.node_ports import PortReservations
 from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.proxy.policy.filter import PodFilter
 from orchestrator.network.proxy.service_ports import ProxyLocation
-from tests.network.proxy.policy.test_failing_objects import allow_port, create_pods
+from tests.network.proxy.harness import create_service
+from tests.network.proxy.policy.harness import allow_port, create_pods
 from tests.network.proxy.simulated_dataplane import SimulatedDataplane
-from tests.network.proxy.test_failing_objects import create_service
 from tests.network.suspensions import list_warned_objects
 from tests.support.harness import InformerHarness
 

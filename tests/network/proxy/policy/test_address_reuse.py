@@ -7,7 +7,7 @@ import pytest
 from orchestrator.client.kinds import NETWORKPOLICIES, PODS
 from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.network.proxy.policy.enforcer import MAX_HOLD_SECONDS, STARTING_SECONDS
-from tests.network.proxy.policy.test_enforcer import start_enforcer
+from tests.network.proxy.policy.harness import start_enforcer
 
 ADDRESS, OTHER_ADDRESS = "10.0.0.1", "10.0.0.2"
 BACKUP = {"role": "backup"}

@@ -2,72 +2,14 @@
 
 from __future__ import annotations
 
-import asyncio
 import sys
-from collections.abc import AsyncIterator, Iterable
-from contextlib import asynccontextmanager
-from typing import Any
 
 import pytest
 
-from actors import child
-from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import EVENTS, NAMESPACES, NETWORKPOLICIES, PODS
 from orchestrator.client.nodes.isolation import IsolatePod
-from orchestrator.network.proxy.errors import RulesError
-from orchestrator.network.proxy.nftables.ruleset import Ruleset
-from orchestrator.network.proxy.nftables.union import RulesetUnion, RulesUpdate
 from orchestrator.network.proxy.policy.compiler import PolicyCompiler
-from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
-from tests.support.harness import FakeApiHarness
-
-
-class RecordingFilter:
-    def __init__(self) -> None:
-        self.rulesets: list[Ruleset] = []
-        self.table = RulesetUnion()
-        self.problem = ""
-        self.has_rules = asyncio.Event()
-
-    async def check_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
-        if self.problem:
-            raise RulesError(self.problem)
-
-    async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
-        self.table.apply_update(update or RulesUpdate({}))
-        self.rulesets.append(self.table.build_ruleset())
-        if update:
-            self.has_rules.set()
-        if self.problem:
-            raise RulesError(self.problem)
-
-    @property
-    def isolated(self) -> set[str]:
-        return set(self.rulesets[-1].lookups["ingress4"].elements) if self.rulesets[-1] else set()
-
-
-class EnforcerHarness(FakeApiHarness):
-    informers: Informers
-    filter: RecordingFilter
-
-    async def pod(self, name: str, address: str, **spec: Any) -> None:
-        status = {"phase": "Running", "podIP": address, "podIPs": [{"ip": address}]}
-        await self.client.create(PODS, {"metadata": {"name": name}, "spec": spec, "status": status}, "default")
-
-    async def policy(self) -> None:
-        spec = {"podSelector": {}, "policyTypes": ["Ingress"]}
-        await self.client.create(NETWORKPOLICIES, {"metadata": {"name": "deny"}, "spec": spec}, "default")
-
-
-@asynccontextmanager
-async def start_enforcer() -> AsyncIterator[EnforcerHarness]:
-    async with EnforcerHarness.start() as harness:
-        recorder = await harness.start_recorder("kube-proxy")
-        harness.informers, harness.filter = harness.create_informers(), RecordingFilter()
-        await harness.system.spawn(
-            child(NetworkPolicyEnforcer, harness.informers, recorder, harness.filter), name="enforcer"
-        )
-        yield harness
+from tests.network.proxy.policy.harness import start_enforcer
 
 
 async def test_pods_are_watched_from_the_first_policy_on() -> None:

@@ -1,28 +1,10 @@
 """A NetworkPolicy that cannot be evaluated closes, and fails alone."""
 
-from orchestrator.client.kinds import NETWORKPOLICIES, PODS
+from orchestrator.client.kinds import NETWORKPOLICIES
 from orchestrator.network.proxy.policy import pod, rules
 from tests.network.proxy.nftables.evaluation import Packet, accepts
-from tests.network.proxy.policy.test_enforcer import start_enforcer
+from tests.network.proxy.policy.harness import ADDRESSES, allow_port, create_pods, start_enforcer
 from tests.network.suspensions import describe_failures, list_warned_objects, plant_exception
-
-ADDRESSES = {"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
-
-
-async def create_pods(harness):
-    for name, address in ADDRESSES.items():
-        metadata, spec = {"name": name, "labels": {"app": name}}, {"containers": [{"name": name}]}
-        await harness.client.create(PODS, {"metadata": metadata, "spec": spec, "status": {"podIP": address}}, "default")
-
-
-async def allow_port(harness, name, app, port):
-    spec = {
-        "podSelector": {"matchLabels": {"app": app}},
-        "policyTypes": ["Ingress"],
-        "ingress": [{"ports": [{"port": port}]}],
-    }
-    await harness.client.create(NETWORKPOLICIES, {"metadata": {"name": name}, "spec": spec}, "default")
-    await harness.settle()
 
 
 def list_open_ports(harness):

@@ -1,0 +1,1 @@
+from tests.kubelet.eviction.harness import node  # noqa: F401 - a fixture

@@ -1,0 +1,1 @@
+from tests.kubelet.garbage.harness import engine  # noqa: F401 - a fixture

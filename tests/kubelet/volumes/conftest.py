@@ -1,0 +1,1 @@
+from tests.kubelet.volumes.signer import signer  # noqa: F401 - a fixture
