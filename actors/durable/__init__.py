@@ -4,9 +4,11 @@ Modules in reading order:
 
 - One actor: ``fields`` (finds the durable fields of a class), ``hooks`` (adds loading and saving to ``start`` and
   ``stop``), ``key`` (where the state is stored), ``saver`` (saves after each message and holds replies back),
-  ``state`` (snapshots and events), ``initial`` (the values of a new actor),
-  ``snapshot`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
+  ``state`` (snapshots and events), ``initial`` (the values of a new actor), ``snapshot`` (the stored form),
+  ``field_codec`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
   ``lookalikes`` (warns about declarations that store nothing).
+- A changed class: ``loading`` (what a start stores), ``conversion`` (runs the migrations), ``hidden_defaults`` and
+  ``plain_data`` (compare and merge versions of a value).
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared

@@ -14,18 +14,13 @@ from typing import Any
 import msgspec
 
 from actors._core.cell import Cell
+from actors.durable.field_codec import FieldCodec
 from actors.durable.fields import DurableFields, event_name
 from actors.durable.initial import set_defaults
+from actors.durable.loading import Loaded, Loader
 from actors.durable.read_back import check_read_back
 from actors.durable.reminders import ReminderRecord, Reminders
-from actors.durable.snapshot import (
-    EncodedFields,
-    FieldCodec,
-    join_snapshot,
-    list_extra_paths,
-    split_snapshot,
-    warn_about_dropped_data,
-)
+from actors.durable.snapshot import REMINDERS, EncodedFields, Event, Notes, Snapshot, decode_snapshot, encode_snapshot
 from actors.durable.store import Change, Stored
 from actors.encoding.declared import describe_redefinition
 from actors.encoding.supplement import split_any
@@ -41,8 +36,6 @@ INLINE_REMINDER_BYTES = 4 << 10
 """While its reminders take no more than this, an actor without events writes a snapshot for each change."""
 MAX_CHECKED_EVENTS = 16
 """A message that records more events is stored as a snapshot, which is cheaper than checking the fields each time."""
-REMINDERS = "//reminders"
-"""In a snapshot, the map of all reminders. As an event, the map of changed reminders, with nil for a deleted one."""
 FIELDS = "//fields"
 """The event that replaces the fields of the snapshot. All events of the application apply on top, also earlier ones."""
 
@@ -58,6 +51,8 @@ class ActorState:
         self, cell: Cell, key: str, actor: Any, fields: DurableFields, create_reminders: Callable[[], Reminders]
     ) -> None:
         self._codec = cell.system.codec
+        assert cell.system.journal is not None
+        self._max_change_bytes = cell.system.journal.max_change_bytes
         self._key = key
         self._actor = actor
         self._fields = fields
@@ -70,6 +65,8 @@ class ActorState:
         self._event_count = self._event_bytes = 0  # stored since the last snapshot
         self._snapshot_bytes = 0
         self._has_constant_defaults = True
+        self._has_stored_events = False  # of the application, at the start
+        self._loaded = Loaded()
         self._initial_snapshot: bytes | None = None  # of a new actor with events, until it is stored with the first
 
     def require_reminders(self) -> Reminders:
@@ -82,20 +79,21 @@ class ActorState:
 
     def restore(self, stored: Stored) -> None:
         """Set the fields and reminders from ``stored``. Raises any exception of decoding, migration and ``apply``."""
-        fields = None if stored.state is None else split_snapshot(stored.state)
-        reminders = _decode_reminders(fields.pop(REMINDERS)) if fields and REMINDERS in fields else {}
-        events: list[tuple[str, bytes]] = []
+        snapshot = Snapshot() if stored.state is None else decode_snapshot(stored.state)
+        reminders = _decode_reminders(snapshot.reminders) if snapshot.reminders else {}
+        events: list[Event] = []
         for name, raw in map(_decode_event, stored.events):
             if name == REMINDERS:
                 reminders |= _decode_reminders(raw)
             elif name == FIELDS:
-                fields = split_snapshot(bytes(raw))
+                snapshot = decode_snapshot(bytes(raw))
             else:
-                events.append((name, bytes(raw)))
-        if fields is None and not stored.events and self._has_constant_defaults:
-            self._initial_snapshot = None if self._fields.events is None else self._encode_fields_if_storable()
+                events.append(Event(name, bytes(raw)))
+        if stored.state is None and not stored.events:
+            self._prepare_new_state()
         else:
-            self._restore_fields(fields, events)
+            loader = Loader(self._codec, self._actor, self._fields, self._field_codec, events)
+            self._loaded, self._has_stored_events = loader.load(self._key, snapshot), bool(events)
         self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
         self._snapshot_bytes = len(stored.state or b"")
         self._expected_fields = self._field_codec.encode()
@@ -106,66 +104,12 @@ class ActorState:
         """Give each field that the constructor has not set its default. Raises ``TypeError``."""
         self._has_constant_defaults = set_defaults(self._actor, self._fields.types, self._key.rpartition("/")[2])
 
-    def _restore_fields(self, fields: EncodedFields | None, events: list[tuple[str, bytes]]) -> None:
-        """Set the fields, and let the next save store each value that the next start might not reproduce."""
-        has_new_values = fields is None or self._field_codec.restore(fields)
-        may_store = not self._field_codec.is_migration_faulty
-        if events and (fields is None or self._field_codec.is_migrated):
-            self._warn_about_unmigrated_events()
-        if events and has_new_values and may_store and (snapshot := self._encode_fields_if_storable()):
-            # The events are kept, so that a ``migrate_event`` that was forgotten can still be added.
-            self._events.append(_encode((FIELDS, msgspec.Raw(snapshot))))
-            has_new_values = False
-        for name, body in events:
-            has_new_values |= self._replay_event(name, body)
-        self._needs_snapshot = has_new_values and may_store and self._encode_fields_if_storable() is not None
-
-    def _encode_fields_if_storable(self) -> bytes | None:
+    def _prepare_new_state(self) -> None:
         with suppress(Unpackable):  # ``start`` may still replace the value, and ``check_fields`` reports it otherwise.
-            return join_snapshot(self._field_codec.prepare(self._field_codec.encode()))
-        return None
-
-    def _warn_about_unmigrated_events(self) -> None:
-        if hasattr(self._actor, "migrate") and not hasattr(self._actor, "migrate_event"):
-            warn_once(
-                "migrate converts only the snapshot, and the events after it are applied unchanged",
-                self._actor.__class__,
-                actor=self._key,
-                remedy=f"add a matching {type(self._actor).__qualname__}.migrate_event",
-            )
-
-    def _replay_event(self, name: str, body: bytes) -> bool:
-        """Apply a stored event. Returns whether ``migrate_event`` or a default has contributed a value."""
-        plain, supplement = split_any(body)
-        if hasattr(self._actor, "migrate_event"):
-            migrated = self._actor.migrate_event(name, self._codec.decode_value(plain))
-            if inspect.iscoroutine(migrated):
-                migrated.close()
-                raise ValueError("migrate_event is not awaited: define it without async")
-            if not isinstance(migrated, list):
-                raise ValueError(f"expected migrate_event to return a list of (name, data), found {migrated!r}")
-            events = [(new_name, self._codec.encode_value(data)) for new_name, data in migrated]
-        else:
-            events = [(name, plain)]
-        event_types = self._fields.events or {}
-        is_migrated = events != [(name, plain)]
-        has_new_values = is_migrated
-        for current_name, current_body in events:
-            if current_name not in event_types:
-                raise ValueError(f"expected an event among {', '.join(event_types) or 'none'}, found {current_name}")
-            typed = self._codec.get_typed_codec(event_types[current_name])
-            try:
-                event = typed.decode_stored(current_body, supplement)
-            except msgspec.MsgspecError as error:
-                raise ValueError(f"{current_name}: {error}") from error
-            applied, _ = split_any(typed.encode_embedded(event))
-            if is_migrated:
-                dropped = list_extra_paths(self._codec, current_body, applied, current_name)
-                warn_about_dropped_data(self._actor, "migrate_event", dropped)
-            elif list_extra_paths(self._codec, applied, current_body, current_name):
-                has_new_values = True
-            self._actor.apply(event)
-        return has_new_values
+            if not self._has_constant_defaults:
+                self._loaded = Loaded(self._build_snapshot(self._field_codec.encode()), includes_events=True)
+            elif self._fields.events is not None:
+                self._initial_snapshot = encode_snapshot(self._build_snapshot(self._field_codec.encode()))
 
     def check_fields(self) -> None:
         """Raise ``Unpackable`` if the fields could not be stored. Fields that stored events have built are exempt."""
@@ -213,18 +157,20 @@ class ActorState:
         fields, reminders = self._field_codec.encode(), self.reminders
         fields_changed = self._needs_snapshot or fields != self._expected_fields
         if not fields_changed and not self._events and not (reminders and reminders.unsaved):
-            return None
+            snapshot = self._loaded.before_reply
+            return None if snapshot is None else self._collect_start_change(snapshot, fields)
         if self._fields.events is not None:
             writes_snapshot = fields_changed
         else:
             writes_snapshot = reminders is None or reminders.size <= INLINE_REMINDER_BYTES
-        if writes_snapshot:
+        if writes_snapshot or self._loaded.includes_events:
             return self._build_snapshot_change(fields)
+        snapshot = self._loaded.before_reply
         if fields_changed:
-            self._events.append(_encode((FIELDS, msgspec.Raw(join_snapshot(self._field_codec.prepare(fields))))))
-            self._expected_fields = fields
-        events, self._events = self._events, []
-        change = self.collect_reminder_change(events)
+            snapshot, self._expected_fields = self._build_snapshot(fields), fields
+        elif self._events and self._loaded.with_first_event is not None:
+            snapshot, self._loaded.with_first_event = self._loaded.with_first_event, None
+        change = self._append_events(snapshot, fields)
         if self._initial_snapshot is not None:
             change.state, self._initial_snapshot = self._initial_snapshot, None
             self._snapshot_bytes = len(change.state)
@@ -236,6 +182,22 @@ class ActorState:
                 self._snapshot_bytes = 2 * self._event_bytes
         return change
 
+    def _collect_start_change(self, snapshot: Snapshot, fields: EncodedFields) -> Change:
+        """Store what the start has added to a state that the actor has not changed."""
+        if self._has_stored_events and not self._loaded.includes_events:
+            return self._append_events(snapshot, fields)
+        self._loaded = Loaded(with_first_event=self._loaded.with_first_event)
+        return self._replace_state(snapshot)
+
+    def _append_events(self, snapshot: Snapshot | None, fields: EncodedFields) -> Change:
+        """A change that appends the recorded events, and replaces the fields below all events with ``snapshot``."""
+        events, self._events = self._events, []
+        if snapshot is None:
+            return self.collect_reminder_change(events)
+        self._loaded.before_reply = None
+        change = self.collect_reminder_change([_encode((FIELDS, msgspec.Raw(encode_snapshot(snapshot)))), *events])
+        return self._build_snapshot_change(fields) if self._must_drop_notes(snapshot, change.events) else change
+
     def collect_reminder_change(self, events: list[bytes]) -> Change:
         """A change that appends ``events`` and the changed reminders, and leaves the stored fields as they are."""
         reminders = self.reminders
@@ -246,14 +208,33 @@ class ActorState:
         self._event_bytes += sum(map(len, events))
         return Change(self._key, None, events, first)
 
-    def _build_snapshot_change(self, fields: EncodedFields) -> Change:
+    def _build_snapshot(self, fields: EncodedFields) -> Snapshot:
         stored_fields = self._field_codec.prepare(fields)
+        written = self._field_codec.hide_undeclared_defaults()
+        return Snapshot(stored_fields, Notes(written) if written else None)
+
+    def _build_snapshot_change(self, fields: EncodedFields) -> Change:
+        change = self._replace_state(self._build_snapshot(fields))
+        self._expected_fields, self._needs_snapshot, self._events = fields, False, []
+        self._initial_snapshot, self._loaded = None, Loaded()
+        return change
+
+    def _replace_state(self, snapshot: Snapshot) -> Change:
         if self.reminders is not None:
             self.reminders.unsaved.clear()
-            if self.reminders.records:
-                stored_fields = {**stored_fields, REMINDERS: _encode(self.reminders.records)}
-        snapshot = join_snapshot(stored_fields)
-        self._expected_fields, self._needs_snapshot, self._events = fields, False, []
-        self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(snapshot)
-        self._initial_snapshot = None
-        return Change(self._key, snapshot)
+            snapshot.reminders = _encode(self.reminders.records) if self.reminders.records else b""
+        state = encode_snapshot(snapshot)
+        if self._must_drop_notes(snapshot, [state]):
+            state = encode_snapshot(msgspec.structs.replace(snapshot, notes=None))
+        self._event_count, self._event_bytes, self._snapshot_bytes = 0, 0, len(state)
+        return Change(self._key, state)
+
+    def _must_drop_notes(self, snapshot: Snapshot, change: list[bytes]) -> bool:
+        if snapshot.notes is None or sum(map(len, change)) <= self._max_change_bytes:
+            return False
+        warn_once(
+            "the store has no room for the earlier form of a state, so its new defaults and migrations count as data",
+            self._actor.__class__,
+            actor=self._key,
+        )
+        return True

@@ -1,0 +1,117 @@
+"""Converts the durable fields of one instance to their stored form and back, without losing data either way."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from actors.codec import Codec
+from actors.durable.plain_data import list_extra_paths, merge_unknown_data
+from actors.durable.read_back import check_read_back, warn_about_type_change
+from actors.durable.snapshot import EncodedFields
+from actors.encoding.supplement import unwrap, wrap
+from actors.encoding.typed import TypedCodec
+from actors.errors import Unpackable
+
+
+class FieldCodec:
+    """Encodes and restores the fields of ``actor``. Stored data that its class does not know is preserved."""
+
+    def __init__(self, codec: Codec, actor: Any, types: dict[str, Any]) -> None:
+        self._codec = codec
+        self._actor = actor
+        owner = type(actor).__qualname__
+        self.types = {name: codec.get_typed_codec(annotation, f"{owner}.{name}") for name, annotation in types.items()}
+        self._stored: EncodedFields = {}  # the stored form of each field, also of those that the class does not know
+        self._checked: EncodedFields = {}  # the encoding of the value that each stored form is known to decode to
+        self._hidden: dict[str, tuple[bytes, bytes]] = {}  # the written and the known form, at the start
+        for name, typed in self.types.items():
+            try:
+                typed.get_plain_decoder()
+            except Exception as error:
+                raise Unpackable(type(actor).__qualname__, name, f"it could not be read back: {error}") from error
+
+    def restore(self, stored: EncodedFields, written: EncodedFields) -> bool:
+        """Set the fields on the actor. Returns whether defaults were added. Raises ``ValueError`` for a misfit.
+
+        ``written`` is ``stored`` without the defaults of earlier starts.
+        """
+        self._stored = dict(stored)
+        has_new_values = not self.types.keys() <= stored.keys()
+        for name in self.types.keys() & stored.keys():
+            value = decode_named(name, self.types[name], unwrap(stored[name]))
+            default = getattr(self._actor, name, None)
+            if type(value) in (dict, list, set) and type(value) in type(default).__mro__[1:]:
+                warn_about_type_change(self.types[name], default, value)
+            setattr(self._actor, name, value)
+            body = self._checked[name] = self.types[name].encode_wrapped(value)
+            if list_extra_paths(self._codec, body, stored[name], name):
+                with suppress(ValueError):
+                    self._stored[name] = self._prepare_field(name, body)
+                    has_new_values = True
+        for name, body in stored.items():
+            if body != written.get(name) and self._stored[name] != self._checked.get(name):
+                self._hidden[name] = written.get(name, b""), self._checked.get(name, b"")
+        return has_new_values
+
+    def encode(self) -> EncodedFields:
+        """Encode the current values, to detect changes or to pass to ``prepare``. Raises ``Unpackable``."""
+        fields = {}
+        for name, typed in self.types.items():
+            try:
+                encode = typed.encode_wrapped if typed.needs_supplement else self._codec.encode_raw
+                fields[name] = encode(getattr(self._actor, name))
+            except Exception as error:
+                raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
+        return fields
+
+    def prepare(self, fields: EncodedFields) -> EncodedFields:
+        """The stored form of the current ``fields``. Raises ``Unpackable`` if a value would not be read back equal."""
+        for name, body in fields.items():
+            if body != self._checked.get(name):
+                try:
+                    self._stored[name] = self._prepare_field(name, body)
+                except ValueError as error:
+                    raise Unpackable(type(self._actor).__qualname__, name, str(error)) from error
+                self._checked[name] = body
+        return self._stored
+
+    def hide_undeclared_defaults(self) -> EncodedFields:
+        """``Notes.written`` for a change of the prepared fields: only the defaults of other classes stay hidden."""
+        fields = {}
+        for name, (written, known) in self._hidden.items():
+            if name not in self.types:
+                fields[name] = written
+                continue
+            with suppress(ValueError, TypeError):
+                merged = merge_unknown_data(self._codec, written or known, known, self._checked[name])
+                if not list_extra_paths(self._codec, merged, self._stored[name], name):
+                    fields[name] = merged
+        return {name: body for name, body in fields.items() if body != unwrap(self._stored[name])[0]}
+
+    def _prepare_field(self, name: str, body: bytes) -> bytes:
+        typed, value = self.types[name], getattr(self._actor, name)
+        check_read_back(self._codec, typed, value, *unwrap(body))
+        if self._stored.get(name) == self._checked.get(name):
+            return body
+        return keep_unknown_data(self._codec, typed, value, (self._stored[name], self._checked[name], body))
+
+
+def decode_named(name: str, typed: TypedCodec, parts: tuple[bytes, bytes]) -> Any:
+    """Decode a plain form and its supplement. Raises a ``ValueError`` that names the field or event."""
+    try:
+        return typed.decode_stored(*parts)
+    except msgspec.MsgspecError as error:
+        raise ValueError(f"{name}: {error}") from error
+
+
+def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, versions: tuple[bytes, bytes, bytes]) -> bytes:
+    """Apply ``merge_unknown_data`` to the stored, known and current form of ``value``, if it then reads back equal."""
+    with suppress(ValueError, TypeError):
+        merged = merge_unknown_data(codec, *versions)
+        supplement = typed.update_checksums(merged, unwrap(versions[2])[1])
+        check_read_back(codec, typed, value, merged, supplement)
+        return wrap(merged, supplement)
+    return versions[2]

@@ -1,0 +1,57 @@
+"""Versions of a class that counts coins, and then cents. Earlier releases can import this module."""
+
+import msgspec
+
+from actors import Actor, Ask, Durable, System
+
+
+class Add(Ask[dict]):
+    """Adds to the last field that the class declares, and returns all fields."""
+
+    amount: int = 0
+
+
+class Added(msgspec.Struct):
+    coins: int = 0
+
+
+def define_class(fields, *bases, **members):
+    """``fields`` has the type of each field, and ``members`` the defaults and methods."""
+    annotations = {name: Durable[type_] for name, type_ in fields.items()}
+    return type("Purse", (*bases, Showing), {"__annotations__": annotations, **members})
+
+
+class Showing(Actor):
+    async def receive(self, message: Add) -> dict:
+        *_, last = fields = self._durable.types
+        if message.amount and self._durable.events:
+            (event,) = self._durable.events.values()
+            self.context.record(event(message.amount))
+        elif message.amount:
+            setattr(self, last, getattr(self, last) + message.amount)
+        return {name: getattr(self, name) for name in fields}
+
+
+def convert_to_cents(self, saved):
+    if "coins" in saved:
+        saved["cents"] = 100 * saved.pop("coins")
+    return saved
+
+
+def add_coins(self, event: Added):
+    self.coins += event.coins
+
+
+def add_cents(self, event: Added):
+    self.cents += 100 * event.coins
+
+
+Coins = define_class({"coins": int})
+CoinEvents = define_class({}, Coins, apply=add_coins)
+Cents = define_class({"cents": int})
+Migrating = define_class({}, Cents, migrate=convert_to_cents)
+
+
+async def show(store, cls, amount=0):
+    async with System(store=store) as system:
+        return await (await system.spawn(cls, name="ann")).ask(Add(amount), 60.0)
