@@ -41,6 +41,7 @@ from actors.context import Context
 from actors.dead_letters import DeadLetter
 from actors.deprecation.modules import MovedModules
 from actors.durable import Durable
+from actors.durable.migration import migration
 from actors.encoding.custom_types import register_type
 from actors.errors import (
     ActorError,
@@ -193,6 +194,7 @@ __all__ = [
     "fail",
     "keep_latest",
     "list_jobs",
+    "migration",
     "one_for_all",
     "one_for_one",
     "permanent",

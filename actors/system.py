@@ -228,6 +228,20 @@ class System(Runtime, HasDeprecatedMembers):
         await self.journal.flush()
         await self._store._back_up(path)
 
+    async def list_keys(self, keyed: Ref[Any], *, after: str = "", limit: int = 1000) -> list[str]:
+        """Up to ``limit`` keys of the ``Keyed`` actor at ``keyed`` that have stored something. No actor is started.
+
+        For the next page, pass the last key as ``after``. Raises ``StoreFailed``.
+        """
+        from actors.durable.key_listing import list_stored_keys
+
+        if not self._running:
+            raise SystemClosed(self.name)
+        cell = self.cell_of(keyed)
+        if cell is None or not isinstance(cell.spec.factory, Keyed):
+            raise ValueError(f"expected a Keyed actor of this system, found {keyed!r}")
+        return await list_stored_keys(cell, after, limit)
+
     # Other nodes
 
     async def listen(self, address: str, security: Security, *, public: str | None = None) -> str:

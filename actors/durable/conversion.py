@@ -12,6 +12,7 @@ import msgspec
 
 from actors.codec import Codec
 from actors.durable.hidden_defaults import HiddenDefaults
+from actors.durable.migration import Step
 from actors.durable.plain_data import list_extra_paths, walk_paths
 from actors.durable.snapshot import EncodedFields, Event, Snapshot
 from actors.encoding.supplement import split_any, unwrap, wrap
@@ -39,6 +40,27 @@ class Conversion:
         self.changed_events: set[int] = set()
         self.is_faulty = False
         """Whether storing the result would lose data, or let the next start convert the data again."""
+
+    def run_steps(self, steps: list[Step]) -> None:
+        """Call ``migrate``, ``migrate_event`` and then the numbered migrations, and raise their exceptions."""
+        actor = self._actor
+        has_snapshot, known = bool(self.written), {*self.written, *self.fields, *self._types}
+        if has_snapshot and hasattr(actor, "migrate"):
+            self._convert_fields("migrate", actor.migrate)
+        elif steps[0].number > 1:  # No older class has read a numbered state, so all its defaults are current.
+            self.written = self.fields
+        if hasattr(actor, "migrate_event"):
+            self._convert_events("migrate_event", actor.migrate_event)
+        for number, convert_fields, convert_event in steps:
+            if has_snapshot and convert_fields is not None:
+                self._convert_fields(f"migration {number}", convert_fields.__get__(actor, type(actor)))
+            if convert_event is not None:
+                self._convert_events(f"migration {number}", convert_event.__get__(actor, type(actor)))
+        if undeclared := sorted(self.written.keys() - known):
+            raise ValueError(
+                f"a migration returns {', '.join(undeclared)}, which the class does not declare; "
+                "declare these fields, or delete them in a migration"
+            )
 
     def run_hooks(self) -> None:
         """Call ``migrate`` and ``migrate_event``, and raise their exceptions."""

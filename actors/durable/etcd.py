@@ -23,7 +23,7 @@ from actors.durable.etcd_client import (
     decode_key,
     decode_value,
 )
-from actors.durable.store import Change, Holder, Stored
+from actors.durable.store import Change, Holder, Stored, compute_prefix_end
 from actors.errors import LeaseLost, StoreFailed
 
 MAX_OPERATIONS = 100
@@ -219,6 +219,22 @@ class EtcdSession:
             more = bool(response.get("more"))
             first = page[-1][0] + b"\0" if page else end
         return states
+
+    async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        end = compute_prefix_end(prefix)
+        keys = [key for kind in ("states", "events") for key in await self._list_keys_of_kind(kind, after, end, limit)]
+        return sorted(set(keys))[:limit]
+
+    async def _list_keys_of_kind(self, kind: str, after: str, end: str, limit: int) -> set[str]:
+        request = {"range_end": self._build_key(kind, end), "limit": min(limit, PAGE), "keys_only": True}
+        start, keys, more = len(self._build_key(kind, "")), set[str](), True
+        while more and len(keys) < limit:
+            response = await self._call_idempotent("kv/range", {**request, "key": self._build_key(kind, after) + b"\1"})
+            for key_value in response.get("kvs", []):
+                after = decode_key(key_value)[start:].partition(b"\0")[0].decode()
+                keys.add(after)
+            more = bool(response.get("more"))
+        return keys
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store ``changes``, each as a whole, in as few transactions as etcd allows."""

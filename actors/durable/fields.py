@@ -7,6 +7,7 @@ from typing import Annotated, Any, NamedTuple, get_origin
 
 from actors._core.accepted import read_annotated_types
 from actors.durable import DURABLE_MARKER
+from actors.durable.migration import Step, find_steps
 from actors.encoding.annotations import evaluate_annotation, read_annotations
 
 
@@ -17,6 +18,10 @@ class DurableFields(NamedTuple):
     """By name. Not empty."""
     events: dict[str, type] | None
     """The event classes of an event-sourced actor, by their stored names. None if the actor has no ``apply`` method."""
+    steps: list[Step]
+    """The numbered migrations, in order."""
+    number: int
+    """The number of the states that the class stores."""
 
 
 def find_durable_fields(cls: type, root: type) -> DurableFields | None:
@@ -29,7 +34,9 @@ def find_durable_fields(cls: type, root: type) -> DurableFields | None:
                 field_types[name] = type_.__origin__
     if not field_types:
         return None
-    return DurableFields(field_types, _find_event_types(cls))
+    events = _find_event_types(cls)
+    steps = find_steps(cls, has_events=events is not None)
+    return DurableFields(field_types, events, steps, steps[-1].number if steps else 0)
 
 
 def evaluate_field_annotation(cls: type, name: str, hint: Any) -> Any:

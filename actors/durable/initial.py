@@ -18,23 +18,25 @@ from actors.ref import name_of_key
 MAX_CACHED_CLASSES = 256
 
 
-def set_defaults(actor: Any, field_types: dict[str, Any], actor_name: str) -> bool:
+def set_defaults(actor: Any, field_types: dict[str, Any], actor_name: str) -> list[str]:
     """Give ``actor`` its own copy of each field that its constructor has not set. Raises ``TypeError``.
 
-    Returns whether all initial values are known to be constant, unlike a random ID or the time of creation.
+    Returns the fields whose initial value is not known to be constant, such as a random ID or the time of creation.
     """
-    are_constant = True
+    generated = []
     for name, type_ in field_types.items():
         if name in vars(actor):
-            are_constant &= _is_constant_of_constructor(actor, name, actor_name)
+            if not _is_constant_of_constructor(actor, name, actor_name):
+                generated.append(name)
             continue
         default = getattr(type(actor), name, None)
         if type(default).__name__ in ("Field", "FieldInfo") and hasattr(default, "default_factory"):
             raise TypeError(f"{name}: write a default such as [], in place of field(); each actor gets a copy")
         value = _build_empty_value(actor, name, type_) if default is None else deepcopy(default)
         setattr(actor, name, value)
-        are_constant &= not _generates_values(value.__class__)
-    return are_constant
+        if _generates_values(value.__class__):
+            generated.append(name)
+    return generated
 
 
 def _build_empty_value(actor: Any, name: str, type_: Any) -> Any:

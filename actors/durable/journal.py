@@ -109,6 +109,16 @@ class Journal:
                 await wait_for_commit(entry)
         return await self._store.scan(prefix)
 
+    async def list_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        """The first keys after ``after`` that extend ``prefix`` and have a state or events. Raises ``StoreFailed``.
+
+        The library's stores have a method for this. Another store is scanned, which misses keys with only events.
+        """
+        after = max(prefix, after)
+        if hasattr(self._store, "_list_stored_keys"):
+            return list(await self._store._list_stored_keys(prefix, after, limit))
+        return [key for key, _ in await self._store.scan(prefix) if key > after][:limit]
+
     async def flush(self) -> None:
         """Wait until all changes made before are stored or lost."""
         for entries in (self._queued, self._writing):

@@ -54,6 +54,8 @@ class Loader:
 
     def load(self, key: str, stored: Snapshot) -> Loaded:
         """Raises any exception of decoding, migration and ``apply``."""
+        if stored.number != self._declared.number:
+            return self._load_with_steps(stored)
         state, is_migrated = self._choose_state(stored)
         if self._events and (state.has_changed_fields or not stored.fields):
             self._warn_about_unmigrated_events(key)
@@ -73,9 +75,21 @@ class Loader:
         written_after_change |= {name: b"" for name in notes.removed if notes.written.get(name) == b""}
         after_event = msgspec.structs.replace(notes, written=written_after_change, original=b"")
         return Loaded(
-            Snapshot(fields, notes) if has_new_values else None,
-            Snapshot(fields, after_event) if self._declared.events is not None and after_event != notes else None,
+            Snapshot(fields, notes, stored.number) if has_new_values else None,
+            Snapshot(fields, after_event, stored.number) if self._declared.events and after_event != notes else None,
         )
+
+    def _load_with_steps(self, stored: Snapshot) -> Loaded:
+        steps = [step for step in self._declared.steps if step.number > stored.number]
+        if not steps or steps[0].number > stored.number + 1:
+            missing = stored.number + 1 if steps else stored.number
+            raise ValueError(f"the state has the number {stored.number}, and the class lacks migration {missing}")
+        state = Conversion(self._codec, self._actor, self._field_codec.types, stored, self._events)
+        state.run_steps(steps)
+        self._field_codec.restore(state.fields, state.written)
+        fields = self._encode_if_storable()
+        self._replay_events(state)
+        return self._include_events(state, fields)
 
     def _build_notes(self, stored: Snapshot, state: Conversion, fields: EncodedFields) -> Notes:
         earlier = stored.notes or Notes()
@@ -91,14 +105,14 @@ class Loader:
             return dict(self._field_codec.prepare(self._field_codec.encode()))
         return None
 
-    def _include_events(self, state: Conversion, before: EncodedFields) -> Loaded:
+    def _include_events(self, state: Conversion, before: EncodedFields | None) -> Loaded:
         """Store the fields as the events have left them. ``before`` has the fields before the first event."""
         fields = self._encode_if_storable()
-        if fields is None:
+        if fields is None or before is None:
             return Loaded(includes_events=True)
         written = list_differences(state.written, before)
         unchanged = {name: body for name, body in written.items() if name in fields and fields[name] == before[name]}
-        return Loaded(Snapshot(fields, Notes(unchanged)), includes_events=True)
+        return Loaded(Snapshot(fields, Notes(unchanged), self._declared.number), includes_events=True)
 
     def _warn_about_unmigrated_events(self, key: str) -> None:
         if hasattr(self._actor, "migrate") and not hasattr(self._actor, "migrate_event"):

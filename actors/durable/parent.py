@@ -21,6 +21,12 @@ class Scan(Ask[list[tuple[str, bytes]]], wire_name="actors.durable.parent.Scan")
     prefix: str
 
 
+class ListKeys(Ask[list[str]], wire_name="actors.durable.parent.ListKeys"):
+    prefix: str
+    after: str
+    limit: int
+
+
 class Commit(Ask[None], wire_name="actors.durable.parent.Commit"):
     changes: list[Change]
 
@@ -33,6 +39,8 @@ async def serve_store_request(journal: Journal, message: Any) -> Any:
                 return list(await asyncio.gather(*map(journal.load, keys)))
             case Scan(prefix):
                 return await journal.scan(prefix)
+            case ListKeys(prefix, after, limit):
+                return await journal.list_keys(prefix, after, limit)
             case Commit(changes):
                 waits = [wait_for_commit(journal.write(change)) for change in changes]
                 for failure in await asyncio.gather(*waits):
@@ -63,6 +71,9 @@ class ParentStore:
         """The keys that begin with ``prefix``, in order, with their states."""
         states: list[tuple[str, bytes]] = await self._ask_parent(Scan(prefix))
         return states
+
+    async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        return list(await self._ask_parent(ListKeys(prefix, after, limit)))
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes``."""

@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 
 import asyncpg
 
-from actors.durable.store import Change, Holder, Stored
+from actors.durable.store import Change, Holder, Stored, compute_prefix_end
 from actors.errors import LeaseLost, StoreFailed
 
 T = TypeVar("T")
@@ -188,6 +188,13 @@ class PostgresSession:
         """The keys that begin with ``prefix``, in order, with their states."""
         select = "SELECT key, state FROM {0}.states WHERE starts_with(key, $1) ORDER BY key"
         return [(key, state) for key, state in await self._fetch_rows(select, prefix)]
+
+    async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        page = "WHERE key > $1 AND key < $2 ORDER BY key LIMIT $3"
+        select = f"(SELECT key FROM {{0}}.states {page}) UNION (SELECT DISTINCT key FROM {{0}}.events {page})"
+        return sorted(key for (key,) in await self._fetch_rows(select, after, compute_prefix_end(prefix), limit))[
+            :limit
+        ]
 
     async def commit(self, changes: Sequence[Change]) -> None:
         """Store all ``changes`` in one transaction."""

@@ -3,6 +3,8 @@
 A snapshot is a MessagePack map from the name of each field to its value. The supplement of a field has its own entry,
 and so do the *notes*, which tell the data that the actor has written from the data that a start has added. Earlier
 releases ignore these entries.
+
+A state with a migration number is an array of that number and the map, which earlier releases refuse.
 """
 
 from __future__ import annotations
@@ -45,6 +47,7 @@ class Notes(msgspec.Struct, omit_defaults=True):
 class Snapshot(msgspec.Struct):
     fields: EncodedFields = {}
     notes: Notes | None = None
+    number: int = 0
     reminders: bytes = b""
 
     def select_written(self) -> EncodedFields:
@@ -54,14 +57,15 @@ class Snapshot(msgspec.Struct):
         return {name: body for name, body in (self.fields | self.notes.written).items() if body}
 
 
-_decode_entries = msgspec.msgpack.Decoder(dict[str, msgspec.Raw]).decode
+_decode_entries = msgspec.msgpack.Decoder(dict[str, msgspec.Raw] | tuple[int, dict[str, msgspec.Raw]]).decode
 _decode_notes = msgspec.msgpack.Decoder(tuple[int, Notes]).decode
 
 
 def decode_snapshot(data: bytes) -> Snapshot:
-    raw_entries = _decode_entries(data)
+    decoded = _decode_entries(data)
+    number, raw_entries = decoded if isinstance(decoded, tuple) else (0, decoded)
     entries = {name: bytes(raw) for name, raw in raw_entries.items()}
-    snapshot = Snapshot(reminders=entries.pop(REMINDERS, b""))
+    snapshot = Snapshot(number=number, reminders=entries.pop(REMINDERS, b""))
     for name, plain in entries.items():
         if not name.startswith(KEY):
             snapshot.fields[name] = wrap(plain, entries.get(f"{KEY}/{name}", b""))
@@ -83,7 +87,7 @@ def encode_snapshot(snapshot: Snapshot) -> bytes:
         entries[REMINDERS] = msgspec.Raw(snapshot.reminders)
     if snapshot.notes is not None and snapshot.notes != Notes():
         entries[NOTES] = (_compute_checksum(snapshot.fields), snapshot.notes)
-    return msgspec.msgpack.encode(entries)
+    return msgspec.msgpack.encode((snapshot.number, entries) if snapshot.number else entries)
 
 
 def list_differences(written: EncodedFields, fields: EncodedFields) -> EncodedFields:

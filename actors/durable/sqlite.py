@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
@@ -18,8 +17,8 @@ from contextlib import closing, suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
-from actors.durable.sqlite_lock import SqliteLock
-from actors.durable.store import Change, Stored
+from actors.durable.sqlite_lock import SqliteLock, replace_unless_open
+from actors.durable.store import Change, Stored, compute_prefix_end
 from actors.errors import StoreFailed
 
 T = TypeVar("T")
@@ -84,6 +83,12 @@ class SqliteStore:
         await self._run_in_thread(self._close_connection)
         self._end_thread()
 
+    async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        select = """SELECT key FROM states WHERE key > :after AND key < :end
+            UNION SELECT key FROM events WHERE key > :after AND key < :end ORDER BY key LIMIT :limit"""
+        bounds = {"after": after, "end": compute_prefix_end(prefix), "limit": limit}
+        return await self._run_in_thread(lambda: [key for (key,) in self._connection.execute(select, bounds)])
+
     async def _back_up(self, path: str | Path) -> None:
         try:
             await self._run_in_thread(self._write_backup, path)
@@ -142,15 +147,18 @@ class SqliteStore:
     def _write_backup(self, path: str | Path) -> None:
         target = Path(path).resolve()
         (_, _, source), *_ = self._connection.execute("PRAGMA database_list")
-        if str(target) in (source, f"{source}-wal") or Path(f"{target}-wal").exists():
-            raise StoreFailed(self.path, f"the backup would replace {target}, a store that has not been closed")
+        is_journal = target.name.endswith("-wal") and Path(str(target).removesuffix("-wal")).is_file()
+        refusal = StoreFailed(self.path, f"the backup would replace {target}, a store that has not been closed")
+        if str(target) == source or is_journal or Path(f"{target}-wal").exists():
+            raise refusal
         with tempfile.TemporaryDirectory(prefix=f".{target.name}.", dir=target.parent) as folder:
             unfinished = Path(folder, target.name)
             unfinished.touch(mode=0o600)
             with closing(sqlite3.connect(unfinished)) as copy:
                 self._connection.backup(copy)
                 copy.execute("PRAGMA journal_mode = DELETE")
-            unfinished.replace(target)
+            if not replace_unless_open(unfinished, target):
+                raise refusal
         if os.name == "posix":
             directory = os.open(target.parent, os.O_RDONLY)
             try:
@@ -194,9 +202,9 @@ class SqliteStore:
         return Stored(state and state[0], [event for (event,) in events])
 
     def _select_by_prefix(self, prefix: str) -> list[tuple[str, bytes]]:
-        end = prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else chr(sys.maxunicode)
         return self._connection.execute(
-            "SELECT key, state FROM states WHERE key >= ? AND key < ? ORDER BY key", (prefix, end)
+            "SELECT key, state FROM states WHERE key >= ? AND key < ? ORDER BY key",
+            (prefix, compute_prefix_end(prefix)),
         ).fetchall()
 
     def _write_changes(self, changes: Sequence[Change]) -> None:

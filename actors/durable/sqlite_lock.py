@@ -11,6 +11,7 @@ import os
 import struct
 import sys
 from contextlib import suppress
+from pathlib import Path
 
 SHARED_BYTES = (0x40000002, 510)
 """The start and length of the range of a database that SQLite locks to read, and locks exclusively to write."""
@@ -36,6 +37,8 @@ class SqliteLock:
                 import fcntl
 
                 fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if not os.path.samestat(os.fstat(descriptor), Path(path).stat()):
+                raise BlockingIOError("a backup has just replaced the file")
         except OSError:
             self.release()
             raise
@@ -66,6 +69,26 @@ class SqliteLock:
         _held.discard(self)
         while self._descriptors:
             os.close(self._descriptors.pop())
+
+
+def replace_unless_open(source: Path, target: Path) -> bool:
+    """Put the file ``source`` at ``target``. Returns False if a store has ``target`` open. Raises ``OSError``."""
+    with suppress(OSError):  # Unlike a rename, a link cannot replace a store that has just been created.
+        os.link(source, target)
+        return True
+    lock = SqliteLock()
+    try:
+        if os.name == "posix":  # Windows itself refuses to replace an open file.
+            lock.acquire_exclusive(str(target))
+    except BlockingIOError:
+        return False
+    except OSError:  # The file is missing or read-only, or the file system lacks such locks.
+        pass
+    try:
+        source.replace(target)
+    finally:
+        lock.release()
+    return True
 
 
 def _lock_range(descriptor: int, kind: str, start: int, length: int) -> None:

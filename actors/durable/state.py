@@ -64,7 +64,7 @@ class ActorState:
         self._events: list[bytes] = []  # recorded since the last save
         self._event_count = self._event_bytes = 0  # stored since the last snapshot
         self._snapshot_bytes = 0
-        self._has_constant_defaults = True
+        self._generated_fields: list[str] = []  # of a new actor: those whose initial value may not be constant
         self._has_stored_events = False  # of the application, at the start
         self._loaded = Loaded()
         self._initial_snapshot: bytes | None = None  # of a new actor with events, until it is stored with the first
@@ -94,6 +94,7 @@ class ActorState:
         else:
             loader = Loader(self._codec, self._actor, self._fields, self._field_codec, events)
             self._loaded, self._has_stored_events = loader.load(self._key, snapshot), bool(events)
+            self._generated_fields = []
         self._event_count, self._event_bytes = len(stored.events), sum(map(len, stored.events))
         self._snapshot_bytes = len(stored.state or b"")
         self._expected_fields = self._field_codec.encode()
@@ -102,11 +103,13 @@ class ActorState:
 
     def set_defaults(self) -> None:
         """Give each field that the constructor has not set its default. Raises ``TypeError``."""
-        self._has_constant_defaults = set_defaults(self._actor, self._fields.types, self._key.rpartition("/")[2])
+        self._generated_fields = set_defaults(self._actor, self._fields.types, self._key.rpartition("/")[2])
 
     def _prepare_new_state(self) -> None:
+        if self._fields.number:  # The first change is a snapshot, because events have no number.
+            self._loaded.includes_events = True
         with suppress(Unpackable):  # ``start`` may still replace the value, and ``check_fields`` reports it otherwise.
-            if not self._has_constant_defaults:
+            if self._generated_fields:
                 self._loaded = Loaded(self._build_snapshot(self._field_codec.encode()), includes_events=True)
             elif self._fields.events is not None:
                 self._initial_snapshot = encode_snapshot(self._build_snapshot(self._field_codec.encode()))
@@ -184,6 +187,15 @@ class ActorState:
 
     def _collect_start_change(self, snapshot: Snapshot, fields: EncodedFields) -> Change:
         """Store what the start has added to a state that the actor has not changed."""
+        if self._generated_fields:
+            warn_once(
+                "a read stores a new actor, because its initial values may differ at the next start",
+                self._actor.__class__,
+                actor=self._key,
+                fields=[f"{type(self._actor).__qualname__}.{name}" for name in self._generated_fields],
+                remedy="write a constant as the field's default in the class body; give a generated value the default "
+                "None, and set it with the first change, or in start",
+            )
         if self._has_stored_events and not self._loaded.includes_events:
             return self._append_events(snapshot, fields)
         self._loaded = Loaded(with_first_event=self._loaded.with_first_event)
@@ -211,7 +223,7 @@ class ActorState:
     def _build_snapshot(self, fields: EncodedFields) -> Snapshot:
         stored_fields = self._field_codec.prepare(fields)
         written = self._field_codec.hide_undeclared_defaults()
-        return Snapshot(stored_fields, Notes(written) if written else None)
+        return Snapshot(stored_fields, Notes(written) if written else None, self._fields.number)
 
     def _build_snapshot_change(self, fields: EncodedFields) -> Change:
         change = self._replace_state(self._build_snapshot(fields))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Sequence
 from typing import Protocol
 
@@ -57,6 +58,11 @@ class Store(Protocol):
 
     async def close(self) -> None:
         """Called after all other methods."""
+
+
+def compute_prefix_end(prefix: str) -> str:
+    """The first string after all keys that begin with ``prefix``."""
+    return prefix[:-1] + chr(ord(prefix[-1]) + 1) if prefix else chr(sys.maxunicode)
 
 
 class Holder(msgspec.Struct, frozen=True):

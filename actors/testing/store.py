@@ -53,6 +53,11 @@ class MemoryStore:
             stored = Stored(change.state) if change.state is not None else self._states.get(change.key, Stored())
             self._states[change.key] = Stored(stored.state or None, [*stored.events[: change.first], *change.events])
 
+    async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        self._raise_if_broken()
+        keys = (key for key, stored in self._states.items() if stored.state or stored.events)
+        return sorted(key for key in keys if key > after and key.startswith(prefix))[:limit]
+
     def _raise_if_broken(self) -> None:
         if self.broken:
             raise StoreFailed("in memory", self.broken)
@@ -157,6 +162,10 @@ class MemorySession:
         """End the lease, and with it all claims."""
         if self._store.leases.get(self._node, (None,))[0] is self._lease:
             self._store.end(self._node)
+
+    async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
+        await self._simulate_round_trip()
+        return await self._store.states._list_stored_keys(prefix, after, limit)
 
     async def _simulate_round_trip(self, *, leased: bool = True) -> None:
         """A round trip. The call takes effect after it, unless the lease under which it began is over."""

@@ -39,7 +39,16 @@ async def many_changes_are_stored_at_once(store: Store) -> None:
     assert await store.load(keys) == [Stored(key.encode(), [b"1", b"2"]) for key in keys]
 
 
+async def a_listing_also_finds_the_keys_with_only_events(store) -> None:
+    await store.commit([Change(key, b"1") for key in ("list", "list/b", "list/ä", "list0")])
+    for first in range(3):
+        await store.commit([Change(f"list/{name}", None, [b"1"], first) for name in ("a", "a-b", "b")])
+    assert await store._list_stored_keys("list/", "list/", 2) == ["list/a", "list/a-b"]
+    assert await store._list_stored_keys("list/", "list/a", 9) == ["list/a-b", "list/b", "list/ä"]
+
+
 CONFORMANCE_CHECKS: list[ConformanceCheck] = [
+    a_listing_also_finds_the_keys_with_only_events,
     a_state_replaces_the_events_before_it,
     a_scan_finds_the_keys_below_a_prefix,
     many_changes_are_stored_at_once,

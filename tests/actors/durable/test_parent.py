@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from actors import Actor, Ask, Backoff, Down, Ref, StartFailed, System
+from actors import Actor, Ask, Backoff, Down, Keyed, Ref, StartFailed, System
 from tests.actors.durable.accounts import Account, Deposit, Document, Note, Notes
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
@@ -36,6 +36,19 @@ class Branch(Actor):
     async def receive(self, message: Deposit) -> int:
         total: int = await self.vault.ask(message)
         return total
+
+
+class Bank(Actor):
+    async def receive(self, message: Notes) -> list[str]:
+        accounts = await self.context.spawn(Keyed(lambda key: Account()), name="accounts")
+        await accounts.of("ann").ask(Deposit(1), 30.0)
+        return await self.context.system.list_keys(accounts)
+
+
+async def test_an_actor_there_lists_its_stored_keys(tmp_path: Path) -> None:
+    async with System(store=tmp_path / "bank.db") as system:
+        await system.spawn_node("far")
+        assert await (await system.spawn(Bank, name="bank", node="far")).ask(Notes(), 60.0) == ["ann"]
 
 
 async def ask_until_answered(ref: Ref[Any], message: Any) -> Any:

@@ -2,6 +2,7 @@
 
 import dataclasses
 import uuid
+from decimal import Decimal
 
 import msgspec
 import pydantic
@@ -81,6 +82,27 @@ async def test_reading_a_new_key_stores_nothing():
     async with System(store=store) as system:
         await (await system.spawn(Keyed(Visitor), name="visitors")).of("a/b").ask(Add())
     assert await store.scan("") == []
+
+
+@pytest.mark.parametrize(("coins", "warnings"), [(0, [["Order.total"]]), (1, [])])
+async def test_a_read_that_stores_a_new_actor_is_logged_once_with_the_field(coins, warnings):
+    """SEMANTICS 22.17"""
+
+    class Order(Purse):
+        __qualname__ = "Order"
+        total: Durable[Decimal]
+        tax: Durable[Decimal] = Decimal(0)
+
+        def __init__(self):
+            self.total = Decimal(0)
+
+    store = MemoryStore()
+    await show(store, Purse, 1, "stored")
+    with capture_logs() as entries:
+        await show(store, Order, 0, "stored")
+        for name in "ab":
+            await show(store, Order, coins, name)
+    assert [entry["fields"] for entry in entries] == warnings
 
 
 @dataclasses.dataclass

@@ -73,6 +73,17 @@ async def test_a_backup_of_a_running_store_is_one_private_file_with_all_acknowle
         assert await (await system.spawn(Account, name="ann")).ask(Deposit(1)) in (22, 23)
 
 
+@pytest.mark.parametrize("name", ["copy.db", "link.db", "copy.db-wal"])
+async def test_a_backup_does_not_replace_an_open_store_that_was_not_used_yet(tmp_path, name):
+    """SEMANTICS 22.19"""
+    (tmp_path / "link.db").symlink_to("copy.db")
+    async with System(store=tmp_path / "bank.db") as system:
+        await system.back_up(tmp_path / "copy.db")
+        async with System(store=tmp_path / "copy.db"):
+            with pytest.raises(StoreFailed, match="has not been closed"):
+                await system.back_up(tmp_path / name)
+
+
 async def test_only_an_sqlite_store_is_backed_up(tmp_path):
     async with System(store=MemoryStore()) as system:
         with pytest.raises(StoreFailed, match="its own tools"):

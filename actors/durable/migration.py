@@ -1,0 +1,72 @@
+"""Numbered migrations: methods of an actor's class that convert its stored state exactly once."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from typing import Any, NamedTuple, TypeVar
+
+Method = TypeVar("Method")
+
+_MARK = "_actors_migration"
+
+
+def migration(number: int, *, events: bool = False) -> Callable[[Method], Method]:
+    """Mark a method that converts a stored state with the number ``number - 1``. A state without a number has 0.
+
+    The method takes the stored fields as a dict of plain data, and returns the new fields. With ``events=True`` it
+    takes the name and the data of a stored event, and returns a list of such pairs. A class does not start on a state
+    whose number is higher than that of its last migration.
+    """
+    if type(number) is not int or number < 1:
+        raise TypeError(f"expected the number of a migration, from 1 on, as in @migration(1), found {number!r}")
+
+    def mark(method: Method) -> Method:
+        function: Any = method.__func__ if isinstance(method, staticmethod | classmethod) else method
+        if inspect.iscoroutinefunction(function):
+            raise TypeError(f"{function.__qualname__} is not awaited: define it without async")
+        setattr(function, _MARK, (*getattr(function, _MARK, ()), (number, events)))
+        return method
+
+    return mark
+
+
+class Step(NamedTuple):
+    """The unbound methods of one number. One of them may be None."""
+
+    number: int
+    convert_fields: Any
+    convert_event: Any
+
+
+def find_steps(cls: type, *, has_events: bool) -> list[Step]:
+    """The migrations of ``cls`` and its bases, in order. Raises ``TypeError``."""
+    methods = _find_marked_methods(cls)
+    numbers = [number for number, _ in methods]
+    steps = []
+    for number in range(min(numbers, default=1), max(numbers, default=0) + 1):
+        if number not in numbers:
+            raise TypeError(f"{cls.__qualname__} lacks migration {number}; the numbers must be consecutive")
+        if has_events and (number, True) not in methods:
+            raise TypeError(
+                f"{cls.__qualname__} stores events, and so needs a method with @migration({number}, events=True); "
+                "return [(name, data)] to keep an event as it is"
+            )
+        steps.append(Step(number, methods.get((number, False)), methods.get((number, True))))
+    return steps
+
+
+def _find_marked_methods(cls: type) -> dict[tuple[int, bool], Any]:
+    methods: dict[tuple[int, bool], Any] = {}
+    names: dict[tuple[int, bool], str] = {}
+    for base in reversed(cls.__mro__):
+        for name, method in vars(base).items():
+            function = method.__func__ if type(method) in (staticmethod, classmethod) else method
+            inherited = [mark for mark in names if names[mark] == name]
+            for mark in inspect.getattr_static(function, _MARK, inherited):
+                if name in ("migrate", "migrate_event"):
+                    raise TypeError(f"{cls.__qualname__}.{name} runs at every start: give the migration another name")
+                if names.setdefault(mark, name) != name:
+                    raise TypeError(f"{cls.__qualname__} has migration {mark[0]} twice: {names[mark]} and {name}")
+                methods[mark] = method
+    return methods

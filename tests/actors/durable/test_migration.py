@@ -1,0 +1,190 @@
+"""Numbered migrations run once, and keep older classes and releases away from a newer state."""
+
+import msgspec
+import pytest
+
+from actors import Backoff, Down, StartFailed, System, migration
+from actors.durable.store import Change
+from actors.testing import MemoryStore
+from tests.actors.durable.alternation_model import alternate_versions
+from tests.actors.durable.purses import (
+    Add,
+    Cents,
+    CoinEvents,
+    Coins,
+    Migrating,
+    add_cents,
+    define_class,
+    show,
+)
+from tests.actors.durable.releases_model import create_id
+from tests.e2e.releases import CURRENT_TREE, RELEASES, extract_release, run_python
+
+
+class Doubling(Coins):
+    @migration(1)
+    def double(self, saved):
+        return saved | {"coins": 2 * saved["coins"]}
+
+    @migration(1, events=True)
+    @staticmethod
+    def double_event(name, data):
+        return [(name, data)] * 2
+
+
+class Rewarding(Doubling):
+    @classmethod
+    @migration(2)
+    def reward(cls, saved):
+        return saved | {"coins": saved["coins"] + 1}
+
+
+class DoublingEvents(Doubling, CoinEvents):
+    pass
+
+
+def keep(number):
+    return migration(number)(lambda self, saved: saved)
+
+
+@pytest.mark.slow
+async def test_numbered_classes_that_take_turns_match_a_plain_model():
+    for seed in range(60):
+        await alternate_versions(MemoryStore(), seed, is_numbered=True)
+
+
+@pytest.mark.parametrize(("writer", "coins"), [(Coins, 21), (Doubling, 11), (Rewarding, 10)])
+async def test_each_step_after_the_stored_number_runs_once_and_in_order(writer, coins):
+    """SEMANTICS 22.22"""
+    store = MemoryStore()
+    await show(store, writer, 10)
+    assert [await show(store, Rewarding) for _ in range(2)] == [{"coins": coins}] * 2
+
+
+@pytest.mark.parametrize("first_amount", [0, 1])
+async def test_only_the_events_before_a_migration_are_converted(first_amount):
+    """SEMANTICS 22.22"""
+    store = MemoryStore()
+    await show(store, Coins, 10)
+    await show(store, CoinEvents, 5)
+    for amount in (first_amount, 100):
+        await show(store, DoublingEvents, amount)
+    assert await show(store, DoublingEvents) == {"coins": 130 + first_amount}
+
+
+async def test_a_crash_before_the_first_save_leaves_the_old_number_and_the_old_state():
+    class Crashing(Doubling):
+        async def receive(self, message: Add) -> dict:
+            raise RuntimeError("told to crash")
+
+    store = MemoryStore()
+    await show(store, Coins, 10)
+    async with System(store=store) as system:
+        with pytest.raises(Down):
+            await (await system.spawn(Crashing, name="ann", backoff=Backoff(60.0, 60.0))).ask(Add())
+    assert [await show(store, cls) for cls in (Coins, Doubling)] == [{"coins": 10}, {"coins": 20}]
+
+
+async def test_reading_a_new_numbered_actor_stores_nothing():
+    store = MemoryStore()
+    await show(store, DoublingEvents)
+    assert await store.scan("") == []
+
+
+@pytest.mark.parametrize(
+    ("writer", "reader", "cause"),
+    [
+        (Doubling, Coins, "has the number 1, and the class lacks migration 1"),
+        (DoublingEvents, CoinEvents, "has the number 1"),
+        (Rewarding, Doubling, "has the number 2, and the class lacks migration 2"),
+        (Coins, define_class({}, Coins, second=keep(2)), "has the number 0, and the class lacks migration 1"),
+        (Coins, define_class({}, Cents, typo=migration(1)(lambda _, saved: {"cent": 1})), "returns cent, which"),
+        (Coins, define_class({}, Coins, slip=migration(1)(lambda _, saved: None)), "expected migration 1 to return"),
+        (Coins, define_class({}, Coins, first=keep(1), third=keep(3)), "lacks migration 2; the numbers"),
+        (Coins, define_class({}, Coins, first=keep(1), other=keep(1)), "migration 1 twice: first and other"),
+        (Coins, define_class({}, CoinEvents, first=keep(1)), r"@migration\(1, events=True\)"),
+        (Coins, define_class({}, Coins, migrate=keep(1)), "another name"),
+    ],
+)
+async def test_a_class_that_cannot_convert_the_state_does_not_start_and_changes_nothing(writer, reader, cause):
+    """SEMANTICS 22.23"""
+    store = MemoryStore()
+    await show(store, writer, 10)
+    before = await store.load(["ann"])
+    with pytest.raises(StartFailed, match=cause):
+        await show(store, reader, 1)
+    assert await store.load(["ann"]) == before
+
+
+def test_the_decorator_names_its_misuse():
+    for number in (0, "1", keep):
+        with pytest.raises(TypeError, match="expected the number"):
+            migration(number)
+    with pytest.raises(TypeError, match="without async"):
+        migration(1)(show)
+
+
+async def test_a_subclass_can_override_a_migration():
+    store = MemoryStore()
+    await show(store, Coins, 10)
+    assert await show(store, define_class({}, Doubling, double=lambda _, saved: {"coins": 3})) == {"coins": 3}
+
+
+async def test_migrate_runs_before_the_numbered_migrations():
+    store = MemoryStore()
+    await show(store, Coins, 10)
+    both = define_class({}, Migrating, Coins, fee=migration(1)(lambda _, saved: {"cents": saved["cents"] - 1}))
+    assert [(await show(store, both))["cents"] for _ in range(2)] == [999, 999]
+
+
+async def test_a_later_step_receives_the_id_that_a_start_has_generated():
+    store = MemoryStore()
+    await show(store, Doubling, 10)
+    with_id = define_class({"id": str}, Doubling, __init__=lambda self: setattr(self, "id", create_id()))
+    shown = await show(store, with_id)
+    renamed = define_class({"uid": str}, Doubling, rename=migration(2)(lambda _, saved: {"uid": saved.get("id", "")}))
+    assert (await show(store, renamed))["uid"] == shown["id"]
+
+
+async def test_a_step_leaves_no_copy_of_the_old_data_and_keeps_unknown_fields():
+    store = MemoryStore()
+    store.apply([Change("ann", msgspec.msgpack.encode({"coins": 1, "points": 4}))])
+    convert = migration(1)(lambda _, saved: {"cents": 100 * saved.pop("coins"), **saved})
+    await show(store, define_class({}, Cents, convert=convert))
+    assert await store.scan("") == [("ann", msgspec.msgpack.encode([1, {"cents": 100, "points": 4}]))]
+
+
+RELEASED_PROGRAM = f"""
+import asyncio, logging, sys
+sys.path.append({str(CURRENT_TREE)!r})
+logging.disable()
+from actors import StartFailed
+from tests.actors.durable import purses
+try:
+    print(asyncio.run(purses.show(sys.argv[1], getattr(purses, sys.argv[2]), int(sys.argv[3]))))
+except StartFailed:
+    print("refused")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("commit", RELEASES)
+async def test_an_earlier_release_refuses_a_state_once_it_has_a_number(commit, tmp_path):
+    """SEMANTICS 22.23"""
+    release, path = extract_release(commit, tmp_path), tmp_path / "state.db"
+    run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 10)
+    assert await show(path, DoublingEvents) == {"coins": 20}
+    assert "refused" in run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 1)
+    assert await show(path, DoublingEvents) == {"coins": 20}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("commit", ["5d350f43", "f8f20230"])
+async def test_an_earlier_release_and_this_one_read_each_others_unnumbered_states(commit, tmp_path):
+    """SEMANTICS 22.9"""
+    release, path = extract_release(commit, tmp_path), tmp_path / "state.db"
+    run_python(release, "-c", RELEASED_PROGRAM, path, "Coins", 10)
+    run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 2)
+    assert await show(path, define_class({"limit": int}, CoinEvents, limit=5)) == {"coins": 12, "limit": 5}
+    assert run_python(release, "-c", RELEASED_PROGRAM, path, "CoinEvents", 1) == "{'coins': 13}\n"
+    assert await show(path, define_class({}, Migrating, apply=add_cents)) == {"cents": 1300}
