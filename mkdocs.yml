@@ -94,6 +94,7 @@ nav:
           - guides/external-etcd.md
       - Use the actor library:
           - guides/actors.md
+          - guides/durable-state.md
           - guides/jobs.md
           - guides/actors-in-services.md
   - Concepts:

@@ -66,7 +66,7 @@ from actors.patterns.machine import IllegalTransition, StateMachine, StateTimeou
 from actors.patterns.many import ask_many
 from actors.patterns.pool import Pool, PoolSize, PoolStatistics, PoolStatus
 from actors.patterns.stream import Stream, StreamStatistics
-from actors.patterns.topic import Subscribe, Subscription, Subscriptions, Topic, Unsubscribe, Unsubscribed
+from actors.patterns.topic import PossibleGap, Subscribe, Subscription, Subscriptions, Topic, Unsubscribe, Unsubscribed
 from actors.ref import Down, Ref
 from actors.remoting.errors import FrameTooLarge, PeerRefused, Unreachable
 from actors.remoting.limits import Limits
@@ -150,6 +150,7 @@ __all__ = [
     "PoolSize",
     "PoolStatistics",
     "PoolStatus",
+    "PossibleGap",
     "ReceiveTimeout",
     "Ref",
     "Refused",

@@ -25,7 +25,7 @@ MISSING = "missing"
 IDLE = "it was idle"
 """The detail of ``NORMAL`` that watchers get when the actor of a key is stopped until its next message."""
 SYSTEM_STOPS = "its system stops"
-"""The detail of ``MISSING`` when the message was not handled because the system stops."""
+"""The detail of ``MISSING`` or ``SHUTDOWN`` when a message is not handled, or a key moves, because the system stops."""
 
 
 MAX_ERROR_CHARACTERS = 2000

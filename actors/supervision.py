@@ -44,6 +44,12 @@ class Receives(Protocol[M]):
     def receive(self, message: M, /) -> Awaitable[Any]: ...
 
 
+class NeedsNoKey(Protocol):
+    """For type checkers: an actor such as ``Topic``, whose constructor is marked with ``omit_key``."""
+
+    def _as_keyless(self) -> None: ...
+
+
 class Restart(Enum):
     """Whether a child is restarted after an end that nobody ordered."""
 
@@ -195,7 +201,7 @@ class Keyed(msgspec.Struct, Generic[M], frozen=True):
     creates another. Messages that arrive while the actor stops wait for the new actor.
     """
 
-    actor: Callable[[str], Receives[M]] | ChildSpec[M]
+    actor: Callable[[str], Receives[M]] | ChildSpec[M] | Callable[[], NeedsNoKey]
     idle_seconds: float | None = 300.0
     """The time after which an idle actor is stopped; None keeps the actors."""
     intensity: Intensity = Intensity()

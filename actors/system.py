@@ -250,7 +250,14 @@ class System(Runtime, HasDeprecatedMembers):
         ``public`` is the address by which other nodes of a shared store reach this node. Pass it if it differs from the
         listening address, for example with ``0.0.0.0``. Raises ``OSError`` if the address is not available.
         """
-        return await self.remoting.listen(address, security, public)
+        address = await self.remoting.listen(address, security, public)
+        if self.claims is not None and self.remoting.connector is None:
+            from actors.remoting.keys.connector import Connector  # needed only with a shared store
+
+            self.remoting.connector = Connector(self.remoting, self.claims.addresses)
+            with contextlib.suppress(StoreFailed):  # The next renewal of the lease announces the address again.
+                await self.claims.addresses.find(self.name)
+        return address
 
     async def connect(
         self,

@@ -14,7 +14,7 @@ from actors._core.drain import count_handled_remotely, has_placed_actors, has_wo
 from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
 from actors.errors import ActorError, StartFailed, StateUnreadable
-from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, Exit
+from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
 from actors.ref import key_of_name
 from actors.supervision import ChildSpec, Keyed, child, should_restart_after
@@ -163,7 +163,7 @@ class KeyedRestartManager(RestartManager):
         """Stop the running instance as the stop of its system would, but keep its messages for the key's next host."""
         cell.become_ended()
         cell.record_exit(exit_ := Exit(SHUTDOWN))
-        cell.notify_watchers(exit_, False)
+        cell.notify_watchers(Exit(SHUTDOWN, SYSTEM_STOPS), False)
         self._get_restart_state(cell).task = self._start_repair_task(self._finish_or_reactivate(cell, exit_), cell.path)
 
     def _set_idle_timeout(self, cell: Cell) -> None:

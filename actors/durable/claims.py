@@ -11,6 +11,7 @@ import asyncio
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
+from actors.durable.addresses import NodeAddresses
 from actors.durable.journal import Journal
 from actors.durable.store import Holder, Session
 from actors.errors import LeaseLost, StoreFailed
@@ -51,6 +52,7 @@ class Claims:
         self._task: asyncio.Task[None] | None = None  # exists only while there is something to claim or release
         self._renewal: asyncio.Task[None] | None = None  # exists from ``start`` to ``stop``
         self._lease: object | None = object()  # None from its loss until the next one begins
+        self.addresses = NodeAddresses(system.name, session, address, system.create_task)
 
     def start(self) -> None:
         """Renew the lease from now on."""
@@ -62,6 +64,7 @@ class Claims:
             if task is not None:
                 task.cancel()
         self._renewal = None
+        self.addresses.stop()
 
     def iter_held(self) -> Iterator[Cell]:
         """The actors whose keys this system holds and is not about to release."""
@@ -154,6 +157,7 @@ class Claims:
                 async with asyncio.timeout(max(0.0, deadline - started_at)):
                     await self._session.renew()
                 last_renewal = started_at
+                self.addresses.sync()
             except (StoreFailed, TimeoutError) as error:
                 if isinstance(error, LeaseLost) or clock.monotonic() >= deadline:
                     await self._on_lease_lost(str(error) or "the store does not answer")
@@ -176,5 +180,5 @@ class Claims:
                 log.warning("no new lease yet", node=self._system.name, error=str(error))
                 await self._system.clock.sleep(REOPEN_SECONDS)
             else:
-                self._lease = object()
+                self._lease, self.addresses.is_announced = object(), False
                 return

@@ -180,6 +180,10 @@ class Loader:
         return declared & written, declared - written
 
     def _has_renamed_paths(self, stored: Snapshot, state: Conversion) -> bool:
+        """Whether data has moved to a new path or into another field. Data that is only deleted is not kept."""
+        written = stored.select_written()
+        if written.keys() - state.written.keys() and not state.written.items() <= written.items():
+            return True
         before = Conversion(self._codec, self._actor, {}, stored, self._events).list_written_paths()
         after = state.list_written_paths()
         return bool(before - after and after - before)

@@ -8,6 +8,9 @@ from typing import Protocol
 
 import msgspec
 
+NODE_PREFIX = "//nodes/"
+"""Precedes the name of a system in the claim with which that system announces its address."""
+
 
 class Change(msgspec.Struct):
     """The change of one actor's stored state."""

@@ -6,22 +6,28 @@ topic, and eventually its publishers, slow down to its pace.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from actors._core.call import PLAIN
 from actors._core.cell import State
 from actors.actor import Actor
 from actors.encoding.report import Report
 from actors.errors import ActorError, Refused
-from actors.exit import IDLE, MOVED
+from actors.exit import IDLE, MISSING, MOVED, SYSTEM_STOPS
 from actors.mailbox import Overflow, Policy
 from actors.message import Ask, Message, Tell, Turn
 from actors.patterns.stream import CAPACITY, CREDIT, HANDLING_SECONDS, Stream
 from actors.ref import Down, Ref
+from actors.remoting.errors import DISCONNECTED
 from actors.supervision import Keyed, omit_key
+
+if TYPE_CHECKING:
+    from actors.patterns.topic_store import TopicStore
 
 MAX_SUBSCRIBERS = 4096
 """Maximum number of subscribers of a topic, since every publication is sent to each of them."""
@@ -32,7 +38,7 @@ class Subscribe(Ask[None], wire_name="actors.topic.Subscribe"):
 
     At most ``credit`` publications are sent but not handled, and ``capacity`` more wait; ``overflow`` decides about the
     rest. ``fail`` ends the subscription, and the subscriber gets ``Unsubscribed``. ``key`` names the message field by
-    which ``keep_latest`` compares messages.
+    which ``keep_latest`` compares messages. With ``report_gaps`` the subscriber also gets ``PossibleGap``.
     """
 
     subscriber: Ref[Any]
@@ -40,6 +46,7 @@ class Subscribe(Ask[None], wire_name="actors.topic.Subscribe"):
     capacity: int = CAPACITY
     overflow: Policy = Policy.DROP_OLDEST
     key: str = ""
+    report_gaps: bool = False
 
 
 class Unsubscribe(Ask[bool], wire_name="actors.topic.Unsubscribe"):
@@ -50,6 +57,15 @@ class Unsubscribe(Ask[bool], wire_name="actors.topic.Unsubscribe"):
 
 class Unsubscribed(Tell, wire_name="actors.topic.Unsubscribed"):
     """Sent to a subscriber that was too slow and had chosen the policy ``fail``."""
+
+    topic: Ref[Any]
+
+
+class PossibleGap(Tell, wire_name="actors.topic.PossibleGap"):
+    """Sent to a subscriber with ``report_gaps`` when its subscription continues after an interruption.
+
+    Publications may have been lost, because the topic has moved or restarted, or because a connection was lost.
+    """
 
     topic: Ref[Any]
 
@@ -73,41 +89,72 @@ class Topic(Actor):
 
     The exceptions are ``Subscribe``, ``Unsubscribe`` and ``Subscriptions``, which it handles itself. The actor of a
     key stays subscribed when it is stopped as idle, and the next publication starts it again.
+
+    If systems share a store, a keyed topic stores its subscriptions, and continues them on the next holder of its key.
     """
 
     @omit_key
     def __init__(self) -> None:
         self._streams: dict[Ref[Any], Stream] = {}
         self._idle_keys: dict[Ref[Any], None] = {}  # subscribers without an instance, which cannot be watched
+        # These names are mangled, because applications have subclasses with attributes of their own.
+        self.__is_restored = False
+        self.__store: TopicStore | None = None
+        self.__awaited_nodes: set[str] = set()
+
+    if TYPE_CHECKING:
+
+        def _as_keyless(self) -> None: ...
+
+    async def start(self) -> None:
+        await self._restore_subscriptions()
+        await super().start()
 
     async def receive(self, message: Any) -> Any:
+        if not self.__is_restored:  # A subclass has replaced ``start``.
+            await self._restore_subscriptions()
         match message:
-            case Subscribe():
-                self._handle_subscribe(message)
+            case Subscribe() | Unsubscribe() if self.__store is not None:
+                return await self._change_stored_subscription(self.__store, message)
+            case Subscribe(subscriber):
+                self._open_subscription(subscriber, message)
             case Unsubscribe(subscriber):
                 return self._remove_subscriber(subscriber)
             case Subscriptions():
                 return [
-                    Subscription(ref, *msgspec.structs.astuple(stream.statistics()))
+                    Subscription(self._find_subscribed_ref(ref), *msgspec.structs.astuple(stream.statistics()))
                     for ref, stream in self._streams.items()
                 ]
-            case Down(ref):
-                if message.restarting:
-                    self.context.watch(ref)
-                elif ref in self._streams and (message.message == IDLE or message.reason == MOVED):
-                    self._idle_keys[ref] = None
-                else:
-                    self._streams.pop(ref, None)
+            case Down():
+                self._handle_subscriber_down(message)
             case _:
                 await self._publish_message(message)
         return None
 
     def _keeps_key_active(self) -> bool:
-        return bool(self._streams)
+        return bool(self._streams or self.__awaited_nodes)
 
-    def _handle_subscribe(self, request: Subscribe) -> None:
-        ref = request.subscriber
-        if ref not in self._streams and len(self._streams) >= MAX_SUBSCRIBERS:
+    def _handle_subscriber_down(self, down: Down) -> None:
+        ref, store = down.ref, self.__store
+        if down.restarting:
+            self.context.watch(ref)
+        elif store is not None and ref in store.records and self._is_interruption(store, down):
+            if store.records[ref].node:
+                if (stream := self._streams.pop(ref, None)) is not None:
+                    stream.close()
+                self._await_node(store, ref.node)
+            elif self.context.system.running:
+                self._resume_subscription(store, ref, None)
+        elif ref in self._streams and (down.message == IDLE or down.reason == MOVED):
+            self._idle_keys[ref] = None
+        else:
+            self._streams.pop(ref, None)
+            if store is not None:
+                store.delete(ref)
+
+    def _open_subscription(self, ref: Ref[Any], request: Subscribe, *, defer_watch: bool = False) -> None:
+        is_new = ref not in self._streams and (self.__store is None or ref not in self.__store.records)
+        if is_new and len(self._streams) >= MAX_SUBSCRIBERS:
             raise Refused("full", f"expected at most {MAX_SUBSCRIBERS} subscribers")
         if (request.overflow is Policy.KEEP_LATEST) is not bool(request.key):
             raise Refused("invalid", "expected a key with keep_latest, and only there")
@@ -122,7 +169,7 @@ class Topic(Actor):
                 )
         except ValueError as error:
             raise Refused("invalid", str(error)) from error
-        if self._is_inactive_key(ref):
+        if defer_watch or self._is_inactive_key(ref):
             self._idle_keys[ref] = None
         else:
             self._idle_keys.pop(ref, None)
@@ -149,7 +196,8 @@ class Topic(Actor):
         stream = self._streams.pop(subscriber, None)
         if stream is not None:
             stream.close()
-        return stream is not None
+        was_stored = self.__store is not None and self.__store.delete(subscriber)
+        return was_stored or stream is not None
 
     async def _publish_message(self, message: Message) -> None:
         while self._idle_keys:
@@ -169,6 +217,75 @@ class Topic(Actor):
             await stream.push(message)
         except Down:
             self._streams.pop(ref, None)
+
+    # With a shared store
+
+    async def _restore_subscriptions(self) -> None:
+        self.__is_restored = True
+        claims = self.context.system.claims
+        if claims is None or not claims.holds(self.context._cell):
+            return
+        from actors.patterns.topic_store import TopicStore  # needed only here
+
+        store = self.__store = TopicStore(self.context)
+        await store.load()
+        nodes = list(dict.fromkeys(ref.node for ref in store.records))
+        incarnations = dict(zip(nodes, await asyncio.gather(*map(store.connect, nodes)), strict=True))
+        for ref in list(store.records):
+            if incarnations[ref.node] is None:
+                self._await_node(store, ref.node)
+            else:
+                self._resume_subscription(store, ref, incarnations[ref.node])
+
+    async def _change_stored_subscription(self, store: TopicStore, request: Subscribe | Unsubscribe) -> Any:
+        ref, incarnation = await store.locate(request.subscriber)
+        if isinstance(request, Unsubscribe):
+            return self.context.later(store.confirm(self._remove_subscriber(ref)))
+        self._open_subscription(ref, request)
+        if ref != request.subscriber and ref in self._idle_keys:  # The key runs elsewhere, and may end at any time.
+            del self._idle_keys[ref]
+            self.context.task(self._wake_and_watch(ref), "watch a subscriber")
+        if incarnation is not None:
+            store.add(ref, incarnation, self.context.system.codec.encode_value(request))
+        return self.context.later(store.confirm(None))
+
+    def _is_interruption(self, store: TopicStore, down: Down) -> bool:
+        """Whether the subscriber may still exist. The actor of a shared key outlives its system."""
+        if store.records[down.ref].node:
+            return down.reason == DISCONNECTED
+        is_stopping = down.message == SYSTEM_STOPS or not self.context.system.running
+        return is_stopping or down.reason in (DISCONNECTED, MOVED, MISSING)
+
+    def _await_node(self, store: TopicStore, node: str) -> None:
+        if node not in self.__awaited_nodes:
+            self.__awaited_nodes.add(node)
+            self.context.task(self._resume_when_connected(store, node), f"wait for {node}")
+
+    async def _resume_when_connected(self, store: TopicStore, node: str) -> None:
+        incarnation = await store.wait_for_node(node)
+        self.__awaited_nodes.remove(node)
+        for ref in [ref for ref in store.records if ref.node == node and ref not in self._streams]:
+            self._resume_subscription(store, ref, incarnation)
+
+    def _resume_subscription(self, store: TopicStore, ref: Ref[Any], incarnation: int | None) -> None:
+        record, request = store.records[ref], self._decode_stored_request(store, ref)
+        if record.node and record.incarnation != incarnation:
+            store.delete(ref)
+            return
+        self._open_subscription(ref, request, defer_watch=not record.node)
+        if request.report_gaps:
+            # The overflow policy of a stream could drop the message. This frame instead waits for room in the mailbox.
+            codec, gap = self.context.system.codec, PossibleGap(self.context.ref)
+            ref._deliver_frame((codec.encode_envelope(PossibleGap, self.context.path), PLAIN, codec.encode(gap)))
+
+    def _decode_stored_request(self, store: TopicStore, ref: Ref[Any]) -> Subscribe:
+        request: Subscribe = self.context.system.codec.decode_as(Subscribe, store.records[ref].request)
+        return request
+
+    def _find_subscribed_ref(self, ref: Ref[Any]) -> Ref[Any]:
+        """The ref that was passed to ``Subscribe``. A shared key is reached through this system instead."""
+        store = self.__store
+        return ref if store is None or ref not in store.records else self._decode_stored_request(store, ref).subscriber
 
 
 def build_field_key(name: str) -> Callable[[Message], Any]:

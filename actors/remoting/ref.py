@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import asyncio
+from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from actors._core import current
 from actors._core.asks import DOWN
-from actors._core.call import PLAIN, read_call
+from actors._core.call import PLAIN, encode_call, read_call
 from actors.codec import contiguous_body
 from actors.errors import Refused
 from actors.message import AskOf, TellOf
@@ -82,23 +83,26 @@ class RemoteRef(Ref[P]):
             trace = system.spans.current()
         codec = system.codec
         body = codec.encode(message)
-        if peer is None:
+        if peer is None and self._remoting.connector is None:
             self._report_undelivered((envelope, PLAIN, body))
             raise Down(self, DISCONNECTED, f"there is no connection to {self._node}")
-        call = system.asks.open(timeout, None)
-        correlation, _, future, deadlines = call
+        call = system.asks.open(timeout, trace if peer is None else None)
+        correlation, header, future, deadlines = call
         seconds, in_task = min(deadlines.seconds, MAX_WIRE_SECONDS), False
         in_handler = sender is not None and current.is_in_handler(sender)
         try:
             encoded_trace = b"" if trace is None else codec.encode_raw(trace)
             data = wire.encode_ask(urgent, self._encoded_path, envelope, encoded_trace, body, correlation, seconds)
             self._check_size(peer, message, data)
-            peer.asked[correlation] = self
             if in_handler:
                 sender.asking, sender.asked = self, correlation  # type: ignore[union-attr]
             elif sender is not None and sender.worker is not None:
                 in_task = system._track_task_ask(sender, correlation, self)
-            peer.send(data, urgent, True, future)
+            if peer is None:
+                self._deliver_frame((envelope, header, body), urgent)
+            else:
+                peer.asked[correlation] = self
+                peer.send(data, urgent, True, future)
             status, reply_body = await future
         finally:
             if in_handler:
@@ -106,7 +110,8 @@ class RemoteRef(Ref[P]):
             elif in_task:
                 system._untrack_task_ask(sender, correlation)  # type: ignore[arg-type]
             system.asks.close(call)
-            peer.asked.pop(correlation, None)
+            if (peer := peer or self._peer) is not None:
+                peer.asked.pop(correlation, None)
         try:
             if status == 0:
                 cls: Any = type(message)
@@ -125,6 +130,8 @@ class RemoteRef(Ref[P]):
         correlation, deadline, trace = read_call(frame[1])
         peer = self._find_peer()
         if peer is None:
+            if (accepted := self._defer_frame(frame, urgent, may_wait=True)) is not None:
+                return accepted
             down_fields = (self.path, DISCONNECTED, f"there is no connection to {self._node}", False)
             self._system.asks.complete(correlation, DOWN, self._system.codec.encode_value(down_fields))
             self._report_undelivered((frame[0], PLAIN, frame[2]))
@@ -143,17 +150,41 @@ class RemoteRef(Ref[P]):
             peer.asked[correlation] = self
         return peer.send(data, urgent, True, None)
 
+    def _defer_frame(self, frame: Frame, urgent: bool, *, may_wait: bool) -> asyncio.Future[bool] | bool | None:
+        """Keep ``frame`` while the node is dialled, and return as ``_deliver_frame`` does. None if nobody dials."""
+        connector = self._remoting.connector
+        if connector is None:
+            return None
+        room = self._system.loop.create_future() if connector.is_full(self._node) else None
+        if room is not None and not may_wait:
+            self._system.dead_letters.publish(f"{self._node}/{self.path}", frame, "full")
+            return False
+        if not connector.defer(self._node, partial(self._send_deferred, frame, urgent, room), len(frame[2])):
+            return None
+        return True if room is None else room
+
+    def _send_deferred(self, frame: Frame, urgent: bool, room: asyncio.Future[bool] | None) -> None:
+        correlation = read_call(frame[1])[0]
+        gave_up = (room is not None and room.done()) or (correlation and correlation not in self._system.asks.waiting)
+        accepted = not gave_up and self._deliver_frame(frame, urgent) is not False
+        if room is not None and not room.done():
+            room.set_result(accepted)
+
     def _add_watcher(self, watcher: Watcher) -> None:
-        peer = self._find_peer()
-        if peer is None:
-            watcher.hear(Down(self, DISCONNECTED, f"there is no connection to {self._node}"))
-        else:
+        peer, connector = self._find_peer(), self._remoting.connector
+        if peer is not None:
             peer.watching.add(self._encoded_path, self, watcher)
+        elif connector is None or not connector.defer(
+            self._node, partial(self._add_watcher, watcher), key=(self, watcher)
+        ):
+            watcher.hear(Down(self, DISCONNECTED, f"there is no connection to {self._node}"))
 
     def _remove_watcher(self, watcher: Watcher) -> None:
-        peer = self._find_peer()
+        peer, connector = self._find_peer(), self._remoting.connector
         if peer is not None:
             peer.watching.remove(self._encoded_path, watcher)
+        elif connector is not None:
+            connector.withdraw(self._node, (self, watcher))
 
     def _check_cycle(self, sender: Cell) -> None:
         """Does nothing: chases detect cycles over several nodes after the message is sent."""
@@ -176,6 +207,11 @@ class RemoteRef(Ref[P]):
         if trace is None and sender is None and system.spans is not None:
             trace = system.spans.current()
         if peer is None:
+            frame = (envelope, PLAIN if trace is None else encode_call((0, 0.0, trace)), body)
+            if self._remoting.connector is not None:
+                self._check_size(None, message, body)
+            if (accepted := self._defer_frame(frame, urgent, may_wait=may_wait)) is not None:
+                return accepted
             self._report_undelivered((envelope, PLAIN, body))
             return False
         encoded_trace = b"" if trace is None else codec.encode_raw(trace)
@@ -184,9 +220,10 @@ class RemoteRef(Ref[P]):
             self._check_size(peer, message, data)
         return peer.send(data, urgent, may_wait, None)
 
-    def _check_size(self, peer: Peer, message: Any, data: bytes) -> None:
-        if len(data) > peer.frame_bytes:
-            raise FrameTooLarge(type(message).__qualname__, len(data), peer.frame_bytes)
+    def _check_size(self, peer: Peer | None, message: Any, data: bytes) -> None:
+        limit = (peer or self._remoting.limits).frame_bytes
+        if len(data) > limit:
+            raise FrameTooLarge(type(message).__qualname__, len(data), limit)
 
     def _build_ask_error(self, status: int, body: bytes, message: str, seconds: float) -> Exception:
         if status == DOWN:
@@ -198,6 +235,8 @@ class RemoteRef(Ref[P]):
         """The connected node, or the gateway, which relays to it; None without either."""
         remoting = self._remoting
         peer = remoting.peers.get(self._node)
+        if peer is not None and remoting.connector is not None:
+            remoting.connector.finish(self._node)  # The messages that have waited for this connection go first.
         self._encoded_path = self.path.encode()
         if peer is None and remoting.gateway is not None and remoting.gateway.alive:
             peer = remoting.gateway

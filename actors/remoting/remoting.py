@@ -7,6 +7,8 @@ import contextvars
 import secrets
 import socket
 from collections import Counter
+from collections.abc import Callable
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
@@ -48,6 +50,18 @@ class Closeable(Protocol):
     async def close(self) -> None: ...
 
 
+class OnDemandConnector(Protocol):
+    """``keys.connector.Connector``, which connects to the nodes of a shared store when a ref needs them."""
+
+    attempts: dict[str, Any]
+
+    def defer(self, node: str, call: Callable[[], object], size: int = 0, *, key: object = None) -> bool: ...
+    def withdraw(self, node: str, key: object) -> None: ...
+    def is_full(self, node: str) -> bool: ...
+    def finish(self, node: str) -> None: ...
+    async def connect(self, node: str) -> Peer | None: ...
+
+
 class Remoting:
     """Created with its system; costs nothing until it listens or connects."""
 
@@ -68,6 +82,8 @@ class Remoting:
         self.dialers: dict[Closeable, None] = {}
         self.holder_dials: dict[str, asyncio.Task[ActorError | None]] = {}
         """The dials in progress to other nodes of a shared store, by address. All keys of a node wait for one dial."""
+        self.connector: OnDemandConnector | None = None
+        """Set once a node with a shared store listens."""
         self.leaving = False
         """Whether this node has told its peers to forward no more messages for its keys."""
         self._accepting = True
@@ -76,7 +92,6 @@ class Remoting:
         self._handshaking: dict[NodeConnection, None] = {}  # unauthenticated connections
         self._listeners: list[Listener] = []
         self._waiters: dict[str, dict[asyncio.Future[None], None]] = {}
-        self._incarnation = 0
         self._last_logged: dict[str, float] = {}  # when an error with this code was last logged
 
     @property
@@ -90,6 +105,11 @@ class Remoting:
     @property
     def context(self) -> contextvars.Context:
         return self.system.context
+
+    @cached_property
+    def incarnation(self) -> int:
+        """Tells this run of the node from other runs under the same name."""
+        return int.from_bytes(self._random_bytes(8)) >> 1
 
     async def listen(self, address: str, security: Security, public: str | None = None) -> str:
         listener = await self.network.listen(
@@ -171,7 +191,9 @@ class Remoting:
                 peer.withdraw_ask(correlation)
 
     def has_queued_messages(self) -> bool:
-        """Whether messages for other nodes wait for credit."""
+        """Whether messages for other nodes wait for a connection or for credit."""
+        if self.connector is not None and self.connector.attempts:
+            return True
         return any(peer.statistics().waiting for peer in self.peers.values())
 
     def has_forwarded_asks(self) -> bool:
@@ -205,14 +227,12 @@ class Remoting:
 
     def new_hello(self, method: str) -> Hello:
         """The hello of this node for one handshake."""
-        if not self._incarnation:
-            self._incarnation = int.from_bytes(self._random_bytes(8)) >> 1
         return Hello(
             MAGIC,
             LOWEST_VERSION,
             HIGHEST_VERSION,
             self.system.name,
-            self._incarnation,
+            self.incarnation,
             self._random_bytes(NONCE_BYTES),
             method,
             self.limits.window_bytes,

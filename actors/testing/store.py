@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 
 from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
-from actors.durable.store import Change, Holder, Stored
+from actors.durable.store import NODE_PREFIX, Change, Holder, Stored
 from actors.errors import LeaseLost, StoreFailed
 
 
@@ -77,6 +77,7 @@ class SharedMemoryStore(HasDeprecatedMembers):
         self.leases: dict[str, tuple[object, float]] = {}
         """The session and the end of its lease, by system."""
         self.claims: dict[str, Holder] = {}
+        self._node_claims: dict[str, Holder] = {}
 
     def session(self, node: str) -> MemorySession:
         """The store for the system called ``node``."""
@@ -97,6 +98,11 @@ class SharedMemoryStore(HasDeprecatedMembers):
         """End the lease of a system."""
         del self.leases[node]
         self.claims = {key: holder for key, holder in self.claims.items() if holder.node != node}
+        self._node_claims = {key: holder for key, holder in self._node_claims.items() if holder.node != node}
+
+    def _select_claims(self, key: str) -> dict[str, Holder]:
+        """``claims`` has only the keys of actors, because tests inspect it."""
+        return self._node_claims if key.startswith(NODE_PREFIX) else self.claims
 
     expire = DeprecatedAlias("_end_expired_leases")
 
@@ -133,15 +139,15 @@ class MemorySession:
     async def claim(self, keys: Sequence[str], address: str) -> list[Holder]:
         """Take each of ``keys`` that nobody holds. Returns who holds them now."""
         await self._simulate_round_trip()
-        return [self._store.claims.setdefault(key, Holder(self._node, address)) for key in keys]
+        return [self._store._select_claims(key).setdefault(key, Holder(self._node, address)) for key in keys]
 
     async def release(self, keys: Sequence[str]) -> None:
         """Give up claims."""
         await self._simulate_round_trip()
         for key in keys:
-            holder = self._store.claims.get(key)
+            holder = self._store._select_claims(key).get(key)
             if holder is not None and holder.node == self._node:
-                del self._store.claims[key]
+                del self._store._select_claims(key)[key]
 
     async def load(self, keys: Sequence[str]) -> list[Stored]:
         """The state of each of ``keys`` and the events after it."""

@@ -120,7 +120,7 @@ class Handover:
 
 
 def _has_unfinished_messages(cell: Cell) -> bool:
-    """Whether an actor whose messages are held still handles one, owes a reply, or has children with work."""
-    if cell.worker is not None or cell.pending_replies > cell.spec.later:
+    """Whether an actor whose messages are held still handles or sends one, owes a reply, or has busy children."""
+    if cell.worker is not None or cell.pending_replies > cell.spec.later or any((cell.tasks or {}).values()):
         return True
     return any(map(has_work, islice(walk_subtree(cell), 1, None)))

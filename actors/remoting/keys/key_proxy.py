@@ -8,29 +8,24 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from actors._core.call import read_call
-from actors._core.lifecycle import wait_until_done
 from actors._core.owned import ELSEWHERE
 from actors.actor import Actor
 from actors.codec import Frame, UrgentFrame
-from actors.errors import ActorError
 from actors.exit import MISSING, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.mailbox import Mailbox
 from actors.ref import Down
-from actors.remoting.dialer import dial
-from actors.remoting.errors import DISCONNECTED, PeerRefused, Unreachable
+from actors.remoting.errors import DISCONNECTED
+from actors.remoting.keys.connector import connect_to_holder
 from actors.remoting.keys.sharing import get_keyed_path
 from actors.remoting.peer import Peer
 from actors.remoting.remote_ask import RemoteAsk
-from actors.remoting.security import Security, tls_context
 from actors.supervision import ChildSpec
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors.durable.claims import Claims
-    from actors.durable.store import Holder
     from actors.remoting.remoting import Remoting
 
-CONNECT_SECONDS = 3.0
 RECLAIM_DELAY_SECONDS = 0.05
 """The delay before a proxy whose actor is gone asks again who holds the key."""
 
@@ -87,7 +82,7 @@ class KeyProxy(Actor):
         cell = self.context._cell
         cell.box.put_back([frame], urgent=isinstance(frame, UrgentFrame))
         self.context.unwatch(self._remote_ref)
-        cell.notify_watchers(Exit(SHUTDOWN if self._peer.alive else DISCONNECTED), False)
+        cell.notify_watchers(Exit(SHUTDOWN, SYSTEM_STOPS) if self._peer.alive else Exit(DISCONNECTED), False)
         self.context.end(Exit(NORMAL))
         return ELSEWHERE
 
@@ -104,7 +99,7 @@ async def choose_host(remoting: Remoting, claims: Claims, cell: Cell, spec: Chil
         return _build_proxy_spec(spec, heirs[zlib.crc32(cell.name.encode()) % len(heirs)])
     holder = await claims.claim(cell)
     if holder.node != remoting.system.name and holder.node not in remoting.peers:
-        await _connect_to_holder(remoting, holder)
+        await connect_to_holder(remoting, holder)
         holder = await claims.claim(cell)  # The holder may have been restarted since the first answer.
     if holder.node == remoting.system.name:
         return spec
@@ -118,37 +113,3 @@ async def choose_host(remoting: Remoting, claims: Claims, cell: Cell, spec: Chil
 def _build_proxy_spec(spec: ChildSpec, peer: Peer) -> ChildSpec:
     mailbox = Mailbox(spec.mailbox.capacity)  # The policy is that of the actor's own mailbox.
     return msgspec.structs.replace(spec, factory=KeyProxy, args=(peer,), kwargs={}, nodes=(), mailbox=mailbox)
-
-
-async def _connect_to_holder(remoting: Remoting, holder: Holder) -> None:
-    """Dial the node of ``holder``, or join the dial in progress. Raises ``Unreachable`` and ``PeerRefused``."""
-    address, dials = holder.address, remoting.holder_dials
-    if remoting.security is None or not address:
-        culprit = "this node" if remoting.security is None else "that node"
-        raise Unreachable(holder.node, 0.0, f"{culprit} does not listen for others")
-    if address not in dials:
-        dials[address] = remoting.system.create_task(
-            _dial_holder(remoting, holder, remoting.security), f"dial {address}"
-        )
-        dials[address].add_done_callback(lambda _: dials.pop(address))
-    dialling = dials[address]
-    await wait_until_done(remoting.clock, CONNECT_SECONDS, [dialling])
-    if holder.node in remoting.peers:
-        return
-    if not dialling.done() or dialling.cancelled():
-        raise Unreachable(address, CONNECT_SECONDS, "no response")
-    if (error := dialling.result()) is not None:
-        raise error.with_traceback(None)
-
-
-async def _dial_holder(remoting: Remoting, holder: Holder, security: Security) -> ActorError | None:
-    """Returns the error, which many keys may wait for. A lost connection is dialled again for the next message."""
-    try:
-        node = await dial(remoting, holder.address, security, tls_context(security, server=False))
-    except PeerRefused as refusal:
-        return refusal
-    except (OSError, TimeoutError) as error:
-        return Unreachable(holder.address, CONNECT_SECONDS, str(error) or "no response")
-    if node != holder.node:
-        return Unreachable(holder.node, CONNECT_SECONDS, f"{holder.address} is the address of {node}")
-    return None

@@ -70,6 +70,13 @@ async def test_a_read_of_the_old_class_keeps_the_change_of_the_new_class():
     assert await show(store, Migrating) == {"cents": 1001}
 
 
+@pytest.mark.parametrize(("cents", "coins_afterwards"), [(7, 10), (1000, 0)], ids=["overwritten", "only deleted"])
+async def test_a_removed_field_is_kept_only_if_the_migration_has_used_it(cents, coins_afterwards):
+    store = create_store(coins=10, cents=cents)
+    await show(store, Migrating)
+    assert await show(store, define_class({}, Cents, Coins)) == {"coins": coins_afterwards, "cents": cents}
+
+
 async def test_migrate_can_be_removed_once_it_has_run():
     store = create_store(coins=10)
     await show(store, Migrating)

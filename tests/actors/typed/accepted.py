@@ -18,6 +18,7 @@ from actors import (
     Supervisor,
     System,
     Tell,
+    Topic,
     ask_many,
     child,
     submit,
@@ -90,6 +91,7 @@ async def spawned(system: System) -> None:
     assert_type(await system.spawn(child(Meter, "hall"), name="meter"), Sums)
     assert_type(await system.spawn(Meter, node="worker"), Sums)  # The node's setup may supply arguments.
     assert_type((await system.spawn(Keyed(Meter))).of("hall"), Sums)
+    assert_type(await system.spawn(Keyed(Topic)), Ref[Any])
     assert_type((await system.spawn(Keyed(child(Meter, 2)))).of("hall"), Sums)
     assert_type(await system.spawn(Supervisor(children=[child(Meter, "hall"), child(Counter)])), Ref[Any])
     assert_type(await system.spawn(Jobs, child(Meter, "hall"), PoolSize()), Ref[Any])
