@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 
 CONTROLLER = "podium.dev/ingress"
@@ -134,7 +134,7 @@ def read_options(ingress: Object) -> IngressOptions:
     return options
 
 
-@lru_cache(1024)
+@bounded_cache(1024)
 def compile_path(path: str) -> Any:
     """Compile a path with RE2, which matches in linear time. Returns a text with the reason if that is impossible."""
     import re2

@@ -8,7 +8,8 @@ Reading order:
 - Objects: ``encoded`` (three MessagePack parts), ``metadata`` (decodes without managedFields), ``interned`` (shares
   equal parts in memory), ``copying`` (copy-on-write), ``differences`` (between two versions),
   ``display/`` (tables, and the masking of Secrets).
-- Bounds: ``limits`` (size and nesting of documents), ``work_budget`` (work on the event loop).
+- Bounds: ``limits`` (size and nesting of documents), ``work_budget`` (work on the event loop), ``bounded_cache``
+  (caches with a limit in bytes).
 - Validation: ``quoting`` (Go's ``%q``), ``field`` (paths and field errors), ``status_error`` and ``errors``
   (``Status``), ``names``, ``addresses`` (IP addresses), ``meta`` (ObjectMeta).
 - Values: ``timestamps``, ``durations``, ``quantity``, ``selectors``, ``field_selectors``, ``node_terms`` (node

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 from ipaddress import (
     IPv4Address,
     IPv4Network,
@@ -15,6 +14,7 @@ from ipaddress import (
     summarize_address_range,
 )
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.field import FieldError, Path, invalid
 from orchestrator.apimachinery.limits import is_decimal
 
@@ -86,7 +86,7 @@ def _parse_address(text: str) -> IPv4Address | IPv6Address | None:
         return None
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _check_address(text: str, canonical: bool) -> tuple[str, ...]:
     address = _parse_address(text)
     if address is None:
@@ -96,7 +96,7 @@ def _check_address(text: str, canonical: bool) -> tuple[str, ...]:
     return (f'must be in canonical form ("{address}")',) if canonical and str(address) != text else ()
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _check_network(text: str, canonical: bool) -> tuple[str, ...]:
     network = parse_network(text)
     head, _, length = text.partition("/")
@@ -113,7 +113,7 @@ def _check_network(text: str, canonical: bool) -> tuple[str, ...]:
     return (f'must be in canonical form ("{network}")',) if canonical and str(network) != text else ()
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _check_endpoint_address(text: str) -> tuple[str, ...]:
     address = _parse_address(text)
     if address is None:

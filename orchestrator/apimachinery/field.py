@@ -32,7 +32,7 @@ class Path:
         self._children: dict[str | int, Path] = {}
 
     def child(self, name: str, *more: str) -> Path:
-        """The path of a field that the schema defines. It is cached, so use ``key`` for names that users choose."""
+        """The path of a field that the schema defines. It is cached, so use ``custom_child`` for users' names."""
         cached = self._children.get(name) if not more else None
         if cached is not None:
             return cached
@@ -40,6 +40,10 @@ class Path:
         if not more:
             self._children[name] = child_path
         return child_path
+
+    def custom_child(self, name: str) -> Path:
+        """The path of a field that the schema of a custom resource defines."""
+        return Path(self._text, name) if self._text else Path(name)
 
     def index(self, position: int) -> Path:
         cached = self._children.get(position)

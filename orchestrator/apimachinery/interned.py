@@ -6,7 +6,8 @@ Decoding a message creates new bytes objects. Code that keeps a part for long re
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import lru_cache
+
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 
 MIN_BYTES = 64
 """The minimum size of an encoded part that is interned. For shorter parts the lookup costs more than it saves."""
@@ -19,9 +20,10 @@ pods that change at once: with half as many, informers miss 40 % of the statuses
 MAX_REVISIONS = 4096
 """The number of revisions in each generation of ``_RecentRevisions``. At 10,000 revisions a second, a reader that is
 half a second behind still finds its revision. The generations keep about ``MAX_PARTS`` parts alive."""
+MAX_GENERATION_BYTES = MAX_REVISIONS * PART_BYTES
 
 
-@lru_cache(MAX_PARTS)
+@bounded_cache(MAX_PARTS, PART_BYTES // 2)
 def lookup_cached_part(part: bytes) -> bytes:
     """The cache behind ``intern_part``, for parts of at least ``MIN_BYTES``."""
     return part
@@ -45,23 +47,25 @@ class _RecentRevisions:
     compares the parts, because the clusters of one process use the same revision numbers.
     """
 
-    __slots__ = ("_old", "_young")
+    __slots__ = ("_bytes", "_old", "_young")
 
     def __init__(self) -> None:
         self._young: dict[int, tuple[bytes, ...]] = {}
         self._old: dict[int, tuple[bytes, ...]] = {}
+        self._bytes = 0
 
     def find(self, revision: int, parts: tuple[bytes, ...]) -> tuple[bytes, ...] | None:
         stored_parts = self._young.get(revision) or self._old.get(revision)
         return stored_parts if stored_parts == parts else None
 
     def store(self, revision: int, parts: tuple[bytes, ...]) -> None:
-        if len(self._young) >= MAX_REVISIONS:
-            self._old, self._young = self._young, {}
+        if len(self._young) >= MAX_REVISIONS or self._bytes >= MAX_GENERATION_BYTES:
+            self._old, self._young, self._bytes = self._young, {}, 0
+        self._bytes += sum(map(len, parts))
         self._young[revision] = parts
 
     def clear(self) -> None:
-        self._old, self._young = {}, {}
+        self._old, self._young, self._bytes = {}, {}, 0
 
 
 _recent = _RecentRevisions()
@@ -82,7 +86,7 @@ def intern_revision(revision: int, parts: tuple[bytes, ...], before: Sequence[by
     return shared_parts
 
 
-@lru_cache(MAX_LABELS)
+@bounded_cache(MAX_LABELS)
 def _build_shared_labels(*names_and_values: str) -> dict[str, str]:
     half = len(names_and_values) // 2
     return dict(zip(names_and_values[:half], names_and_values[half:], strict=True))

@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
+
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 
 CACHE_SIZE = 512
 """The maximum number of cached results per validation rule: labels and images repeat often, object names do not."""
@@ -80,7 +81,7 @@ def _count_bytes(value: str) -> int:
     return len(value) if value.isascii() else len(value.encode())
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_dns_label(value: str) -> list[str]:
     """An RFC 1123 label: at most 63 characters of ``[-a-z0-9]``."""
     errors = [format_max_length_error(63)] if _count_bytes(value) > 63 else []
@@ -92,7 +93,7 @@ def check_dns_label(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_dns_subdomain(value: str) -> list[str]:
     """An RFC 1123 subdomain, the rule for most object names: labels joined by dots, at most 253 characters."""
     errors = [format_max_length_error(253)] if _count_bytes(value) > 253 else []
@@ -101,7 +102,7 @@ def check_dns_subdomain(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_dns_1035_label(value: str) -> list[str]:
     """An RFC 1035 label: like ``check_dns_label``, but starts with a letter (Service names before Kubernetes 1.36)."""
     errors = [format_max_length_error(63)] if _count_bytes(value) > 63 else []
@@ -110,7 +111,7 @@ def check_dns_1035_label(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_wildcard_subdomain(value: str) -> list[str]:
     errors = [format_max_length_error(253)] if _count_bytes(value) > 253 else []
     if not _is_wildcard(value):
@@ -118,7 +119,7 @@ def check_wildcard_subdomain(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_path_segment(value: str) -> list[str]:
     """A name that is valid as a URL path segment, the only rule for RBAC objects, Events and some other kinds."""
     if value in (".", ".."):
@@ -126,7 +127,7 @@ def check_path_segment(value: str) -> list[str]:
     return [f"may not contain '{bad}'" for bad in ("/", "%") if bad in value]
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_label_key(value: str) -> list[str]:
     """A label key or another qualified name: ``[prefix/]name``."""
     prefix, slash, name = value.rpartition("/")
@@ -154,7 +155,7 @@ def _check_key_prefix(prefix: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_label_value(value: str) -> list[str]:
     errors = [format_max_length_error(63, "bytes")] if _count_bytes(value) > 63 else []
     if not _is_value(value):
@@ -162,7 +163,7 @@ def check_label_value(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_config_key(value: str) -> list[str]:
     """A key of a ConfigMap or Secret; it must be a valid file name."""
     errors = [format_max_length_error(253)] if _count_bytes(value) > 253 else []
@@ -180,7 +181,7 @@ def _check_dot_prefix(value: str) -> list[str]:
     return ["must not start with '..'"] if value.startswith("..") else []
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_env_var_name(value: str) -> list[str]:
     """The name of an environment variable: printable ASCII without '='."""
     errors = [] if value else ["environment variable name must be non-empty"]
@@ -191,7 +192,7 @@ def check_env_var_name(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_port_name(value: str) -> list[str]:
     """An IANA service name: at most 15 characters of ``[-a-z0-9]``, at least one a letter."""
     errors = [format_max_length_error(15)] if _count_bytes(value) > 15 else []
@@ -206,7 +207,7 @@ def check_port_name(value: str) -> list[str]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_percent(value: str) -> list[str]:
     if _is_percent(value):
         return []
@@ -214,7 +215,7 @@ def check_percent(value: str) -> list[str]:
     return [format_regex_error(text, _PERCENT, "1%", "93%")]
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_header_name(value: str) -> list[str]:
     if _is_header(value):
         return []
@@ -222,7 +223,7 @@ def check_header_name(value: str) -> list[str]:
     return [format_regex_error(text, _HEADER, "X-Header-Name")]
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def check_c_identifier(value: str) -> list[str]:
     """A C identifier, such as the name of a CEL variable."""
     if _is_identifier(value):

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from enum import IntEnum
-from functools import lru_cache
 from typing import Any
+
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 
 CACHE_SIZE = 8192
 """The maximum number of cached results of each parsing function."""
@@ -151,7 +152,7 @@ def _format_decimal(nanos: int, form: QuantityFormat) -> str:
     return f"{nanos}{_DECIMAL_NAMES[power]}"
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _parse_quantity(text: str) -> Quantity:
     match = _match_quantity(text) if len(text) <= MAX_CHARACTERS else None
     if not text or match is None or (not match[2] and not match[3] and match[4]):
@@ -183,19 +184,19 @@ def _scale_by_suffix(number: int, suffix: str) -> tuple[int, QuantityFormat]:
     return _round_up(number, 10**-power), QuantityFormat.EXPONENT
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def canonical_quantity(text: str) -> str:
     """The canonical text of a quantity: ``500m`` for ``0.5``. Raises ``QuantityError``."""
     return str(_parse_quantity(text))
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def canonical_milli(text: str) -> str:
     """Like ``canonical_quantity``, but rounded up to thousandths, as Kubernetes stores resource lists."""
     return str(_parse_quantity(text).rounded_to_milli())
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def compare_quantities(left: Any, right: Any) -> int:
     """Compare two quantities in JSON form: -1, 0 or 1."""
     a, b = Quantity.parse(left).nanos, Quantity.parse(right).nanos

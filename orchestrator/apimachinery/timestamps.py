@@ -5,6 +5,8 @@ from __future__ import annotations
 from datetime import UTC, datetime, timedelta
 from functools import lru_cache
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
+
 CACHE_SIZE = 4096
 """The maximum number of cached timestamps; objects created in the same second share one."""
 
@@ -43,7 +45,7 @@ def predates_clock_change(timestamp: float, now: float) -> bool:
     return timestamp > now + MAX_CLOCK_SKEW_SECONDS
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def parse_time(text: str) -> float:
     """Parse an RFC 3339 timestamp to Unix seconds. Raises ``ValueError``."""
     if len(text) < 20 or text[10] not in "Tt" or (moment := datetime.fromisoformat(text.upper())).tzinfo is None:

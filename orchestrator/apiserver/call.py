@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Any
 
 import msgspec
@@ -10,6 +9,7 @@ import msgspec
 from actors import Ref
 from orchestrator.api.schema import Resource, Subresource
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject, Object
 from orchestrator.apiserver.keys import list_prefix, object_key
 from orchestrator.client.protocol import Identity, Options, Request, Response, Verb
@@ -117,7 +117,7 @@ class Call:
         return errors.forbidden(self.resource.group, self.resource.plural, name or self.name, reason)
 
 
-@lru_cache(MAX_USERS)
+@bounded_cache(MAX_USERS)
 def default_field_manager(user: str) -> str:
     """The field manager of a request that names none: upstream's name for the component with this user name.
 

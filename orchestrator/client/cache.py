@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from functools import lru_cache
 from typing import Any, Protocol, TypeVar
 
 import msgspec
 
 from orchestrator.apimachinery import selectors
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apimachinery.label_indexes import LabelIndex, SelectorIndex
 from orchestrator.client.kinds import Kind
@@ -34,7 +34,7 @@ IndexSelection = tuple[tuple[int, str, Index], ...]
 """The indexes to recompute after a change, each as position, name and function."""
 
 
-@lru_cache(MAX_SHARED_VALUES)
+@bounded_cache(MAX_SHARED_VALUES)
 def _intern_values(values: tuple[str, ...]) -> tuple[str, ...]:
     """Interns a tuple of index values, so that, for example, all pods of a node share one."""
     return values

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from collections.abc import Callable
-from functools import lru_cache
 from sys import intern
 from typing import Any, TypeVar
 
 import msgspec
 
 from actors.deprecation.members import DeprecatedAlias
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.interned import intern_labels
 
@@ -66,12 +66,12 @@ may hold whole manifests.
 """
 
 
-@lru_cache(MAX_OWNERS)
+@bounded_cache(MAX_OWNERS)
 def _intern_owner_tuple(references: tuple[Owner, ...]) -> tuple[Owner, ...]:
     return references
 
 
-@lru_cache(MAX_ANNOTATIONS)
+@bounded_cache(MAX_ANNOTATIONS, PART_BYTES)
 def _intern_annotations(items: tuple[tuple[str, str], ...]) -> dict[str, str]:
     return dict(items)
 

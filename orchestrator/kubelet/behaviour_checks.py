@@ -6,8 +6,8 @@ import logging
 import warnings
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
-from functools import lru_cache
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.kubelet.pods.pod import Container, Pod
 from orchestrator.kubelet.runtime.behaviour import (
     COMPLETED,
@@ -60,7 +60,7 @@ class BehaviourChecker:
             logging.getLogger(__name__).warning(message)
 
 
-@lru_cache(maxsize=1024)
+@bounded_cache(1024)
 def _is_near_miss(pattern: str, image: str) -> bool:
     """Whether ``pattern`` would match ``image`` but for the image's registry, tag or digest."""
     wider_patterns = (f"*/{pattern}", f"{pattern}[:@]*", f"*/{pattern}[:@]*", pattern.removesuffix(":*"))

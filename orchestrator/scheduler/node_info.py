@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
-from functools import lru_cache
 from typing import Any
 
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import TOPOLOGY_LABELS
 from orchestrator.client.view import View
@@ -64,13 +64,13 @@ def node_info_from_view(view: View) -> NodeInfo:
     return replace(read_node_info(view.object), name=view.name, labels=view.labels)
 
 
-@lru_cache(MAX_ALLOCATABLES)
+@bounded_cache(MAX_ALLOCATABLES, PART_BYTES)
 def _intern_allocatable(*resources: tuple[str, Any]) -> Amounts:
     """Nodes with equal resources share one object, to save memory."""
     return parse_amounts(dict(resources))
 
 
-@lru_cache(MAX_ALLOCATABLES)
+@bounded_cache(MAX_ALLOCATABLES, PART_BYTES)
 def _intern_features(*features: str) -> frozenset[str]:
     return frozenset(features)
 

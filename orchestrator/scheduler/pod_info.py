@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
-
 import msgspec
 
 from orchestrator.api.pod_totals import include_actual_resources
 from orchestrator.apimachinery import conditions
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.view import Owner, PartDecoder, View
@@ -46,8 +45,8 @@ class _PodBody(msgspec.Struct, frozen=True):
     spec: _PodSpecFields
 
 
-_decode_status = lru_cache(MAX_CACHED_STATUSES)(msgspec.msgpack.Decoder(_PodStatusFields).decode)
-_decode_body = lru_cache(MAX_CACHED_SPECS)(msgspec.msgpack.Decoder(_PodBody).decode)
+_decode_status = bounded_cache(MAX_CACHED_STATUSES, PART_BYTES)(msgspec.msgpack.Decoder(_PodStatusFields).decode)
+_decode_body = bounded_cache(MAX_CACHED_SPECS, PART_BYTES)(msgspec.msgpack.Decoder(_PodBody).decode)
 _NO_STATUS = _PodStatusFields()
 
 
@@ -120,7 +119,7 @@ def _read_binding_time(view: View) -> float:
     return _decode_binding_time(view.encoded.status) or _parse_timestamp(view.meta.creationTimestamp)
 
 
-@lru_cache(MAX_CACHED_STATUSES)
+@bounded_cache(MAX_CACHED_STATUSES, PART_BYTES)
 def _decode_binding_time(status: bytes) -> float:
     pod_conditions = (msgspec.msgpack.decode(status) if status else {}).get("conditions") or ()
     return _parse_timestamp((conditions.find(pod_conditions, "PodScheduled") or {}).get("lastTransitionTime"))

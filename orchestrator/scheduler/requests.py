@@ -7,9 +7,9 @@ Amounts are integers: milli-units for cpu, units (bytes, counts) for everything 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from functools import lru_cache
 from typing import Any
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 
@@ -28,7 +28,7 @@ POD_LEVEL_RESOURCES = ("cpu", "memory")
 _SCORED_DEFAULTS = {"cpu": SCORED_CPU_MILLI, "memory": SCORED_MEMORY_BYTES}
 
 
-@lru_cache(maxsize=QUANTITY_CACHE)
+@bounded_cache(QUANTITY_CACHE)
 def _parse_amount(resource: str, text: str) -> int:
     quantity = Quantity.parse(text)
     return min(quantity.milli() if resource == "cpu" else quantity.value(), MAX_AMOUNT)

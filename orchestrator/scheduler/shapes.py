@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Mapping
 from dataclasses import replace
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.scheduler.constraints.siblings import SiblingIndex
 from orchestrator.scheduler.constraints.terms import SYSTEM_SPREADING
@@ -31,8 +31,8 @@ class ShapeCache:
     def __init__(self, siblings: SiblingIndex, profiles: Mapping[str, Profile]) -> None:
         self._siblings = siblings
         self._profiles = profiles
-        self._parsed: OrderedDict[object, Shape] = OrderedDict()
-        self._interned: OrderedDict[str, Shape] = OrderedDict()
+        self._parsed: BoundedDict[object, Shape] = BoundedDict(MAX_SHAPES, PART_BYTES)
+        self._interned: BoundedDict[str, Shape] = BoundedDict(MAX_SHAPES, PART_BYTES)
 
     def __len__(self) -> int:
         return len(self._parsed)
@@ -46,10 +46,7 @@ class ShapeCache:
         if shape is not None:
             self._parsed.move_to_end(cache_key)
         else:
-            shape = self._parsed[cache_key] = self._intern_shape(info, default)
-            for cache in (self._parsed, self._interned):
-                if len(cache) > MAX_SHAPES:
-                    cache.popitem(last=False)
+            shape = self._parsed.put(cache_key, self._intern_shape(info, default), _measure_pod(info))
         return _add_device_claims(shape, info) if RESOURCE_CLAIMS in rest and not info.node else shape
 
     def _intern_shape(self, info: PodInfo, default: Object | None) -> Shape:
@@ -59,9 +56,8 @@ class ShapeCache:
         if shape is None:
             profile = self._profiles.get(info.scheduler or DEFAULT_SCHEDULER)
             spreading = profile.spreading if profile is not None else SYSTEM_SPREADING
-            shape = self._interned[key] = shape_of(
-                spec, info.namespace, info.labels, default, pod=info.name, spreading=spreading
-            )
+            shape = shape_of(spec, info.namespace, info.labels, default, pod=info.name, spreading=spreading)
+            self._interned.put(key, shape, _measure_pod(info))
         return shape
 
     def _find_default_selector(self, info: PodInfo) -> Object | None:
@@ -69,6 +65,10 @@ class ShapeCache:
         if profile is None or not profile.spreading.constraints:
             return None
         return self._siblings.build_selector(info.namespace, info.labels, info.owner)
+
+
+def _measure_pod(info: PodInfo) -> int:
+    return len(info.rest) + len(str(info.labels))
 
 
 def _add_device_claims(shape: Shape, info: PodInfo) -> Shape:

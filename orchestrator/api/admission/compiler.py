@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Any
 
 from orchestrator.api.admission.expressions import (
@@ -22,6 +21,7 @@ from orchestrator.api.cel.library import PATCHING
 from orchestrator.api.cel.library.authorizer import Authorizer, ResourceCheck
 from orchestrator.api.cel.program import TOO_EXPENSIVE, Program, compile_program
 from orchestrator.api.cel.types import AUTHORIZER, DYN, RESOURCE_CHECK, VARIABLES, Type, object_type, parse_type
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict, bounded_cache
 from orchestrator.apimachinery.encoded import Object
 
 MAX_CACHED_COMPILERS = 512
@@ -76,7 +76,7 @@ _AUTHORIZER_VARIABLES = {"authorizer": AUTHORIZER, "authorizer.requestResource":
 _SCALAR_KINDS = frozenset({"bool", "int", "uint", "double", "string", "bytes", "timestamp", "duration", "null"})
 
 
-@lru_cache(MAX_CACHED_COMPILERS)
+@bounded_cache(MAX_CACHED_COMPILERS, PART_BYTES)
 def get_admission_compiler(scope: PolicyScope | None) -> AdmissionCompiler:
     compiler = AdmissionCompiler(None if scope is None else scope.params)
     for name, text in () if scope is None else scope.variables:
@@ -99,7 +99,7 @@ class AdmissionCompiler:
         self._variables: dict[str, Type] = {}
         self._objects = {**OBJECTS, **(objects or {}), VARIABLES.name: self._variables}
         self._programs: dict[str, Program | str] = {}
-        self._compiled: dict[tuple[str, ResultTypes], Program | str] = {}
+        self._compiled: BoundedDict[tuple[str, ResultTypes], Program | str] = BoundedDict(MAX_PROGRAMS, PART_BYTES)
         """The program of each compiled expression, or its error message."""
 
     def declare_variable(self, name: str, text: str) -> None:
@@ -117,13 +117,11 @@ class AdmissionCompiler:
         key = text, returns
         cached = self._compiled.get(key)
         if cached is None:
-            if len(self._compiled) >= MAX_PROGRAMS:
-                self._compiled.clear()
             try:
                 cached = self._compile_uncached(text, returns)
             except CelError as error:
                 cached = str(error)
-            self._compiled[key] = cached
+            self._compiled.put(key, cached)
         if isinstance(cached, str):
             raise CelError(cached)
         return cached

@@ -9,7 +9,6 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from copy import deepcopy
-from functools import lru_cache
 from itertools import islice
 from typing import Any
 
@@ -17,6 +16,7 @@ from orchestrator.api.codec.type_check import check_and_prune
 from orchestrator.api.custom.formats import get_format_check
 from orchestrator.api.ratcheting import ratchet
 from orchestrator.api.schema import load_schema
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import MAX_CAUSES
 from orchestrator.apimachinery.field import ErrorType as Fault
@@ -170,7 +170,7 @@ def _validate_object(value: Object, schema: Object, path: Path, old: Any) -> Ite
             yield from ratchet(validate_embedded_metadata(value.get("metadata"), path.child("metadata")))
     for name in schema.get("required", ()):
         if name not in value:
-            yield required(path.child(name))
+            yield required(path.custom_child(name))
     minimum, maximum = schema.get("minProperties"), schema.get("maxProperties")
     if minimum is not None and len(value) < minimum:
         yield _build_constraint_error(path, len(value), f"have at least {minimum} properties")
@@ -182,7 +182,7 @@ def _validate_object(value: Object, schema: Object, path: Path, old: Any) -> Ite
     before = old if isinstance(old, dict) else {}
     for name, item in value.items():
         if name in properties:
-            yield from validate_value(item, properties[name], path.child(name), before.get(name, ABSENT))
+            yield from validate_value(item, properties[name], path.custom_child(name), before.get(name, ABSENT))
         elif isinstance(rest, dict):
             yield from validate_value(item, rest, Path(f"{path}.{name}"), before.get(name, ABSENT))
 
@@ -233,7 +233,7 @@ def validate_unique_lists(value: Any, schema: Object, path: Path) -> Iterator[Fi
         properties, rest = schema.get("properties", {}), schema.get("additionalProperties")
         for name, item in value.items():
             if name in properties:
-                yield from validate_unique_lists(item, properties[name], path.child(name))
+                yield from validate_unique_lists(item, properties[name], path.custom_child(name))
             elif isinstance(rest, dict):
                 yield from validate_unique_lists(item, rest, path.key(name))
     elif isinstance(value, list):
@@ -280,7 +280,7 @@ def _validate_string(value: str, schema: Object, path: Path) -> Iterator[FieldEr
         )
 
 
-@lru_cache(MAX_PATTERNS)
+@bounded_cache(MAX_PATTERNS)
 def compile_pattern(pattern: str) -> Callable[[str], bool]:
     """Returns a test for texts. An invalid pattern, which an old definition may have, matches everything."""
     from orchestrator.api.cel.errors import EvaluationError

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
 from typing import Any
 
 from orchestrator.api.kind_warnings import UpdateWarningRules
 from orchestrator.api.strategy import setdefault
 from orchestrator.api.table_cells import UNSET, format_object_age, join_truncated, name_of, parse_columns
 from orchestrator.apimachinery.addresses import CACHE_SIZE, validate_endpoint_ip, validate_ip
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     FieldError,
@@ -111,7 +111,7 @@ def _validate_endpoints(endpoints: Sequence[Object], address_type: str, errors: 
         errors.extend(_validate_hints(endpoint.get("hints") or {}, path.child("hints")))
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _is_valid_address(address: str, address_type: str) -> bool:
     return not _validate_address(_ENDPOINTS, address, address_type, 0)
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 from typing import Any
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import QuantityError, canonical_milli
 
@@ -88,7 +88,7 @@ def default_pod_spec(spec: Object) -> None:
         canonicalize_resources(spec["resources"])
 
 
-@lru_cache(_IMAGE_CACHE_SIZE)
+@bounded_cache(_IMAGE_CACHE_SIZE)
 def default_pull_policy(image: str) -> str:
     """Returns the default pull policy: ``Always`` for an image with the tag ``latest`` or without tag and digest,
     otherwise ``IfNotPresent``."""

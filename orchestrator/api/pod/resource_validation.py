@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from functools import lru_cache
 from itertools import islice
 from typing import Any
 
@@ -14,6 +13,7 @@ from orchestrator.api.groups.core.resource_names import (
     validate_resource_amount,
 )
 from orchestrator.api.ratcheting import ratchet
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import (
     ErrorType,
@@ -59,7 +59,7 @@ def validate_resources(resources: Object, path: Path, claims: Collection[str] = 
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _is_non_negative_quantity(amount: Any) -> bool:
     try:
         return compare_quantities(amount, "0") >= 0

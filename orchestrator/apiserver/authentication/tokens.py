@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import Object
 
 if TYPE_CHECKING:
@@ -86,7 +87,7 @@ class TokenSigner:
 
     def __init__(self, pem: bytes, issuer: str) -> None:
         self._keys = [TokenKey(pem)]
-        self._verified: dict[str, tuple[TokenClaims, float]] = {}
+        self._verified: BoundedDict[str, tuple[TokenClaims, float]] = BoundedDict(MAX_VERIFIED, PART_BYTES)
         self.issuer = issuer
 
     def replace_keys(self, pems: Sequence[bytes]) -> None:
@@ -142,9 +143,7 @@ class TokenSigner:
         verified = self._verified.get(token)
         if verified is None:
             verified = self._verify_signature(token)
-            if len(self._verified) >= MAX_VERIFIED:
-                self._verified.clear()
-            self._verified[token] = verified
+            self._verified.put(token, verified)
         claims, expires = verified
         if now >= expires:
             raise InvalidToken("service account token has expired")

@@ -14,6 +14,7 @@ from operator import attrgetter
 
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.protocol import Identity
 
@@ -192,7 +193,9 @@ class RbacAuthorizer:
         self._positions = count()
         self._by_subject: dict[tuple[str, str, Key | None], dict[Key, Binding]] = {}
         """The bindings of a subject in a namespace to one role, or to any role (None), in the order of positions."""
-        self._decisions: dict[tuple[str, tuple[str, ...], str, str, str, str, str, str], str | None] = {}
+        self._decisions: BoundedDict[tuple[str, tuple[str, ...], str, str, str, str, str, str], str | None] = (
+            BoundedDict(MAX_DECISIONS)
+        )
 
     # Updating the index
 
@@ -257,9 +260,7 @@ class RbacAuthorizer:
             attributes.path,
         )
         if key not in self._decisions:
-            if len(self._decisions) >= MAX_DECISIONS:
-                self._decisions.clear()
-            self._decisions[key] = self._find_allow_reason(identity, attributes, by_name=False)
+            return self._decisions.put(key, self._find_allow_reason(identity, attributes, by_name=False))
         return self._decisions[key]
 
     def _find_allow_reason(self, identity: Identity, attributes: RequestAttributes, *, by_name: bool) -> str | None:

@@ -6,7 +6,6 @@ however often it is authorized.
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from typing import NamedTuple
 
 import msgspec
@@ -14,6 +13,7 @@ import orjson
 
 from actors import Clock
 from actors.log import Log
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.configuration import WebhookAuthorizerSettings
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
@@ -58,7 +58,9 @@ class WebhookAuthorizer:
         self._settings = settings
         self._outbound = outbound
         self._clock = clock
-        self._cache: OrderedDict[bytes, tuple[float, AuthorizerDecision]] = OrderedDict()
+        self._cache: BoundedDict[bytes, tuple[float, AuthorizerDecision]] = BoundedDict(
+            MAX_CACHED_DECISIONS, PART_BYTES
+        )
 
     def get_cached_decision(self, identity: Identity, attributes: RequestAttributes) -> AuthorizerDecision:
         """The last decision that ``fetch_decision`` has fetched for the same request."""
@@ -72,10 +74,8 @@ class WebhookAuthorizer:
         if until > now:
             return opinion
         seconds, opinion = await self._call_webhook(spec)
-        self._cache[key] = now + seconds, opinion
-        self._cache.move_to_end(key)
-        if len(self._cache) > MAX_CACHED_DECISIONS:
-            self._cache.popitem(last=False)
+        self._cache.pop(key, None)
+        self._cache.put(key, (now + seconds, opinion), len(key))
         return opinion
 
     async def _call_webhook(self, spec: Object) -> tuple[float, AuthorizerDecision]:

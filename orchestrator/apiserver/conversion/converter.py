@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
 
 import msgspec
 import orjson
@@ -12,6 +11,7 @@ import orjson
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import ConversionWebhook, CustomResource
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject, Object, encode
 from orchestrator.apiserver.admission.webhooks.client import WebhookClient
 from orchestrator.apiserver.admission.webhooks.configurations import WebhookAddress
@@ -160,7 +160,7 @@ def _count_encoded_bytes(encoded: EncodedObject) -> int:
     return sum(map(len, encoded.parts()))
 
 
-@lru_cache(256)
+@bounded_cache(256, PART_BYTES)
 def _parse_client_config(config: bytes) -> WebhookAddress:
     return WebhookAddress.from_client_config(orjson.loads(config))
 

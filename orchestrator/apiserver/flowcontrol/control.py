@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any
 
+from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.flowcontrol.levels import PriorityLevel, PriorityLevelSet, RequestCounts
@@ -85,7 +86,7 @@ class FlowControl:
         self.ready = False
         self._changed = True
         self._schemas: list[FlowSchema] = []
-        self._choices: dict[tuple[Any, ...], FlowSchema | None] = {}
+        self._choices: BoundedDict[tuple[Any, ...], FlowSchema | None] = BoundedDict(MAX_CHOICES)
 
     async def start(self) -> None:
         """Start to watch FlowSchemas and PriorityLevelConfigurations. Later calls return at once."""
@@ -121,9 +122,7 @@ class FlowControl:
             attributes.path,
         )
         if key not in self._choices:
-            if len(self._choices) >= MAX_CHOICES:
-                self._choices.clear()
-            self._choices[key] = match_flow_schema(self._schemas, identity, attributes)
+            self._choices.put(key, match_flow_schema(self._schemas, identity, attributes))
         schema = self._choices[key]
         if schema is None:
             return FlowTicket(self, None, self.levels.by_name.get(CATCH_ALL), identity.user)

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from actors import Clock, Ref
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apiserver.authentication.authenticator import (
     describe_certificate,
     get_certificate_seconds_left,
@@ -37,7 +38,7 @@ class CallerAuthenticator:
         self._keys = keys
         self._api = api
         self._clock = clock
-        self._token_cache: dict[str, tuple[Identity, float]] = {}
+        self._token_cache: BoundedDict[str, tuple[Identity, float]] = BoundedDict(MAX_TOKENS, PART_BYTES)
         """For each token the identity, and the time until which it is valid."""
 
     async def authenticate(self, exchange: Exchange, seconds: float) -> Identity:
@@ -104,9 +105,9 @@ class CallerAuthenticator:
         return None
 
     def _cache_identity(self, token: str, identity: Identity, seconds: float) -> None:
-        if len(self._token_cache) >= MAX_TOKENS:
-            self._token_cache.clear()
-        self._token_cache[token] = msgspec.structs.replace(identity, remote=True), self._clock.monotonic() + seconds
+        self._token_cache.put(
+            token, (msgspec.structs.replace(identity, remote=True), self._clock.monotonic() + seconds)
+        )
 
 
 def read_credential(request: web.BaseRequest) -> Authenticate:

@@ -7,10 +7,9 @@ nothing changes, only after a fresh read (``queue``).
 
 from __future__ import annotations
 
-from collections import OrderedDict
-
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.interned import intern_revision
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
@@ -44,7 +43,7 @@ class LastValueCache:
     __slots__ = ("_specs", "_values")
 
     def __init__(self) -> None:
-        self._values: OrderedDict[str, Value] = OrderedDict()
+        self._values: BoundedDict[str, Value] = BoundedDict(MAX_VALUES, PART_BYTES)
         self._specs = PartDecoder(MAX_SPECS, MAX_TOTAL_SPEC_BYTES)
 
     def __len__(self) -> int:
@@ -58,9 +57,7 @@ class LastValueCache:
         cached = self._values.pop(value.key, None)
         if cached is not None and cached.mod_revision > value.mod_revision:
             value = cached
-        self._values[value.key] = value
-        if len(self._values) > MAX_VALUES:
-            self._values.popitem(last=False)
+        self._values.put(value.key, value, sum(map(len, value.parts)))
 
     def drop(self, key: str) -> None:
         self._values.pop(key, None)

@@ -22,6 +22,7 @@ import msgspec
 
 from orchestrator.api.codec.type_check import match_canonical_micro_time
 from orchestrator.api.groups.core.events import MAX_FIELD_BYTES, MAX_NOTE_BYTES
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.meta import generate_name
 from orchestrator.apimachinery.metadata import extract_managed_fields
@@ -194,7 +195,9 @@ class WriteTemplateCache:
         self._mirror = mirror
         self._random = rng
         self._enabled = enabled
-        self._templates: dict[Hashable, WriteTemplate | WriteSample | None] = {}
+        self._templates: BoundedDict[Hashable, WriteTemplate | WriteSample | None] = BoundedDict(
+            MAX_TEMPLATES, 4 * PART_BYTES
+        )
 
     def apply_template(self, write: Write) -> bool:
         """Give the write its result from the template of an equal write. Returns whether there was a template."""
@@ -228,11 +231,10 @@ class WriteTemplateCache:
         assert spec is not None
         if spec.creates and not write.name_generated and not spec.request_paths:
             return  # the client chose the name, so no other create is equal
-        if len(self._templates) >= MAX_TEMPLATES:
-            self._templates.clear()
         warnings = tuple(write.call.warnings)
         sample = WriteSample(cache_key, write.call.request.body, write.current, write.result, change.fields, warnings)
-        self._templates[cache_key.key] = sample
+        parts = (sample.body, *write.result.parts(), *(write.current.parts if write.current else ()))
+        self._templates.put(cache_key.key, sample, sum(map(len, parts)))
 
     def _build_cache_key(self, write: Write, spec: TemplateSpec) -> CacheKey | None:
         """Build the cache key of a write. Returns None if the write has to pass through all stages, because it cannot

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from sys import intern
 
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.timestamps import parse_time, predates_clock_change
 from orchestrator.client.cache import mark_spec_index
 from orchestrator.client.view import View
@@ -69,7 +69,7 @@ class PodInfo(msgspec.Struct, frozen=True, gc=False):
 
 
 _decode_status = msgspec.msgpack.Decoder(_Status).decode
-_decode_rest = lru_cache(MAX_CACHED_PARTS)(msgspec.msgpack.Decoder(_PodBody).decode)
+_decode_rest = bounded_cache(MAX_CACHED_PARTS, PART_BYTES)(msgspec.msgpack.Decoder(_PodBody).decode)
 _EMPTY_STATUS = _Status()
 
 
@@ -101,7 +101,7 @@ def _decode_pod_info(encoded_status: bytes, rest: bytes) -> PodInfo:
     )
 
 
-_decode_pod_info_cached = lru_cache(MAX_CACHED_PARTS)(_decode_pod_info)
+_decode_pod_info_cached = bounded_cache(MAX_CACHED_PARTS, PART_BYTES)(_decode_pod_info)
 
 
 def find_pod_condition(view: View, condition_type: str) -> PodCondition | None:

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterator
 from datetime import UTC, datetime, tzinfo
-from functools import lru_cache
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from cronsim import CronSim, CronSimError
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.durations import parse_go_duration
 
 DESCRIPTORS = {
@@ -115,7 +115,7 @@ class CronSchedule:
                 yield candidate.timestamp()
 
 
-@lru_cache(maxsize=MAX_CACHED_SCHEDULES)
+@bounded_cache(MAX_CACHED_SCHEDULES)
 def parse_schedule(text: str, zone: str = "") -> CronSchedule:
     """Parse a schedule in a time zone. Results are cached. Raises ``ScheduleError``."""
     return CronSchedule(text, zone)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from functools import lru_cache
 
 from orchestrator.api.reason import Reason
 from orchestrator.api.volumes import BETA_CLASS
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms
 from orchestrator.apimachinery.quantity import Quantity
@@ -47,7 +47,7 @@ def list_pod_claim_keys(pod: View) -> tuple[str, ...]:
     return tuple(f"{pod.namespace}/{name}" for name in _iter_claim_names(pod))
 
 
-@lru_cache(MAX_CACHED_SPECS)
+@bounded_cache(MAX_CACHED_SPECS, PART_BYTES)
 def _may_use_claims(rest: bytes) -> bool:
     return b"persistentVolumeClaim" in rest or b"ephemeral" in rest
 

@@ -6,11 +6,11 @@ create a container that needs more.
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Any
 
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import Object, decode_part
 from orchestrator.apimachinery.timestamps import parse_time
 
@@ -340,6 +340,6 @@ def decode_pod(metadata: bytes, status: bytes, rest: bytes) -> Pod:
     return Pod(_metadata_decoder.decode(metadata), _decode_spec_cached(rest), decode_part(status))
 
 
-@lru_cache(MAX_SPECS)
+@bounded_cache(MAX_SPECS, PART_BYTES)
 def _decode_spec_cached(rest: bytes) -> PodSpec:
     return _spec_decoder.decode(rest).spec

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import posixpath
-from functools import lru_cache
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.container_config.paths import has_long_name
 from orchestrator.kubelet.pods.pod import Container, Pod, VolumeMount
@@ -31,7 +31,7 @@ def explain_mount_paths(container: Container) -> str:
     return problem and f"error mounting the terminationMessagePath: {problem}"
 
 
-@lru_cache(MAX_CACHED_PATHS)
+@bounded_cache(MAX_CACHED_PATHS)
 def _explain_mount_path(path: str) -> str:
     target = _normalize_path(path)
     if path and target == "/":

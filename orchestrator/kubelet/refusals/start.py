@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from functools import lru_cache
 from typing import NamedTuple
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.kubelet.pods.pod import Container, Pod
@@ -74,7 +74,7 @@ def _explain_limits(container: Container, config: ContainerConfig) -> str:
     return ""
 
 
-@lru_cache(MAX_CACHED_VALUES)
+@bounded_cache(MAX_CACHED_VALUES)
 def _parse_millis(quantity: str) -> int:
     return int(Quantity.parse(quantity).milli())
 

@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.kubelet.runtime.runtime import ContainerRole
 from orchestrator.kubelet.runtime.stage import Stage
 
@@ -308,7 +309,7 @@ class Behaviours:
         self._rules = (*rules, *DEFAULT_RULES, Rule(default))
         self.image_patterns = tuple(rule.image for rule in rules if rule.image != "*")
         self._labels = frozenset(rule.label for rule in self._rules if rule.label)
-        self._cache: dict[str | tuple[str, ...], Rule] = {}
+        self._cache: BoundedDict[str | tuple[str, ...], Rule] = BoundedDict(MAX_REMEMBERED)
 
     @cached_property
     def after_pull(self) -> Behaviours:
@@ -324,9 +325,7 @@ class Behaviours:
             key = (image, *[f"={labels[label]}" if label in labels else "" for label in self._labels])
         rule = self._cache.get(key)
         if rule is None:
-            if len(self._cache) >= MAX_REMEMBERED:
-                self._cache.clear()
-            rule = self._cache[key] = next(rule for rule in self._rules if rule.matches(image, labels))
+            rule = self._cache.put(key, next(rule for rule in self._rules if rule.matches(image, labels)))
         return rule
 
     def depends_on_labels(self, image: str) -> bool:

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.kubelet.runtime.errors import ImageFailure
 
 MAX_CACHED_NAMES = 1024
@@ -17,7 +17,7 @@ MAX_LENGTH = 1024
 """The maximum length of an image name. It is far above that of any valid name, and bounds the regex's run time."""
 
 
-@lru_cache(MAX_CACHED_NAMES)
+@bounded_cache(MAX_CACHED_NAMES)
 def validate_image_name(image: str) -> None:
     """Check the syntax of an image name. Raises ``ImageFailure``."""
     if len(image) > MAX_LENGTH or not re.fullmatch(_NAME, image, re.ASCII):

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.nodes.usage import VolumeUsage
@@ -165,7 +165,7 @@ def _memory_limit(container: Container) -> int:
     return _parse_quantity_value(str(limits["memory"])) if limits and "memory" in limits else 0
 
 
-@lru_cache(MAX_QUANTITIES)
+@bounded_cache(MAX_QUANTITIES)
 def _parse_quantity_value(quantity: str) -> int:
     return int(Quantity.parse(quantity).value())
 

@@ -10,9 +10,9 @@ import asyncio
 import ipaddress
 import socket
 from collections.abc import Iterable, Sequence
-from functools import lru_cache
 
 from actors import AskTimeout
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import PODS
 from orchestrator.client.view import View
@@ -30,7 +30,7 @@ NAME_TTL_SECONDS = 10.0
 MAX_CACHED_NAMES = 1024
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def parse_address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | None:
     """The address that a connection to ``host`` reaches; None if ``host`` must be resolved first."""
     try:
@@ -40,7 +40,7 @@ def parse_address(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address | 
     return (address.ipv4_mapped or address) if isinstance(address, ipaddress.IPv6Address) else address
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def is_guarded(host: str, allowed: tuple[Network, ...] = ()) -> bool:
     """Whether ``host`` is not known to be an address outside of ``GUARDED_NETWORKS`` or inside of ``allowed``."""
     address = parse_address(host)

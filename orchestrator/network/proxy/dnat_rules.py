@@ -27,10 +27,10 @@ So a usual Service has no chain of its own: the kernel loads map elements much f
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from functools import lru_cache
 from typing import NamedTuple
 
 from orchestrator.apimachinery.addresses import MASQUERADE_MARK
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.network.proxy.nftables.ruleset import NftLookup, Ruleset
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
 
@@ -194,7 +194,7 @@ def _escape_address(address: str) -> str:
     return address.replace(":", "_")
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _build_service_chains(service_port: ServicePort, pod_ranges: str) -> Chains:
     """The nftables chains of a Service port that cannot use the shared chains.
 

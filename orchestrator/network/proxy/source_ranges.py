@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterable
-from functools import lru_cache
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.proxy.topology import ProxyLocation
 
@@ -71,6 +71,6 @@ def _parse_addresses(texts: Iterable[str]) -> list[Address]:
     return [ipaddress.ip_address(text) for text in texts]
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE, PART_BYTES)
 def _parse_networks(texts: tuple[str, ...]) -> tuple[Network, ...]:
     return tuple(ipaddress.ip_network(text, strict=False) for text in texts)

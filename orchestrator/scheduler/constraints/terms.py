@@ -8,9 +8,9 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import Any
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
 
@@ -186,7 +186,7 @@ def build_pod_selector(
     return PodSelector(key, names, _parse_selector(texts[0]), _parse_selector(texts[1]))
 
 
-@lru_cache(maxsize=SELECTOR_CACHE)
+@bounded_cache(SELECTOR_CACHE)
 def _parse_selector(text: str) -> Selector | None:
     obj = json.loads(text)
     return None if obj is None else from_label_selector(obj)

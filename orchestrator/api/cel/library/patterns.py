@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from typing import Any
 
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.overloads import declare_function, declare_method
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 
 MAX_COMPILED = 1024
 _REASONS = {
@@ -29,7 +29,7 @@ _ANY_BYTE = re.compile(r"(?<!\\)(\\\\)*\\C")
 """An escape sequence that RE2 knows, but not Go."""
 
 
-@lru_cache(MAX_COMPILED)
+@bounded_cache(MAX_COMPILED)
 def compile_regex(pattern: str) -> Any:
     """Compiles a regular expression, with a cache. Raises EvaluationError."""
     if _ANY_BYTE.search(pattern):
@@ -49,7 +49,7 @@ def compile_regex(pattern: str) -> Any:
         raise EvaluationError(f"error parsing regexp: {_REASONS.get(reason, reason)}: `{fragment}`") from error
 
 
-@lru_cache(MAX_COMPILED)
+@bounded_cache(MAX_COMPILED)
 def make_regex_matcher(pattern: str) -> Callable[[str], bool]:
     """Returns a function that tells whether a text has a match. Raises EvaluationError."""
     search = compile_regex(pattern).search

@@ -6,12 +6,13 @@ import re
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
-from functools import lru_cache, partial
+from functools import partial
 from zoneinfo import ZoneInfo
 
 from orchestrator.api.cel.errors import EvaluationError
 from orchestrator.api.cel.library.overloads import Overload, declare_method
 from orchestrator.api.cel.values import NANO, Duration, Timestamp
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.durations import parse_nanoseconds
 from orchestrator.apimachinery.limits import is_decimal
 
@@ -76,7 +77,7 @@ def format_duration(duration: Duration) -> str:
     return f"{'-' if duration.nanos < 0 else ''}{seconds}{fraction}s"
 
 
-@lru_cache(256)
+@bounded_cache(256)
 def _load_time_zone(name: str) -> tzinfo:
     """The time zone for a name such as ``+02:00``, ``UTC`` or ``Europe/Paris``."""
     if ":" in name:

@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
-
 from orchestrator.apimachinery.addresses import ADDRESS_TEXT, CACHE_SIZE, validate_endpoint_ip, validate_ip
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported, required
 from orchestrator.apimachinery.names import check_dns_label, check_dns_subdomain, check_label_key, check_port_number
@@ -29,7 +28,7 @@ def validate_endpoints(obj: Object) -> list[FieldError]:
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _is_valid_address(ip: str | None, hostname: str | None, node_name: str | None) -> bool:
     """Each update of a large object repeats nearly all of its addresses."""
     errors: list[FieldError] = []

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Any
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.field import FieldError, Path, invalid
 from orchestrator.apimachinery.names import check_label_key
 from orchestrator.apimachinery.quantity import (
@@ -87,6 +87,6 @@ def validate_resource_amount(name: str, amount: Any, path: Path) -> list[FieldEr
     return errors
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def _is_whole_number(text: str) -> bool:
     return Quantity.parse(text).nanos % NANO == 0

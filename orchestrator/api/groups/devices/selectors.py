@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from orchestrator.api.ratcheting import ratchet
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, required, too_long
 from orchestrator.apimachinery.quantity import Quantity
@@ -40,7 +40,7 @@ def validate_device_selector(selector: Object, path: Path) -> list[FieldError]:
     )
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE, PART_BYTES)
 def _estimate_cost(text: str) -> int:
     """The cost of a valid selector for a device with the most and the longest attributes."""
     from orchestrator.api.cel.estimates import CostEstimator
@@ -63,7 +63,7 @@ def _get_compile_error(text: str) -> str:
     return program if isinstance(program, str) else ""
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE, PART_BYTES)
 def _compile_selector(text: str) -> Program | str:
     from orchestrator.api.cel.checker import Environment
     from orchestrator.api.cel.errors import CelError

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from enum import IntEnum
-from functools import lru_cache
 from typing import NamedTuple
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.field import FieldError, Path, invalid
 
 PREFIX = "pod-security.kubernetes.io/"
@@ -80,7 +80,7 @@ def parse_namespace_policy(
     return _parse_policy_labels(tuple([labels.get(label) for label in LABELS]), defaults)
 
 
-@lru_cache(256)
+@bounded_cache(256)
 def _parse_policy_labels(
     values: tuple[str | None, ...], defaults: SecurityPolicy
 ) -> tuple[SecurityPolicy, tuple[FieldError, ...]]:

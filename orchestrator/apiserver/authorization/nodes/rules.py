@@ -7,8 +7,8 @@ looks at the object.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import lru_cache
 
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.components import EVENTS, READ, RuleRow, parse_rule_row
 from orchestrator.apiserver.authorization.nodes.relations import NodeRelations
@@ -65,7 +65,7 @@ def authorize_node_request(relations: NodeRelations, node: str, attributes: Requ
     )
 
 
-@lru_cache(MAX_DECISIONS)
+@bounded_cache(MAX_DECISIONS)
 def is_allowed_for_all_nodes(verb: str, group: str, resource: str, subresource: str) -> bool:
     """Whether the role of nodes has the permission. Its rules name no objects."""
     attributes = RequestAttributes(verb, group, "", resource, subresource)

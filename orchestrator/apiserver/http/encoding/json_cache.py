@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from functools import lru_cache
 from typing import TypeVar
 
 import msgspec
 import orjson
 
+from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
@@ -29,7 +29,7 @@ MICROSECONDS_PER_BYTE = 0.03
 """The estimated time to encode a stored object as JSON."""
 SORT_MICROSECONDS_PER_BYTE = 0.2
 MAX_PART_BYTES = 16 * 1024
-"""A larger part of an object bypasses the caches of parts, which count entries and not bytes."""
+"""A larger part of an object bypasses the caches of parts."""
 EMPTY_BYTES = 2
 """The length of ``{}``."""
 
@@ -55,7 +55,7 @@ T = TypeVar("T")
 
 def cache_small_parts(entries: int) -> Callable[[Callable[[bytes], T]], Callable[[bytes], T]]:
     def decorate(encode: Callable[[bytes], T]) -> Callable[[bytes], T]:
-        encode_cached = lru_cache(entries)(encode)
+        encode_cached = bounded_cache(entries, PART_BYTES)(encode)
         return lambda part: encode_cached(part) if len(part) <= MAX_PART_BYTES else encode(part)
 
     return decorate

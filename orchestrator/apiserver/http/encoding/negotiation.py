@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from functools import lru_cache
 
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.bounded_cache import bounded_cache
 
 JSON = "application/json"
 YAML = "application/yaml"
@@ -28,14 +28,14 @@ class MediaType:
         return self.parameters.get("as", "")
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def parse_accept(header: str) -> tuple[MediaType, ...]:
     """The media types of an ``Accept`` header, by descending quality."""
     clauses = [parse_media_type(part) for part in header.split(",") if part.strip()]
     return tuple(sorted(clauses, key=lambda clause: -_parse_quality(clause)))
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def parse_media_type(text: str) -> MediaType:
     name, *rest = text.split(";")
     pairs = (part.partition("=") for part in rest if part.strip())
@@ -62,7 +62,7 @@ VIEWS = {
 }
 
 
-@lru_cache(CACHE_SIZE)
+@bounded_cache(CACHE_SIZE)
 def negotiate_media_type(header: str, *, views: bool = True) -> MediaType:
     """The preferred media type that the server supports. Raises NotAcceptable.
 

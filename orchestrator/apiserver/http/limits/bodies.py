@@ -17,6 +17,7 @@ from aiohttp import web
 
 from actors import Ref
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.call import error_response
 from orchestrator.apiserver.frontend_messages import AuthorizeWrite, ReleaseSeat, ServerRequest
@@ -57,7 +58,7 @@ class BodyGate:
     def __init__(self, api: Ref[ServerRequest], random: Random) -> None:
         self._api = api
         self._random = random
-        self._allowed_until: dict[tuple[object, ...], float] = {}
+        self._allowed_until: BoundedDict[tuple[object, ...], float] = BoundedDict(MAX_DECISIONS)
         self._user_turns = TurnQueue(MAX_USER_LARGE_BODIES, MAX_WAITING_BODIES)
         self._shared_turns = TurnQueue(MAX_LARGE_BODIES, MAX_WAITING_BODIES)
 
@@ -97,9 +98,7 @@ class BodyGate:
         if self._allowed_until.get(key, 0.0) > now:
             return
         await self._ask_permission(AuthorizeWrite(identity, write))
-        if len(self._allowed_until) >= MAX_DECISIONS:
-            self._allowed_until.clear()
-        self._allowed_until[key] = now + DECISION_SECONDS
+        self._allowed_until.put(key, now + DECISION_SECONDS)
 
     async def _ask_permission(self, message: AuthorizeWrite) -> None:
         reply = await self._api.ask(message, REQUEST_SECONDS)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.kubelet.runtime.docker import images
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors
 from orchestrator.kubelet.runtime.docker.unpacking import NEVER_RUN
@@ -21,6 +22,9 @@ if TYPE_CHECKING:
 
 PASSWD, GROUP = "/etc/passwd", "/etc/group"
 ROOT_UID = "0"
+
+MAX_IMAGES = 256
+"""The most images whose users are cached. Every build of an image has a new ID."""
 
 
 class ImageAccounts(NamedTuple):
@@ -54,8 +58,8 @@ class ImageUserCache:
     """Reads and caches the users and groups of one engine's images. The content of an image id never changes."""
 
     def __init__(self) -> None:
-        self._names: dict[str, str] = {}
-        self._accounts: dict[str, ImageAccounts] = {}
+        self._names: BoundedDict[str, str] = BoundedDict(MAX_IMAGES)
+        self._accounts: BoundedDict[str, ImageAccounts] = BoundedDict(MAX_IMAGES)
 
     async def resolve_groups(self, docker: aiodocker.Docker, config: ContainerConfig) -> tuple[ContainerConfig, str]:
         """Returns ``config`` with its groups set by ``supplementalGroupsPolicy``, and the image's default user.
@@ -64,7 +68,7 @@ class ImageUserCache:
         """
         image = config.image_id
         if image not in self._names:
-            self._names[image] = await images.image_user(docker, image)
+            self._names.put(image, await images.image_user(docker, image))
         image_user = self._names[image]
         if config.user is None and config.non_root:
             check_non_root(image_user, config.name)
@@ -73,7 +77,7 @@ class ImageUserCache:
         if has_group is config.only_these_groups:
             return config, image_user
         if image not in self._accounts:
-            self._accounts[image] = await _read_accounts(docker, image)
+            self._accounts.put(image, await _read_accounts(docker, image))
         accounts = self._accounts[image]
         if config.only_these_groups:
             return msgspec.structs.replace(config, group=accounts.primary_group(user)), image_user
