@@ -194,11 +194,11 @@ class Context:
 
     def watch(self, ref: Ref[Any]) -> None:
         """Receive ``Down(ref, reason)`` once when the instance at ``ref`` ends, or immediately if there is none."""
-        ref._add_watcher(self._cell)
+        self._cell.start_watching(ref)
 
     def unwatch(self, ref: Ref[Any]) -> None:
         """Cancel ``watch``; no effect if ``ref`` is not watched."""
-        ref._remove_watcher(self._cell)
+        self._cell.stop_watching(ref)
 
     def join(self, group: str) -> None:
         """Join ``group`` until ``leave`` is called or this instance ends."""

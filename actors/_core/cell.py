@@ -146,6 +146,7 @@ class Cell:
         "timers",
         "trace",
         "variables",
+        "watched",
         "watchers",
         "worker",
     )
@@ -172,6 +173,7 @@ class Cell:
         self.handler_ended: asyncio.Future[None] | None = None
         self.pending_replies = 0
         self.signals: deque[Signal] | None = None
+        self.watched: dict[Ref[Any], None] | None = None
         self.watchers: dict[Watcher, None] | None = None
         # The running handler, written by ``worker`` and ``current``; ``asking`` and ``asked`` by the waiting code
         self.worker: asyncio.Task[Any] | None = None  # the task that runs the handler
@@ -519,7 +521,20 @@ class Cell:
 
     def hear(self, down: Down) -> None:
         """Deliver ``down`` to this actor as a signal."""
+        if self.watched:
+            self.watched.pop(down.ref, None)
         self.signal(lambda cell: cell.receive(down))
+
+    def start_watching(self, ref: Ref[Any]) -> None:
+        if self.watched is None:
+            self.watched = {}
+        self.watched[ref] = None
+        ref._add_watcher(self)
+
+    def stop_watching(self, ref: Ref[Any]) -> None:
+        if self.watched:
+            self.watched.pop(ref, None)
+        ref._remove_watcher(self)
 
     def watch(self, watcher: Watcher) -> None:
         if self.watchers is None:

@@ -146,6 +146,8 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
             system.answer_down(correlation, cell, exit_)
         system.dead_letters.publish(cell.path, frame, "stopped")
     cell.notify_watchers(exit_, False)
+    for watched in list(cell.watched or ()):
+        cell.stop_watching(watched)
     if cell.parent is not None and cell.parent.restart_manager is not None:
         cell.parent.restart_manager.remove(cell)
         if not cell.stop_ordered:

@@ -79,6 +79,7 @@ class Type:
         "inlined",
         "items",
         "kind",
+        "layouts",
         "list_map_keys",
         "list_type",
         "map_type",
@@ -128,6 +129,7 @@ class Type:
         """The type belongs to a custom resource: schema validation, not decoding, reports values of the wrong type."""
         self.conforms: ConformanceTest | None = None
         """The compiled test of `codec.type_check`, made at its first use."""
+        self.layouts: dict[bool, Any] = {}
         self.wrapped = False
         """A list that is a message of its own in protobuf."""
 
@@ -149,7 +151,7 @@ class Type:
         other = Type(self.kind)
         for slot in self.__slots__:
             setattr(other, slot, getattr(self, slot))
-        other.conforms = None
+        other.conforms, other.layouts = None, {}
         return other
 
     def __repr__(self) -> str:

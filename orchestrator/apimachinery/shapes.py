@@ -50,3 +50,6 @@ class Shape(Protocol):
     def preserve_unknown(self) -> bool: ...
     @property
     def structural(self) -> bool: ...
+    @property
+    def layouts(self) -> dict[bool, Any]:
+        """The results of ``get_layout``. The type holds them, so that they end with a custom resource's definition."""

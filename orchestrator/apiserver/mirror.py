@@ -63,6 +63,8 @@ class ObjectMirror:
         """The revisions of the deletions that are newer than the synced revision of their prefix."""
         self._listeners: dict[str, list[Listener]] = {prefix: [] for prefix in self._kinds}
         self._transforms: dict[str, Callable[[Object], Object]] = {}
+        self.released_prefixes: set[str] = set()
+        """The prefixes that are no longer needed. The owner of their watches calls ``remove_prefix``."""
 
     @property
     def prefixes(self) -> Sequence[str]:
@@ -88,6 +90,18 @@ class ObjectMirror:
         prefix = resource_prefix(group, plural)
         self._kinds.setdefault(prefix, {})
         self._listeners.setdefault(prefix, [])
+        self.released_prefixes.discard(prefix)
+
+    def release_resource(self, group: str, plural: str) -> None:
+        self.released_prefixes.add(resource_prefix(group, plural))
+
+    def remove_prefix(self, prefix: str) -> None:
+        for key in self._kinds.pop(prefix):
+            self._directories.pop(directory_of(key), None)
+        del self._listeners[prefix], self._synced_revisions[prefix]
+        self._deleted = {key: revision for key, revision in self._deleted.items() if not key.startswith(prefix)}
+        self._complete.discard(prefix)
+        self.released_prefixes.discard(prefix)
 
     def is_complete(self, group: str, plural: str) -> bool:
         """Whether all objects of the resource have been listed."""

@@ -178,8 +178,8 @@ class ApiServer(Actor):
         self._outbound: OutboundClient | None = None
         self._entry: FlowControlGate | None = None
         self._issuers: list[JwtIssuer] = []
-        self._watched_prefixes: set[str] = set()
-        """The mirrored prefixes that are watched."""
+        self._watched_prefixes: dict[str, int | None] = {}
+        """The mirrored prefixes that are watched, each with the number of its watch once that is open."""
 
     async def start(self) -> None:
         config, storage, random = self._config, self._storage, self.context.random
@@ -460,6 +460,8 @@ class ApiServer(Actor):
                 self._mirror.apply_watch_events(message.revision, message.events)
                 await self._watch_added_prefixes()
                 await self._store.tell(WatchCredit(message.watch, 1))
+                if self._mirror.released_prefixes:
+                    await self._unwatch_released_prefixes()
             case WatchEnded():
                 if message.tag.startswith(NODES_TAG):
                     await self._nodes_feed.list_and_watch(message.tag.removeprefix(NODES_TAG))
@@ -589,9 +591,17 @@ class ApiServer(Actor):
     async def _watch_added_prefixes(self) -> None:
         """Follow the prefixes that are mirrored, but not watched yet."""
         while added := [prefix for prefix in self._mirror.prefixes if prefix not in self._watched_prefixes]:
-            self._watched_prefixes.update(added)
+            self._watched_prefixes.update(dict.fromkeys(added))
             for prefix in added:
                 await self._list_and_watch(prefix)
+
+    async def _unwatch_released_prefixes(self) -> None:
+        released = self._mirror.released_prefixes
+        for prefix in sorted(released):
+            if prefix in released and (watch := self._watched_prefixes.get(prefix)) is not None:
+                del self._watched_prefixes[prefix]
+                self._mirror.remove_prefix(prefix)
+                await self._store.tell(Unwatch(watch))
 
     async def _list_and_watch(self, prefix: str) -> None:
         """List a mirrored prefix and watch it from there."""
@@ -600,4 +610,5 @@ class ApiServer(Actor):
         for value in reply.values:
             mirror.put(value.key, value.parts, value.mod_revision)
         mirror.drop_unlisted(prefix, {value.key for value in reply.values}, reply.revision)
-        await self._storage.watch(Watch(self.context.ref, prefix, revision=reply.revision, tag=prefix))
+        opened = await self._storage.watch(Watch(self.context.ref, prefix, revision=reply.revision, tag=prefix))
+        self._watched_prefixes[prefix] = opened.watch

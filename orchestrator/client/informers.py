@@ -13,7 +13,7 @@ from contextlib import suppress
 
 import msgspec
 
-from actors import ActorError, Ref
+from actors import ActorError, Ref, System
 from actors.deprecation.members import DeprecatedAlias
 from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCache
 from orchestrator.client.client import Client
@@ -38,6 +38,8 @@ class _InformerEntry(msgspec.Struct):
     subscriptions: Subscriptions
     informer: Ref[InformerRequest] | None = None
     is_dormant: bool = False
+    is_temporary: bool = True
+    """Whether all callers need the cache only while its kind is defined."""
     first_client: Client | None = None
     start_lock: asyncio.Lock = msgspec.field(default_factory=asyncio.Lock)
 
@@ -53,6 +55,8 @@ class Informers:
         """The paths of actors that have a subscription."""
         self.on_subscribe: Callable[[Kind], None] = lambda kind: None
         """Is called with the kind of each new subscription."""
+        self.on_stop: Callable[[str], None] = lambda name: None
+        """Is called with the actor name of an informer that is about to end for good."""
         self.waking_client = client
         """Opens the watch of an informer that wakes. Fault injection treats that watch as already open."""
         self._names: set[str] = set()
@@ -61,27 +65,48 @@ class Informers:
         """The ``Kind.prefix`` of each kind that is known to have no objects."""
         self._has_woken = asyncio.Event()
 
-    async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None) -> Cache:
-        """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet."""
+    async def cache(self, kind: Kind, indexes: Mapping[str, Index] | None = None, *, temporary: bool = False) -> Cache:
+        """The cache of ``kind``, with ``indexes`` added to those of other callers. It may not be ``synced`` yet.
+
+        With ``temporary``, the caller accepts that ``stop_temporary`` ends the cache and its subscriptions.
+        """
         entry = self._get_or_create_entry(kind)
+        entry.is_temporary &= temporary
         for name, function in (indexes or {}).items():
             entry.cache.add_index(name, function)
         if entry.informer is None and not entry.is_dormant:
             await self._start_informer(entry)
         return entry.cache
 
-    async def subscribe(self, kind: Kind, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> Cache:
+    async def subscribe(
+        self, kind: Kind, ref: Ref[Enqueue], keys: Keys, tag: str = "", *, temporary: bool = False
+    ) -> Cache:
         """Send ``ref`` an ``Enqueue`` for each existing object and each later change; the pure ``keys`` gives its keys.
 
         A second subscription with the same ref and tag replaces the first, as after a restart.
         """
-        cache = await self.cache(kind)
+        cache = await self.cache(kind, temporary=temporary)
         entry = self._entries[kind]
         entry.subscriptions.add(ref, keys, tag)
         self._subscribers.add(ref.path)
         self.on_subscribe(kind)
         self._notify_new_subscriber(entry, ref)
         return cache
+
+    def list_temporary_kinds(self) -> list[Kind]:
+        return [kind for kind, entry in self._entries.items() if entry.is_temporary]
+
+    async def stop_temporary(self, label: str, system: System) -> None:
+        """End the temporary informers of all versions of a kind whose definition has been deleted."""
+        for kind in [kind for kind in self._entries if kind.label == label]:
+            entry = self._entries[kind]
+            if entry.is_temporary and entry.informer is not None:
+                del self._entries[kind]
+                self.on_stop(entry.name)
+                try:
+                    await system.stop_actor(entry.informer)
+                finally:
+                    self._names.discard(entry.name)
 
     def unsubscribe_subtree(self, root: str) -> None:
         """End the subscriptions of a stopped actor and its descendants. Their next start still counts as a restart."""
@@ -147,7 +172,7 @@ class Informers:
         entry = self._entries.get(kind)
         if entry is None:
             name = f"informer-{kind.label}"
-            if name in self._names:
+            while name in self._names:
                 name = f"{name}-{kind.version}"  # Another version of the kind already has an informer.
             self._names.add(name)
             cache = MutableCache(kind)

@@ -114,6 +114,12 @@ class WorkQueue:
         handle = self._clock.call_later(seconds, lambda: self._on_delay_elapsed(key))
         self._delayed[key] = (due, handle)
 
+    def cancel_delay(self, key: str) -> None:
+        """Drop the delayed work on a deleted object, which may not be due for years."""
+        if key in self._delayed:
+            self._delayed.pop(key)[1].cancel()
+            self._delayed_causes.pop(key, None)
+
     def end_delays(self) -> None:
         """Request work at once on all keys that wait for a delay, except those that back off after a failure."""
         for key in [key for key in self._delayed if key not in self._failures]:

@@ -169,6 +169,7 @@ class ClusterRuntime:
     async def _start_api(self) -> None:
         spawn, components, config = self.system.spawn, self.components, self.config
         self.client, self.informers = components.client, components.informers
+        self.informers.on_stop = self._forget_informer
         for name, create_guard in self._daemon.guards.items() if self._daemon else ():
             await spawn(build_component_spec(partial(create_guard, self.store), name))
         await self._start_server()  # the store, the gates and the API server
@@ -321,6 +322,9 @@ class ClusterRuntime:
         ref = await self.system.spawn(spec, parent=self.system.ref("informers"))
         self._informer_specs.append(spec)
         return ref
+
+    def _forget_informer(self, name: str) -> None:
+        self._informer_specs[:] = [spec for spec in self._informer_specs if spec.name != name]
 
     # Operations on the running cluster
 

@@ -143,6 +143,10 @@ class Snapshot:
         """Incremented with every change, so that cached results can be recognized as stale."""
         self.journal = RoomJournal(self.placed, self.nominated)
         self._labels: dict[str, LabelColumn] = {}
+        self._label_keys: set[str] = set()
+        """Includes the key of every label that a node has."""
+        self._outdated_nodes = 0
+        """How many changes of nodes may have left unused ids behind."""
         self._free_columns: list[int] = []
         self._orphans: dict[str, dict[str, Placed]] = {}
 
@@ -225,6 +229,7 @@ class Snapshot:
         self.node_results.invalidate_columns(column)
         for name in {**info.allocatable, **(before.allocatable if before else {})}:
             self._allocatable[self.resource(name)][column] = info.allocatable.get(name, 0)
+        self._label_keys.update(info.labels)
         for key, labels in self._labels.items():
             labels.ids[column] = labels.intern(info.labels.get(key))
         for name in before.images if before else ():
@@ -233,6 +238,32 @@ class Snapshot:
                 del self.images[name]
         for name, size in info.images.items():
             self.images.setdefault(name, {})[column] = size
+        if before and (before.labels, before.taints, before.allocatable) != (
+            info.labels,
+            info.taints,
+            info.allocatable,
+        ):
+            self._outdated_nodes += 1
+            if self._outdated_nodes > len(self.columns):  # On average, a change pays for reading one node.
+                self._drop_unused_ids()
+
+    def _drop_unused_ids(self) -> None:
+        """Numbers the taints, labels and resources again, without those that no node has any more."""
+        self._outdated_nodes, self._labels, self._label_keys = 0, {}, set()
+        self.taints = TaintIndex()
+        self.taint_sets = self.taints.set_ids
+        for column in self.columns.values():
+            if (info := self.facts[column]) is not None:
+                self.taint_ids[column] = self.taints.intern_taints(info.taints)
+                self._label_keys.update(info.labels)
+        kept = {
+            name: index
+            for name, index in self.resources.items()
+            if name in CORE_RESOURCES or self._allocatable[index].any() or self._used[index].any()
+        }
+        self.resources = {name: index for index, name in enumerate(kept)}
+        self._allocatable = [self._allocatable[index] for index in kept.values()]
+        self._used = [self._used[index] for index in kept.values()]
 
     # queries of filters and scores
 
@@ -245,19 +276,24 @@ class Snapshot:
         return index
 
     def allocatable(self, name: str) -> Ints:
-        return self._allocatable[self.resource(name)][: self.size]
+        index = self.resources.get(name)
+        return np.zeros(self.size, np.int64) if index is None else self._allocatable[index][: self.size]
 
     def used(self, name: str) -> Ints:
-        return self._used[self.resource(name)][: self.size]
+        index = self.resources.get(name)
+        return np.zeros(self.size, np.int64) if index is None else self._used[index][: self.size]
 
     def label(self, key: str) -> LabelColumn:
         """The value of the label ``key`` on each node, as an integer id. Slice the array to ``size``.
 
-        If ``key`` is a topology key, each id identifies a topology domain.
+        If ``key`` is a topology key, each id identifies a topology domain. The ids hold until a node changes.
         """
         cached = self._labels.get(key)
         if cached is None:
-            cached = self._labels[key] = LabelColumn(np.zeros(len(self.present), np.int64))
+            cached = LabelColumn(np.zeros(len(self.present), np.int64))
+            if key not in self._label_keys:
+                return cached
+            self._labels[key] = cached
             for column, info in enumerate(self.facts):
                 if info is not None:
                     cached.ids[column] = cached.intern(info.labels.get(key))
@@ -348,6 +384,8 @@ class Snapshot:
                 del addresses[address]
             if not addresses:
                 del self.ports[protocol, port][column]
+                if not self.ports[protocol, port]:
+                    del self.ports[protocol, port]
 
     def pods_of(self, columns: Iterable[int]) -> Iterable[Placed]:
         for column in columns:

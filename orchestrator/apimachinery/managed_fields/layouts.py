@@ -6,7 +6,6 @@ the Kubernetes types: non-pointer structs and fields without ``omitempty`` are a
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Any
 
 import msgspec
@@ -18,8 +17,6 @@ from orchestrator.apimachinery.managed_fields.leaf import ABSENT, LEAF, Layout, 
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apimachinery.shapes import OMIT_EMPTY, POINTER, FieldShape, Shape
 
-MAX_LAYOUTS = 16_384
-"""The maximum number of cached layouts: enough for all built-in types and many custom resources."""
 MAX_FLAT = 64
 """Maximum number of cached field sets per layout. A type needs only a few; a map could have any number."""
 _CONTAINERS = frozenset((dict, list))
@@ -65,7 +62,7 @@ class MapLayout(Layout):
             return self._children[name]
         except KeyError:
             child = self._build_child(name)
-            if self._shape.kind != "map":
+            if name in self._shape.fields:  # Users choose all other names.
                 self._children[name] = child
             return child
 
@@ -435,10 +432,14 @@ def _format_key(key: str) -> str:
     return format_path((key,))
 
 
-@lru_cache(MAX_LAYOUTS)
 def get_layout(shape: Shape | None, typed: bool = True) -> Layout:
     """The layout of a type. ``typed`` is false for custom resources, whose absent fields have no zero value."""
-    return LEAF if shape is None else _compile_layout(shape, typed)
+    if shape is None:
+        return LEAF
+    layouts: dict[bool, Layout] = shape.layouts
+    if typed not in layouts:
+        layouts[typed] = _compile_layout(shape, typed)
+    return layouts[typed]
 
 
 def _compile_layout(shape: Shape, typed: bool) -> Layout:

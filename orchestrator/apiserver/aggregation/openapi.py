@@ -41,6 +41,8 @@ class OpenApiAggregator:
     ) -> Document:
         """This server's OpenAPI document (``local_document``, in JSON), merged with the paths and types of the
         available ``apis``."""
+        for name in self._fetched.keys() - {(api.group, api.version) for api in apis}:
+            del self._fetched[name]
         available = [api for api in apis if api.available]
         others = [await self._get_api_document(api) for api in available]
         source, protobuf = (local_document.etag, others), wants_protobuf(accept)

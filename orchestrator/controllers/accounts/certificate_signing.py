@@ -97,6 +97,7 @@ class CertificateSigningController(Controller, kind=CERTIFICATESIGNINGREQUESTS):
     async def reconcile(self, key: str) -> Outcome:
         request = self.cache(CERTIFICATESIGNINGREQUESTS).get_key(key)
         if request is None or request.deleting:
+            self.queue.cancel_delay(key)
             return DONE
         remaining = compute_deletion_time(request, self.correct_timestamp) - self.now()
         if remaining <= 0:

@@ -130,10 +130,11 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
         kind = next((candidate for candidate in kinds if candidate.label == label and candidate.namespaced), None)
         if kind is None:
             return []
-        if kind not in self._watched_custom_kinds:
+        if kind not in self._watched_custom_kinds or self.context.path not in self.informers.list_subscribers(kind):
+            self._watched_custom_kinds.intersection_update(self.informers.kinds())
             self._watched_custom_kinds.add(kind)
             await self.informers.subscribe(
-                kind, self.context.ref, partial(self._keys_for_changed_usage, label), tag=label
+                kind, self.context.ref, partial(self._keys_for_changed_usage, label), tag=label, temporary=True
             )
         decoder = PartDecoder()
         return [View(encoded, decoder) for encoded in (await self.client.list(kind, namespace)).items]

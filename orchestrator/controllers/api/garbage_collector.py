@@ -42,13 +42,15 @@ from orchestrator.controllers.api.collection_rules import (
     is_orphaning_dependents,
 )
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import WatchedKind
+from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_after, retry
 
 BY_OWNER_UID = "owners"
 BY_UID = "metadata.uid"
 MAX_ABSENT = 4096
 """The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
+DELETED_KIND_SECONDS = 60.0
+"""How long a kind stays watched after its definition is gone, because the deletions of its objects may arrive later."""
 UNCACHED_OWNER_SECONDS = 10.0
 """When an owner that only the server has shown is checked again. It may come and go during a gap of its watch."""
 UNKNOWN_KIND_SECONDS = 60.0
@@ -82,6 +84,13 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         self._blockers: dict[str, tuple[Metadata, list[tuple[str, str]]]] = {}
         """By uid of an owner in foreground deletion: its metadata when its dependents were last listed, and the kind's
         label and the key of each dependent that blocked the deletion."""
+        self._forget_at: dict[str, float] = {}
+        """By the name of a deleted definition: when its kind is no longer watched (monotonic)."""
+
+    async def start(self) -> None:
+        await super().start()
+        for kind in self.informers.list_temporary_kinds():  # An earlier instance may have missed a deletion.
+            self.queue.add(f"{DEFINITION_LABEL} {kind.label}")
 
     def watches(self) -> list[WatchedKind]:
         for kind in list_built_in_kinds():
@@ -105,7 +114,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         watched = self._build_watch(CUSTOMRESOURCEDEFINITIONS)
 
         def keys_for_definition(old: View | None, new: View | None) -> Iterable[str]:
-            return [*watched.keys(old, new), *((f"{DEFINITION_LABEL} {new.key}",) if new is not None else ())]
+            return [*watched.keys(old, new), *(f"{DEFINITION_LABEL} {key}" for key in own_keys(old, new))]
 
         return WatchedKind(CUSTOMRESOURCEDEFINITIONS, keys_for_definition, watched.indexes)
 
@@ -212,18 +221,33 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         """Watch a new custom kind. If its watched version is no longer served, switch to another version."""
         view = self.cache(CUSTOMRESOURCEDEFINITIONS).get_key(definition_name)
         if view is None:
-            return DONE
+            return await self._forget_custom_kind(definition_name)
+        self._forget_at.pop(definition_name, None)
         definition = get_definition_summary(view)
         kind = definition.kind
         watched_kind = self._kinds.get(kind.label)
         if "Established" in definition.holds and (watched_kind is None or not definition.serves(watched_kind)):
             self._add_kind(kind)
             watched = self._build_watch(kind)
-            await self.informers.cache(kind, watched.indexes)
+            await self.informers.cache(kind, watched.indexes, temporary=True)
             self.caches[kind.label] = await self.informers.subscribe(
-                kind, self.context.ref, watched.keys, tag=kind.label
+                kind, self.context.ref, watched.keys, tag=kind.label, temporary=True
             )
             self._indexed_caches = 0
+        return DONE
+
+    async def _forget_custom_kind(self, label: str) -> Outcome:
+        now = self.context.clock.monotonic()
+        if (seconds := self._forget_at.setdefault(label, now + DELETED_KIND_SECONDS) - now) > 0:
+            return requeue_after(max(seconds, 1.0))
+        del self._forget_at[label]
+        if label in self.caches and all(kind.label != label for kind in list_built_in_kinds()):
+            del self.caches[label], self._kinds[label]
+            self._handled_relists.pop(label, None)
+            self._freshness.forget_kind(label)
+            self._kinds_by_name = {name: kind for name, kind in self._kinds_by_name.items() if kind.label != label}
+            self._owner_indexes, self._indexed_caches = {}, 0
+        await self.informers.stop_temporary(label, self.context.system)
         return DONE
 
     async def _poll_aggregated_kinds(self) -> Outcome:
@@ -283,7 +307,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         kind = self._find_owner_kind(reference)
         cache = self._find_cache(kind.label) if kind is not None else None
         if cache is not None and not cache.has_index(BY_UID):  # Most kinds never need this index.
-            await self.informers.cache(cache.kind, {BY_UID: index_by_uid})
+            await self.informers.cache(cache.kind, {BY_UID: index_by_uid}, temporary=True)
         return cache is not None and cache.count(BY_UID, reference.uid) > 0
 
     async def _owner_exists(self, view: View, reference: Owner) -> bool:

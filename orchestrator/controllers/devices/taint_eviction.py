@@ -105,7 +105,7 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
         return {PODS: {}}
 
     def _keys_for_claim(self, old: View | None, new: View | None) -> Iterable[str]:
-        reserved = new is not None and new.status.get("reservedFor")
+        reserved = new is None or new.status.get("reservedFor")
         rules = [rule.name for claim in (old, new) if claim is not None for rule in self._list_rules(claim)]
         return [*(own_keys(old, new) if reserved else ()), *rules]
 
@@ -143,6 +143,7 @@ class DeviceTaintEvictionController(Controller, kind=RESOURCECLAIMS):
         claim = self.cache(RESOURCECLAIMS).get_key(key)
         evictions = list(self._iter_eviction_times(claim)) if claim is not None else []
         if claim is None or not evictions:
+            self.queue.cancel_delay(key)
             return DONE
         now, first = self.now(), min(evict_at for evict_at, _ in evictions)
         if first > now:

@@ -15,6 +15,8 @@ from orchestrator.client.kinds import Kind
 
 STALE_SECONDS = 0.25
 """Delay before the caches are checked again for a key that waits for them."""
+PRUNE_KEYS = 256
+"""The fewest new keys between two searches for expectations that have been met."""
 
 
 class FreshnessTracker:
@@ -30,6 +32,9 @@ class FreshnessTracker:
         """The latest ``relisted_at`` of the caches that ``_expected`` takes into account."""
         self._lost_response_keys: set[str] = set()
         """Keys with a write that may or may not have been done, because its response was lost."""
+        self._prune_at = PRUNE_KEYS
+        self._pruned_revisions: dict[str, int] = {}
+        """The revision of each cache at the last call of ``_prune_expectations``."""
 
     def expect(self, key: str, kind: Kind, revision: int) -> None:
         """Record that ``key`` wrote an object of ``kind`` at ``revision``: its next reconcile waits until the cache has
@@ -41,6 +46,25 @@ class FreshnessTracker:
             expected[label] = max(revision, expected.get(label, 0))
             if not cache.revision:  # The revision of a dormant informer does not advance by itself.
                 self._informers.request_progress(cache.kind)
+            if len(self._expected) >= self._prune_at:
+                self._prune_expectations()
+
+    def _prune_expectations(self) -> None:
+        """Drop the expectations that were met before the last call. The key of a deleted object never asks again."""
+        earlier, current = self._pruned_revisions, {label: cache.revision for label, cache in self._caches.items()}
+        unmet = {
+            key: expected
+            for key, expected in self._expected.items()
+            if any(revision > min(earlier.get(label, 0), current[label]) for label, revision in expected.items())
+        }
+        self._expected, self._pruned_revisions = unmet, current
+        self._prune_at = len(unmet) + max(len(unmet) // 2, PRUNE_KEYS)
+
+    def forget_kind(self, label: str) -> None:
+        """Stop waiting for a cache that has been removed."""
+        for key, expected in list(self._expected.items()):
+            if expected.pop(label, 0) and not expected:
+                del self._expected[key]
 
     def record_lost_response(self, key: str) -> None:
         """Record that a write of ``key`` got no response: its next reconcile waits until the caches catch up with the

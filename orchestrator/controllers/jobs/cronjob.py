@@ -83,6 +83,7 @@ class CronJobController(Controller, kind=CRONJOBS):
         if cron is None:
             self._states.pop(key, None)
             self._members.forget(key)
+            self.queue.cancel_delay(key)
             return DONE
         now, jobs = self.now(), self.cache(JOBS)
         state = self._get_or_create_state(key, cron)

@@ -91,6 +91,7 @@ class JobController(Controller, kind=JOBS):
         if job is None or is_job_finished(job):
             self._backoffs.pop(key, None)
             self._members.forget(key)
+            self.queue.cancel_delay(key)
             return await self._remove_finalizers(key, self.cache(PODS).by_index(BY_TRACKING_JOB, key))
         job_info = job.memoize(read_job_info)
         if foreign_pods := self._list_foreign_pods(job):

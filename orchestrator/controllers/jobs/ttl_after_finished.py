@@ -27,7 +27,8 @@ def compute_expiry_time(job: View, correct_timestamp: Callable[[float], float] =
 
 def keys_if_has_ttl(old: View | None, new: View | None) -> Iterable[str]:
     """Only Jobs with a TTL trigger a reconcile."""
-    return (new.key,) if new is not None and new.spec.get("ttlSecondsAfterFinished") is not None else ()
+    job = new or old
+    return (job.key,) if job is not None and job.spec.get("ttlSecondsAfterFinished") is not None else ()
 
 
 class TtlAfterFinishedController(Controller, kind=JOBS):
@@ -40,6 +41,7 @@ class TtlAfterFinishedController(Controller, kind=JOBS):
         job = self.cache(JOBS).get_key(key)
         expires_at = compute_expiry_time(job, self.correct_timestamp) if job is not None else None
         if job is None or expires_at is None:
+            self.queue.cancel_delay(key)
             return DONE
         if expires_at > self.now():
             return requeue_after(expires_at - self.now())

@@ -158,6 +158,9 @@ class NodeLifecycleController(Controller, kind=NODES):
             text = f"Node {node.name} event: Registered Node {node.name} in Controller"
             records.append(build_event_record(registered[node.name], NORMAL, "RegisteredNode", text))
         self.recorder.events(records)
+        if records and self._zone_tainted_at:
+            zones = set(map(get_zone, nodes.list()))
+            self._zone_tainted_at = {zone: time for zone, time in self._zone_tainted_at.items() if zone in zones}
 
     def _select_nodes_to_evict(self, now: float) -> None:
         """Let unready nodes get the NoExecute taint at the rate of their zones, and enqueue the nodes that change."""

@@ -60,6 +60,7 @@ class TaintEvictionController(Controller, kind=PODS):
     async def reconcile(self, key: str) -> Outcome:
         view = self.cache(PODS).get_key(key)
         if view is None or view.deleting:
+            self.queue.cancel_delay(key)
             uid, deadline = self._deadlines.pop(key, ("", 0.0))
             if deadline > self.context.clock.monotonic():
                 namespace, _, name = key.partition("/")

@@ -65,6 +65,7 @@ class StageController(Controller):
             return DONE
         view = self.cache(self.kind).get_key(key)
         if view is None or self._lifecycle is None:
+            self.queue.cancel_delay(key)
             self._pending_stages.pop(key, None)
             return DONE
         pending, now = self._pending_stages.get(key), self.now()

@@ -121,6 +121,7 @@ class DaemonSetController(Controller, kind=DAEMONSETS):
         owner = self.cache(DAEMONSETS).get_key(key)
         if owner is None or owner.deleting:
             self._snapshots.forget(key)
+            self.queue.cancel_delay(key)
             return DONE
         daemon_info = owner.memoize(read_daemonset_info)
         snapshot = self._snapshots.refresh(key, (owner.uid,), self.now(), DaemonSetSnapshot, daemon_info)

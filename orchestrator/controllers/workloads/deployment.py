@@ -71,6 +71,7 @@ class DeploymentController(Controller, kind=DEPLOYMENTS):
         deployment = self.cache(self.kind).get_key(key)
         if deployment is None:
             self.status_pacer.forget(key)
+            self.queue.cancel_delay(key)
             return DONE
         owned, claimed = claim_objects(self.cache(REPLICASETS), deployment, deployment.memoize(get_deployment_selector))
         if claimed.adopt or claimed.release:

@@ -178,6 +178,7 @@ class ReplicaSetController(Controller, kind=REPLICASETS):
         owner = self.cache(self.kind).get_key(key)
         if owner is None:
             self.status_pacer.forget(key)
+            self.queue.cancel_delay(key)
             self._forget_pods(key)
             return DONE
         now, wanted = self.now(), owner.memoize(read_replicaset_info)

@@ -116,6 +116,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         if owner is None:
             self._claims_due_at.pop(key, None)
             self.status_pacer.forget(key)
+            self.queue.cancel_delay(key)
             self._members.forget(key)
             return DONE
         wanted = owner.memoize(read_statefulset_info)

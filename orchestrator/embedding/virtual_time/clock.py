@@ -27,8 +27,6 @@ IDLE_POLL_SECONDS = 0.001
 TIMER_RESOLUTION_SECONDS = 1e-6
 """Timers this close together fire at the same instant. One second of a wall clock, computed from two start times, may
 differ by a rounding error."""
-REBUILD_THRESHOLD = 64
-"""The heap of timers is rebuilt only when it has more cancelled timers than this."""
 
 
 class VirtualTimer:
@@ -88,7 +86,7 @@ class VirtualClock:
     def cancelled(self) -> None:
         """Count a cancelled timer; rebuild the heap when most of its timers are cancelled."""
         self._cancelled += 1
-        if self._cancelled > REBUILD_THRESHOLD and self._cancelled * 2 > len(self._timers):
+        if self._cancelled * 2 > len(self._timers):
             self._timers = [entry for entry in self._timers if entry[2].function is not None]
             heapq.heapify(self._timers)
             self._cancelled = 0

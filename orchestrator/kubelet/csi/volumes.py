@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
+from weakref import WeakValueDictionary
 
 from actors import Clock
 from actors.log import Log
@@ -100,7 +101,7 @@ class CsiVolumes:
         self._expander = VolumeExpander(client, sources, root)
         self._ready: set[PodVolumeKey] = set()
         self._staged: set[tuple[str, str]] = set()
-        self._locks: dict[tuple[str, str], asyncio.Lock] = {}
+        self._locks: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._reported_in_use: list[str] | None = []
         """The list that was last written to the Node's ``volumesInUse``."""
         self._is_report_pending = False

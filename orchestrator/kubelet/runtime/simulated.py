@@ -230,7 +230,16 @@ class SimulatedRuntime:
         if pod is not None and pod.sandbox is not None:
             self._pods[pod_uid] = replace(pod, sandbox=replace(pod.sandbox, ready=False))
 
+    def discard_node(self) -> None:
+        """End all containers, and remove what the shared world holds for them."""
+        self.power_off()
+        for uid in list(self._pods):
+            self._forget_pod(uid)
+
     async def remove_pod(self, pod_uid: str) -> None:
+        self._forget_pod(pod_uid)
+
+    def _forget_pod(self, pod_uid: str) -> None:
         pod = self._pods.pop(pod_uid, None)
         for container in pod.containers if pod is not None else ():
             self._world.forget_container(container.id)

@@ -191,7 +191,8 @@ class VolumeSources:
             obj = None
         except TransportError as failure:
             raise RuntimeFailure("FailedMount", str(failure)) from failure
-        if len(objects) >= MAX_CACHED:
+        objects.pop(key, None)
+        while objects and (len(objects) >= MAX_CACHED or now - next(iter(objects.values()))[0] >= CACHE_TTL_SECONDS):
             del objects[next(iter(objects))]
         objects[key] = (now, obj)
         return obj

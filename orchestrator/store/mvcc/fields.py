@@ -62,6 +62,7 @@ class _DerivedIndex:
     def __init__(self, source: str, keys: list[str]) -> None:
         self._source = source
         self._part = int(source.partition(".")[0])
+        self.collection_size = len(keys)
         self._unindexed = dict.fromkeys(keys)
         self.keys: defaultdict[tuple[str, str], SortedKeys] = defaultdict(SortedKeys)
 
@@ -96,7 +97,7 @@ class FieldIndex:
         self._live = live
         self._tree = tree
         self._derived: dict[str, dict[str, _DerivedIndex]] = {}
-        """By collection and source."""
+        """By collection and source. An empty collection has no indexes."""
         self._keys: dict[tuple[str, str], set[str]] = {}
         self._shared: dict[tuple[tuple[str, str], ...], dict[str, str]] = {}
 
@@ -110,6 +111,9 @@ class FieldIndex:
         if self._derived and (indexes := self._derived.get(get_collection(key))):
             for index in indexes.values():
                 index.update_key(key, previous, value)
+                index.collection_size += (previous is None) - (value is None)
+                if not index.collection_size:
+                    self._derived.pop(get_collection(key), None)
         old = {} if previous is None else previous.fields
         new = {} if value is None else value.fields
         if old is new or old == new:
@@ -132,9 +136,12 @@ class FieldIndex:
         source = get_field_source(name)
         if not source:
             return sorted(self._keys.get((name, text), ()))
-        indexes = self._derived.setdefault(collection, {})
+        indexes = self._derived.get(collection, {})
         if source not in indexes:
-            indexes[source] = _DerivedIndex(source, self._tree.keys(collection))
+            if not (all_keys := self._tree.keys(collection)):
+                return []
+            indexes[source] = _DerivedIndex(source, all_keys)
+            self._derived[collection] = indexes
         if not indexes[source].index_next_keys(self._live):
             return None
         keys = indexes[source].keys.get((name, text))

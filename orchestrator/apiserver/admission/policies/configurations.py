@@ -9,6 +9,7 @@ import msgspec
 
 from orchestrator.api.admission.expressions import PolicyScope
 from orchestrator.api.custom.catalog import ResourceCatalog
+from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import Selector
@@ -16,6 +17,7 @@ from orchestrator.apiserver.admission.matching.constraints import Coverage, Matc
 from orchestrator.apiserver.admission.matching.index import GROUP, CoverageIndex, EntryKey, MatchSelectors
 from orchestrator.apiserver.keys import split_key
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.client.served_kinds import list_built_in_kinds
 
 EXEMPT = {
     (GROUP, "mutatingadmissionpolicies"),
@@ -112,8 +114,10 @@ class PolicyRegistry(CoverageIndex[PolicyPhase, BoundPolicy, PolicyCandidate]):
         super().__init__(mirror, kinds, changed)
         self._policies: dict[_PolicyKey, AdmissionPolicy] = {}
         self._bindings: dict[_PolicyKey, dict[str, PolicyBinding]] = {}
-        self._parameter_kinds: set[tuple[str, str, str]] = set()
-        """The ``paramKind`` of each policy that has been bound. The mirror never stops following a resource."""
+        self._parameter_kinds: dict[tuple[_PolicyKey, str], tuple[str, str, str]] = {}
+        """The ``paramKind`` of each bound policy, by policy and binding."""
+        self._mirrored_definitions: set[str] = set()
+        """The names of the definitions whose objects are mirrored as parameters."""
         for plural in (*MUTATING, *VALIDATING):
             mirror.add_listener(GROUP, plural, self._on_object_changed)
         mirror.add_listener("apiextensions.k8s.io", "customresourcedefinitions", self._on_definition_changed)
@@ -149,22 +153,33 @@ class PolicyRegistry(CoverageIndex[PolicyPhase, BoundPolicy, PolicyCandidate]):
     def _update_entry(self, key: _PolicyKey, binding_name: str) -> None:
         entry_key = EntryKey(key.is_from_api, key.name, binding_name)
         self._discard_entry(key.phase, entry_key)
+        self._parameter_kinds.pop((key, binding_name), None)
         policy, binding = self._policies.get(key), self._bindings[key].get(binding_name)
         if policy is None or binding is None:
             return
         self._add_entry(key.phase, entry_key, (policy, binding), policy.constraints.rules)
         if policy.parameter is not None:
-            self._parameter_kinds.add(policy.parameter)
+            self._parameter_kinds[key, binding_name] = policy.parameter
             self._mirror_parameters(self._kinds.kind(*policy.parameter))
 
     def _on_definition_changed(self, key: str, before: Object | None, after: Object | None) -> None:
-        for resource in self._kinds.get_defined_resources(split_key(key)[3]):
-            if (resource.group, resource.version, resource.kind) in self._parameter_kinds:
+        name = split_key(key)[3]
+        if after is None and name in self._mirrored_definitions:
+            self._mirrored_definitions.remove(name)
+            plural, _, group = name.partition(".")
+            self._mirror.release_resource(group, plural)
+        for resource in self._kinds.get_defined_resources(name):
+            if (resource.group, resource.version, resource.kind) in self._parameter_kinds.values():
                 self._mirror_parameters(resource)
 
     def _mirror_parameters(self, resource: Resource | None) -> None:
         """Mirror a ``paramKind``, because policies are evaluated without reading the store."""
-        if resource is not None and not self._mirror.is_mirrored(resource.group, resource.plural):
+        if resource is not None:
+            # A definition may share its name with a built-in resource, which must stay in the mirror.
+            if isinstance(resource, CustomResource) and not any(
+                (kind.group, kind.resource) == (resource.group, resource.plural) for kind in list_built_in_kinds()
+            ):
+                self._mirrored_definitions.add(f"{resource.plural}.{resource.group}")
             self._mirror.add_resource(resource.group, resource.plural)
             self._on_change()
 

@@ -91,7 +91,7 @@ class SimulatedNodeFactory:
 
     def forget_node(self, name: str) -> None:
         """Drop a node with its containers."""
-        self.runtimes.pop(name).power_off()
+        self.runtimes.pop(name).discard_node()
         del self._node_clocks[name]
 
     def list_clock_skews(self) -> dict[str, float]:
