@@ -6,10 +6,14 @@ from collections.abc import Callable, Iterable, Sequence
 from itertools import groupby
 
 from actors import Ref
+from orchestrator.apimachinery.bounded_cache import BoundedDict
 from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.view import Owner, View
 from orchestrator.client.workqueue import MAX_CAUSES
+
+MAX_OWNER_KINDS = 64
+"""The most kinds of owners whose subscribers are cached. An owner reference may name any kind."""
 
 Keys = Callable[[View | None, View | None], Iterable[str]]
 """A pure function from the old and new state of an object (None: it does not exist) to the keys that need work."""
@@ -133,7 +137,7 @@ class Subscriptions:
         self._plain_subscribers: list[Subscriber] = []
         self._owner_subscribers: list[Subscriber] = []
         """The subscribers with ``OwnerKeys``; ``_plain_subscribers`` holds the rest."""
-        self._by_owner: dict[str, list[Subscriber]] = {}
+        self._by_owner: BoundedDict[str, list[Subscriber]] = BoundedDict(MAX_OWNER_KINDS)
         self._first_object_waiters: dict[str, Ref[Enqueue]] = {}
 
     def add(self, ref: Ref[Enqueue], keys: Keys, tag: str = "") -> None:
@@ -179,7 +183,8 @@ class Subscriptions:
         return [path for path, _ in self._subscribers]
 
     def _classify_subscribers(self) -> None:
-        self._plain_subscribers, self._owner_subscribers, self._by_owner = [], [], {}
+        self._plain_subscribers, self._owner_subscribers = [], []
+        self._by_owner.clear()
         for subscriber in self._subscribers.values():
             self._classify_subscriber(subscriber)
 
@@ -215,7 +220,7 @@ class Subscriptions:
                 for subscriber in self._owner_subscribers
                 if isinstance(subscriber.keys, OwnerKeys) and subscriber.keys.kind in (kind, "")
             ]
-            self._by_owner[kind] = subscribers
+            self._by_owner.put(kind, subscribers)
         return subscribers
 
     def flush(self) -> bool:

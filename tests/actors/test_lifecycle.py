@@ -319,3 +319,12 @@ async def test_an_abandoned_task_does_not_crash_the_next_instance() -> None:
         await ref.tell(Crash())
         await asyncio.sleep(20.0)
         assert len(starts) == 2
+
+
+async def test_a_watch_ends_with_its_watcher() -> None:
+    """SEMANTICS 9.1"""
+    async with System() as system:
+        probe, watched = await Probe.spawn(system), await system.spawn(Counter)
+        await probe.watch(watched)
+        await system.stop_actor(probe.ref)
+        assert not system.cell_of(watched).watchers

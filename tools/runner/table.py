@@ -177,6 +177,7 @@ STEPS = [
         )
     ),
     *map(build_search_step, SIMULATIONS.values()),
+    Step("census", "full", "python -m tests.census", blocks_release=True),
     Step("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
     Step("sweep-all", "full", "python -m tests.sweep", blocks_release=True),
     Step("differential", "full", "python -m tests.differential.replay --first 60"),

@@ -70,6 +70,8 @@ class Controller(Reconciler):
         view = self.cache(self.kind).get_key(key)
         if view is None or (view.deleting and self.finalizer not in view.meta.finalizers):
             self._reported_generations.pop(key, None)
+            if type(self).reconcile is Controller.reconcile:  # A subclass may count on its own delays.
+                self.queue.cancel_delay(key)
             return DONE
         if not view.deleting and self.finalizer and self.finalizer not in view.meta.finalizers:
             return await self._set_finalizers(key, view, [*view.meta.finalizers, self.finalizer])
