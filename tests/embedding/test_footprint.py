@@ -58,9 +58,10 @@ async def test_requests_leave_nothing_for_the_garbage_collector() -> None:
 
     async with Cluster(nodes=2, clock="virtual") as cluster:
         await create_and_delete_deployment(cluster)
-        gc.collect()
         # Message classes whose definition was refused in another test are counted by every collection.
         uncollectable = gc.collect()
+        while (found := gc.collect()) != uncollectable:  # The garbage of earlier tests can take several passes.
+            uncollectable = found
         gc.disable()
         try:
             await create_and_delete_deployment(cluster)
