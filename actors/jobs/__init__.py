@@ -1,6 +1,7 @@
 """The jobs of ``Jobs`` and ``Pool``. ``actors`` exports the public names. Modules in reading order:
 
-- The queue: ``job`` (handles, rules and messages), ``queue`` (the actor ``Jobs``), ``store`` (the stored records).
+- The queue: ``job`` (handles, rules and messages), ``queue`` (the actor ``Jobs``), ``active`` (one job), ``table``
+  (all jobs by ID), ``backlog`` (which job begins next), ``store`` (the stored records).
 - A running job: ``timing`` (its time limit), ``handler`` (observes a worker's jobs).
 - Worker processes, where a job may block the event loop that would report on the job: ``channel`` (how the two
   processes communicate without that loop), ``monitor`` (the worker's side), ``ledger`` (the parent's side),
@@ -11,7 +12,10 @@ from importlib import import_module
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from actors.jobs.queue import AGAIN, CRASH, Begin, Due, Forget, Jobs
+    from actors.jobs.active import CRASH
+    from actors.jobs.backlog import Begin, Due
+    from actors.jobs.queue import AGAIN, Jobs
+    from actors.jobs.table import Forget
 
 __all__ = ["AGAIN", "CRASH", "Begin", "Due", "Forget", "Jobs"]
 """The names of the released module ``actors.jobs``. They are imported late, because the core imports ``timing``."""
