@@ -98,6 +98,7 @@ from actors.watchdog import Hold, Holds, HoldStatistics, Watchdog
 
 if TYPE_CHECKING:
     from actors.jobs.job import Job, JobRules, JobState, JobStatus, list_jobs, submit
+    from actors.jobs.ownership import shared_programs
     from actors.jobs.queue import Jobs
     from actors.threaded.system import BlockingRef, BlockingSystem
 
@@ -201,6 +202,7 @@ __all__ = [
     "permanent",
     "register_type",
     "rest_for_one",
+    "shared_programs",
     "submit",
     "temporary",
     "transient",
@@ -214,6 +216,7 @@ sys.meta_path.append(MovedModules({f"actors.{name}": f"actors.patterns.{name}" f
 
 _LAZY_MODULES = {
     "Jobs": "jobs.queue",
+    "shared_programs": "jobs.ownership",
     **dict.fromkeys(("Job", "JobRules", "JobState", "JobStatus", "list_jobs", "submit"), "jobs.job"),
     **dict.fromkeys(("BlockingRef", "BlockingSystem"), "threaded.system"),
 }

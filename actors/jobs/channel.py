@@ -5,7 +5,7 @@ from __future__ import annotations
 import mmap
 import os
 
-BEGIN, END, BLOCKING, PROGRESS = range(4)
+BEGIN, END, BLOCKING, PROGRESS, ADMISSION = range(5)
 """The first item of a worker's report. The parent sends the path of a killed worker, or "" to request ``BLOCKING``."""
 READ_BYTES = 64 << 10
 MARKER_BYTES = 1024

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine, Iterator
+from collections.abc import Coroutine
 from traceback import walk_tb
-from types import FrameType
 from typing import Any
 
 from actors._core.abandon import ABANDONED
@@ -23,7 +22,7 @@ class JobHandler:
         self.cell = cell
         self.handler = cell.receive
         self.deadline = 0.0
-        """The earliest time at which the current job can reach its limit."""
+        """The earliest time at which the current job can reach its limit, unless its wait has used up the allowance."""
         self._job_seconds = job_seconds
         self._step_began = 0.0
         actor: Any = cell.actor
@@ -86,6 +85,8 @@ class JobSteps(Coroutine[Any, Any, Any]):
         except StopIteration as stop:
             if isinstance(stop.value, Later) and isinstance(stop.value.reply, Coroutine):
                 stop.value.reply = JobSteps(self._handler, stop.value.reply)
+            elif isinstance(stop.value, Later) and asyncio.isfuture(stop.value.reply) and stop.value.to is None:
+                stop.value.reply.add_done_callback(self._end_with_future)
             else:
                 self._handler.end_job(None)
             raise
@@ -97,16 +98,16 @@ class JobSteps(Coroutine[Any, Any, Any]):
         finally:
             self._handler.end_step()
 
-
-def was_waiting_for_thread(interruption: BaseException | None) -> bool:
-    """Whether a job was interrupted where asyncio or anyio waits for a thread. Neither library records that."""
-    codes = (frame.f_code for frame in walk_interrupted_frames(interruption))
-    return any(code.co_name == "run_sync_in_worker_thread" or "run_in_executor" in code.co_names for code in codes)
+    def _end_with_future(self, reply: asyncio.Future[Any]) -> None:
+        self._handler.end_job(asyncio.CancelledError() if reply.cancelled() else None)
 
 
-def walk_interrupted_frames(error: BaseException | None, depth: int = 1) -> Iterator[FrameType]:
-    """The ``depth`` innermost frames outside this library, of ``error`` and of the errors that have led to it."""
-    while error is not None:
-        frames = (frame for frame, _ in walk_tb(error.__traceback__))
-        yield from [frame for frame in frames if not frame.f_code.co_filename.startswith(LIBRARY_DIRECTORY)][-depth:]
-        error = error.__context__
+def was_waiting_for_thread(error: BaseException | None) -> bool:
+    """Whether a traceback ends where asyncio or anyio waits for a thread. Only the text of a status depends on this."""
+    if error is None:
+        return False
+    codes = (frame.f_code for frame, _ in walk_tb(error.__traceback__))
+    for code in [code for code in codes if not code.co_filename.startswith(LIBRARY_DIRECTORY)][-1:]:
+        if code.co_name == "run_sync_in_worker_thread" or "run_in_executor" in code.co_names:
+            return True
+    return was_waiting_for_thread(error.__context__)

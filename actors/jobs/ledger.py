@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 import socket
 from collections.abc import Callable
@@ -12,7 +13,7 @@ import msgpack
 from actors._core.runtime import Runtime
 from actors.encoding.supplement import split_record
 from actors.jobs import channel
-from actors.jobs.timing import JobLedger, JobRun
+from actors.jobs.timing import Admission, JobLedger, JobRun
 from actors.message import Progress
 
 SILENCE_SECONDS = 2.0
@@ -32,6 +33,9 @@ class ProcessLedger(JobLedger):
         self._reported_at = -math.inf
         self.marker = marker
         self.has_workers = False
+        self.stand_ins: set[str] = set()
+        """The paths of this system's actors that run in the process, or are starting or stopping there."""
+        self.retiring = asyncio.Event()
         self.is_connected: Callable[[], bool] = lambda: True
         self.killed_for: str | None = None
         """The worker because of whose job the process was killed."""
@@ -58,9 +62,21 @@ class ProcessLedger(JobLedger):
                 case [channel.BLOCKING, paths, seconds]:
                     self._reported_at = self.clock.monotonic()
                     self.record_blocking(paths, seconds)
+                case [channel.ADMISSION, value]:
+                    self._set_admission(Admission(value))
                 case [channel.PROGRESS, path, body] if (run := self.runs.get(path)) and run.on_progress:
                     typed = self._system.codec.get_typed_codec(Progress)
                     run.on_progress(typed.decode_parts(*split_record(body)).value)
+
+    def _set_admission(self, admission: Admission) -> None:
+        self.admission = admission
+        if admission is Admission.RETIRING:
+            self.retiring.set()
+        else:
+            self.retiring.clear()
+        if admission is not Admission.OPEN:
+            for hold_worker in self.on_closed:
+                hold_worker()
 
     def confirm_overdue(self, run: JobRun) -> bool:
         if self._reported_at >= run.deadline:

@@ -3,34 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-import inspect
+import math
 import os
 import select
 import socket
-import sys
 import threading
 import time
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from contextvars import ContextVar
-from functools import partial
 from typing import Any
 
 import msgpack
 
 from actors._core.abandon import ABANDONED
+from actors._core.call import read_call
 from actors._core.cell import Cell
 from actors.errors import Refused
 from actors.jobs import channel
-from actors.jobs.handler import JobHandler, walk_interrupted_frames, was_waiting_for_thread
-from actors.jobs.programs import JobPrograms, shield_program_start
+from actors.jobs.cleanup import JobScope, ProcessJobs
+from actors.jobs.handler import JobHandler, was_waiting_for_thread
+from actors.jobs.ownership import current_job, track_programs
+from actors.jobs.timing import NOT_ADMITTED, Admission
 from actors.message import Progress
+from actors.remoting.placement import SPAWNER
+from actors.remoting.ref import MAX_WIRE_SECONDS
 from actors.remoting.worker_probe import find_task_owner, track_task_owners
 from actors.system import System
 
 SAMPLE_SECONDS = 0.05
-
-_programs: ContextVar[JobPrograms | None] = ContextVar("the programs of the current job", default=None)
 
 
 class JobMonitor:
@@ -40,21 +39,46 @@ class JobMonitor:
         self._socket = socket.socket(fileno=socket_descriptor)
         self._socket.set_inheritable(False)
         self._socket.setblocking(True)
-        self._send_lock = threading.Lock()
+        self._send_lock = threading.RLock()
         self.marker = channel.StepMarker(marker_descriptor)
         os.close(marker_descriptor)
         self.has_workers = False
-        self.running: set[Cell] = set()
+        self.jobs = ProcessJobs()
+        self.pools: dict[str, str] = {}
+        self._admission = Admission.OPEN
 
     def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None:
         if not self.has_workers:
             self.has_workers = True
             track_task_owners(system.loop)
-            sys.addaudithook(_record_program)
-            for method in ("subprocess_exec", "subprocess_shell"):
-                setattr(system.loop, method, partial(_start_program, getattr(system.loop, method)))
+            track_programs()
             threading.Thread(target=self._sample_forever, args=(system,), name="time jobs", daemon=True).start()
         MonitoredHandler(cell, job_seconds, self, system)
+
+    def interrupt_job(self, cell: Cell) -> None:
+        if (job := self.jobs.running.get(cell)) is not None:
+            job.interrupt()
+
+    async def wait_for_programs(self, path: str | None = None) -> None:
+        while any(path in (None, each.job.cell.path) and not each.has_killed for each in self.jobs.cleanups.copy()):
+            await asyncio.tasks.sleep(SAMPLE_SECONDS)
+
+    def report_admission(self, system: System) -> Admission:
+        """Decide whether the process takes new jobs, and tell the parent of a change."""
+        with self._send_lock:
+            is_paused = any(cleanup.pauses_jobs for cleanup in self.jobs.cleanups.copy())
+            admission = Admission.OPEN
+            if (is_paused or self.jobs.is_tainted) and self._has_only_one_pool(system):
+                admission = Admission.RETIRING if self.jobs.is_tainted else Admission.PAUSED
+            if admission is not self._admission:
+                self._admission = admission
+                self.send(channel.ADMISSION, admission)
+            return admission
+
+    def _has_only_one_pool(self, system: System) -> bool:
+        """Whether all actors of the process are workers of the same pool, or their descendants."""
+        owners = {self.pools.get(_find_placed_path(path)) for path in list(system.cells) if path not in ("", SPAWNER)}
+        return len(owners) <= 1 and all(owners)
 
     def send(self, *report: Any) -> None:
         with self._send_lock, suppress(OSError):  # The parent is gone.
@@ -70,6 +94,7 @@ class JobMonitor:
                 paths, previous, sampled_at = self._list_busy_actors(system), sampled_at, time.monotonic()
                 if paths or has_request:
                     self.send(channel.BLOCKING, paths, sampled_at - previous if paths else 0.0)
+                self.report_admission(system)
                 if has_request:
                     if not (data := self._socket.recv(channel.READ_BYTES)):
                         return
@@ -82,8 +107,8 @@ class JobMonitor:
         owner = find_task_owner(system, asyncio.current_task(system.loop))
         if owner is None:
             return []
-        askers = {cell.path for cell in self.running.copy() if cell.asking is owner}
-        return list(askers | {"/".join(owner.path.split("/")[:2])})
+        askers = {cell.path for cell in self.jobs.running.copy() if cell.asking is owner}
+        return list(askers | {_find_placed_path(owner.path)})
 
 
 class MonitoredHandler(JobHandler):
@@ -93,34 +118,48 @@ class MonitoredHandler(JobHandler):
         super().__init__(cell, job_seconds)
         self._monitor = monitor
         self._parent = system.remoting.gateway
-        self._programs = JobPrograms()
+        self._system = system
         self.is_revoked = False
+
+    async def receive(self, message: Any) -> Any:
+        if self.cell in self._monitor.jobs.running:  # A pool asks only idle workers, so this message is not a job.
+            return await self.handler(message)
+        return await super().receive(message)
 
     def begin_job(self) -> None:
         if self.is_revoked:
             raise Refused(ABANDONED, "the job was ended before it began")
-        self._programs = JobPrograms()
-        _programs.set(self._programs)
-        self._monitor.running.add(self.cell)
+        if self._monitor.report_admission(self._system) is not Admission.OPEN and not self._has_timeout():
+            raise Refused(NOT_ADMITTED, "the process takes no new jobs")
+        self._job = JobScope(self._monitor.jobs, self.cell)
+        current_job.set(self._job)
         self._monitor.send(channel.BEGIN, self.cell.path)
+
+    def _has_timeout(self) -> bool:
+        """Only the pool can repeat a job that is not admitted, and its asks have no timeout."""
+        assert self.cell.frame is not None, "an ask is being handled"
+        return read_call(self.cell.frame[1])[1] < self._system.clock.monotonic() + MAX_WIRE_SECONDS / 2
 
     def begin_step(self) -> None:
         if self._parent is not None:  # The results of other jobs must not wait for this step.
             self._parent.connection.flush_writes()
         self._monitor.marker.write(self.cell.path)
+        self._job.step_began = time.monotonic()
 
     def end_step(self) -> None:
         self._monitor.marker.write("")
+        self._job.step_began = math.inf
 
     def end_job(self, interruption: BaseException | None) -> None:
         if interruption is not None or self.is_revoked:
-            for frame in walk_interrupted_frames(interruption, depth=8):  # uvloop raises no audit event.
-                if isinstance(awaited := frame.f_locals.get("self"), asyncio.subprocess.Process):
-                    self._programs.add(awaited)
-            self._programs.kill()
-        self._programs.clear()
-        self._monitor.running.discard(self.cell)
-        self._monitor.send(channel.END, self.cell.path, was_waiting_for_thread(interruption))
+            self._job.interrupt()
+        self._job.end()
+        try:  # The worker's ``stop`` and its other handlers are not part of the job.
+            self.cell.variables.run(current_job.set, None)
+        except RuntimeError:  # These variables are the current ones.
+            current_job.set(None)
+        leaves_thread = interruption is not None and bool(self._job.calling_threads)
+        self._monitor.send(channel.END, self.cell.path, leaves_thread or was_waiting_for_thread(interruption))
 
     def send_progress(self, value: Any) -> bool:
         path = self.cell.path
@@ -133,14 +172,6 @@ def _revoke_job(cell: Any) -> None:
         cell.actor.context._job_handler.is_revoked = True
 
 
-async def _start_program(method: Callable[..., Awaitable[Any]], /, *args: Any, **options: Any) -> Any:
-    start = method(*args, **options)
-    return await (start if _programs.get() is None else shield_program_start(start))
-
-
-def _record_program(event: str, _: tuple[Any, ...]) -> None:
-    """An audit hook. The event does not include the ``Popen`` object, but is raised by a method of that object."""
-    if event == "subprocess.Popen" and (programs := _programs.get()) is not None:
-        frame = inspect.currentframe()
-        if frame is not None and frame.f_back is not None and (program := frame.f_back.f_locals.get("self")):
-            programs.add(program)
+def _find_placed_path(path: str) -> str:
+    """The path of the placed actor that is at ``path`` or above it."""
+    return "/".join(path.split("/")[:2])

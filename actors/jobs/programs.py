@@ -1,99 +1,83 @@
-"""Ends a process together with the programs that it has started."""
+"""A program that a job has started."""
 
 from __future__ import annotations
 
 import asyncio
 import os
-import signal
-from collections import defaultdict
-from collections.abc import Awaitable
+import subprocess
+from collections.abc import Callable, Iterable
 from contextlib import suppress
-from pathlib import Path
 from typing import Any
 from weakref import ref
 
+from actors.jobs.processes import ProcessTree, find_writers, name_writing_end
 
-class JobPrograms:
-    """The programs that a job has started, as objects of ``Popen`` or of asyncio's ``Process``."""
-
-    def __init__(self) -> None:
-        self._running: list[Any] = []
-        self._all: list[ref[Any]] = []  # A strong reference would keep the pipes of an ended program open.
-
-    def add(self, program: Any) -> None:
-        self._running[:] = [earlier for earlier in self._running if getattr(earlier, "returncode", 0) is None]
-        self._running.append(program)
-        self._all[:] = [earlier for earlier in self._all if earlier() is not None]
-        self._all.append(ref(program))
-
-    def clear(self) -> None:
-        self._running.clear()
-        self._all.clear()
-
-    def kill(self) -> None:
-        """Kill the programs and their descendants. An orphan is recognized by the pipe that it has inherited."""
-        pipes = set()
-        for reference in self._all:
-            for stream in ("stdout", "stderr"):
-                with suppress(AttributeError, OSError, ValueError):  # The stream is not an open pipe.
-                    pipes.add(f"pipe:[{os.fstat(getattr(reference(), stream).fileno()).st_ino}]")
-        for program in self._running:
-            if getattr(program, "pid", None) is not None and program.returncode is None:
-                kill_process_tree(program.pid)
-        if pipes:
-            _kill_writers(pipes)
+HAS_WAITID = hasattr(os, "waitid")  # On macOS, only since Python 3.13.
 
 
-async def shield_program_start(start: Awaitable[Any]) -> Any:
-    """Await an event loop's start of a program. After a cancellation, kill the program with its descendants.
+class Program:
+    """``handles`` are the objects through which the application uses the program. Any thread may call the methods."""
 
-    The loop itself would kill only the program, after which the descendants could not be found.
-    """
-    task = asyncio.ensure_future(start)
+    def __init__(
+        self, command: Any, pid: int, *, poll: Callable[[], int | None], handles: Iterable[Any], outputs: Iterable[Any]
+    ) -> None:
+        self.name = _name_command(command)
+        self._pid = pid
+        self._poll: Callable[[], int | None] | None = poll
+        self._tree = ProcessTree()
+        self._handles: list[ref[Any]] = []
+        self._outputs: set[str] = set()
+        for handle in handles:
+            with suppress(TypeError):  # None, or an object without weak references
+                self._handles.append(ref(handle))
+        for output in outputs:
+            with suppress(AttributeError, OSError, ValueError):  # The output is not an open pipe.
+                self._outputs.add(name_writing_end(output.fileno()))
+
+    @classmethod
+    def from_popen(cls, popen: subprocess.Popen[Any]) -> Program:
+        outputs = (popen.stdout, popen.stderr)
+        poll = (lambda: popen.returncode) if HAS_WAITID else popen.poll
+        return cls(popen.args, popen.pid, poll=poll, handles=(popen, popen.stdin, *outputs), outputs=outputs)
+
+    @classmethod
+    def from_transport(cls, command: Any, transport: asyncio.SubprocessTransport, protocol: object) -> Program:
+        """asyncio's ``Process`` and its ``stdin`` refer to ``protocol``."""
+        pipes = filter(None, map(transport.get_pipe_transport, (1, 2)))
+        outputs = [
+            pipe.get_extra_info("pipe") or pipe.get_extra_info("socket") for pipe in pipes if not pipe.is_closing()
+        ]
+        pid, poll = transport.get_pid(), transport.get_returncode
+        return cls(command, pid, poll=poll, handles=(transport, protocol), outputs=outputs)
+
+    def is_running(self) -> bool:
+        if (poll := self._poll) is not None and (poll() is not None or _has_exited(self._pid)):
+            self._poll = None  # The function keeps the handles alive.
+        return self._poll is not None
+
+    def has_handle(self) -> bool:
+        return self.is_running() or any(handle() is not None for handle in self._handles)
+
+    def record_descendants(self) -> None:
+        """The descendants cannot be found once the job's own clean-up has ended the program."""
+        if self.is_running():
+            self._tree = ProcessTree(self._pid)
+
+    def list_processes(self) -> list[int]:
+        """The roots of what is left of the program. An orphan is recognized by the output that it has inherited."""
+        root = [self._pid] if self.is_running() else []
+        return [*root, *self._tree.list_survivors(), *find_writers(self._outputs)]
+
+
+def _has_exited(pid: int) -> bool:
+    """Leaves the exit status for the application to collect."""
     try:
-        return await asyncio.shield(task)
-    except asyncio.CancelledError:
-        task.add_done_callback(_kill_started_program)
-        raise
+        return HAS_WAITID and os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
+    except ChildProcessError:
+        return True
 
 
-def _kill_started_program(start: asyncio.Future[Any]) -> None:
-    if not start.cancelled() and start.exception() is None:
-        transport, _ = start.result()
-        if transport.get_returncode() is None:
-            kill_process_tree(transport.get_pid())
-        transport.close()
-
-
-def kill_process_tree(root: int) -> None:
-    """Kill ``root`` and the process group that it leads, and on Linux also its session and all its descendants."""
-    dependents = _list_dependents()
-    tree = [root]
-    for process_id in tree:
-        tree += dependents.pop(process_id, ())
-    # Parents die first, so that no parent reacts to the end of its child. A caller within the tree dies last.
-    for process_id in sorted(tree, key=lambda process_id: process_id == os.getpid()):
-        for kill in (os.killpg, os.kill):
-            with suppress(ProcessLookupError, PermissionError):
-                kill(process_id, signal.SIGKILL)
-
-
-def _kill_writers(pipes: set[str]) -> None:
-    """On Linux, kill the processes whose standard output or standard error is one of ``pipes``."""
-    for folder in Path("/proc").glob("[0-9]*"):
-        for descriptor in ("1", "2"):
-            with suppress(OSError):  # The process has ended, or belongs to another user.
-                if os.readlink(folder / "fd" / descriptor) in pipes:
-                    kill_process_tree(int(folder.name))
-                    break
-
-
-def _list_dependents() -> dict[int, set[int]]:
-    """The children of each process, and the members of the session that it leads."""
-    dependents: dict[int, set[int]] = defaultdict(set)
-    for folder in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError, ValueError):  # The process has ended.
-            _, parent, _, session, *_ = (folder / "stat").read_bytes().rpartition(b")")[2].split()
-            dependents[int(parent)].add(int(folder.name))
-            dependents[int(session)].add(int(folder.name))
-    return dependents
+def _name_command(command: Any) -> str:
+    """The first word of a command. Arguments and the values of variables may be secret."""
+    first = command[0] if command and isinstance(command, list | tuple) else command
+    return str(first).strip().partition(" ")[0].partition("=")[0]

@@ -22,6 +22,7 @@ from actors.jobs.active import CRASH, ActiveJob
 from actors.jobs.backlog import Backlog, Begin, Due
 from actors.jobs.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
 from actors.jobs.table import Forget, JobTable
+from actors.jobs.timing import NOT_ADMITTED
 from actors.message import Ask, Progress, find_type
 from actors.patterns.pool import Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down
@@ -184,7 +185,9 @@ class Jobs(Pool):
             message_type = (find_type(record.type) or Ask) if job.message is None else type(job.message)
             result, supplement = unwrap(codec.encode_reply(message_type, reply))
         except Refused as refused:
-            if refused.code in (CRASH, AGAIN):
+            if refused.code == NOT_ADMITTED:
+                self._requeue_interrupted_job(job)
+            elif refused.code in (CRASH, AGAIN):
                 self._retry_or_fail_job(job, refused.message)
             else:
                 plain, supplement = encode_refusal(codec.formats, refused)
@@ -223,7 +226,7 @@ class Jobs(Pool):
     # Finishing jobs
 
     def _requeue_interrupted_job(self, job: ActiveJob) -> None:
-        """Handle a job whose worker was stopped. The interrupted run does not count as an attempt."""
+        """Handle a job whose worker was stopped or did not admit the job. The run does not count as an attempt."""
         if job.record.state is JobState.RUNNING:
             job.record.state = JobState.WAITING
             job.record.attempts -= 1

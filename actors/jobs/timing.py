@@ -1,10 +1,15 @@
-"""Measures the time of the jobs that share an event loop. A job is not charged while a neighbour blocks that loop."""
+"""Measures the time of the jobs that share an event loop.
+
+A job's time pauses while a neighbour blocks that loop, but in total for at most the sum of all workers' limits.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import math
+from collections import Counter
 from collections.abc import Callable, Iterable
+from enum import IntEnum
 from typing import Any
 from weakref import WeakValueDictionary
 
@@ -12,6 +17,18 @@ from actors.clock import Clock, Handle
 
 RECHECK_SECONDS = 0.05
 """The shortest interval at which a time limit is checked again."""
+NOT_ADMITTED = "actors: job not admitted"
+"""The code with which a worker process returns a job that has not begun, because its admission is not open."""
+
+
+class Admission(IntEnum):
+    """Whether a worker process takes new jobs."""
+
+    OPEN = 0
+    PAUSED = 1
+    """The process is ending the programs of an interrupted job, and may then have to retire."""
+    RETIRING = 2
+    """The process is replaced as soon as the pool has stopped its workers."""
 
 
 class JobLedger:
@@ -22,6 +39,25 @@ class JobLedger:
         self.runs: WeakValueDictionary[str, JobRun] = WeakValueDictionary()
         """The latest job of each worker, by the worker's path on that loop."""
         self.blocked_seconds = 0.0
+        self.admission = Admission.OPEN
+        self.on_closed: set[Callable[[], None]] = set()
+        """For each worker, the function to call when the admission is no longer open."""
+        self._worker_counts: Counter[float] = Counter()  # by time limit
+        self._has_grown = False
+        self.sum_of_limits = 0.0
+
+    def count_workers(self, job_seconds: float, change: int) -> None:
+        """Add or remove workers. A job may already have waited for a removed worker, and so keeps its allowance."""
+        if change < 0 and self._has_grown:
+            for run in self.runs.values():
+                run.max_wait_seconds = max(run.max_wait_seconds, self.sum_of_limits)
+        self._has_grown = change > 0
+        self._worker_counts += Counter({job_seconds: change})
+        self.sum_of_limits = sum(seconds * count for seconds, count in self._worker_counts.items())
+
+    async def wait_while(self, admission: Admission) -> None:
+        while self.admission is admission:
+            await self.clock.sleep(RECHECK_SECONDS)
 
     def record_begin(self, path: str) -> None:
         if (run := self.runs.get(path)) is not None and not run.has_begun:
@@ -65,6 +101,8 @@ class JobRun:
         self.on_progress: Callable[[Any], object] | None = None
         self.excused_at = -math.inf
         """When a neighbour was last seen to block a process that cannot report."""
+        self.max_wait_seconds = ledger.sum_of_limits
+        self._sent_at = ledger.clock.monotonic()
         self._seconds = seconds
         self._is_active = False
         self._timeout = asyncio.timeout(None)
@@ -73,7 +111,11 @@ class JobRun:
 
     @property
     def deadline(self) -> float:
-        return self.base_deadline + self.ledger.blocked_seconds
+        return min(self.base_deadline + self.ledger.blocked_seconds, self._latest_deadline)
+
+    @property
+    def _latest_deadline(self) -> float:
+        return self._sent_at + self._seconds + max(self.max_wait_seconds, self.ledger.sum_of_limits)
 
     def reset_deadline(self) -> None:
         self.base_deadline = self.ledger.clock.monotonic() + self._seconds - self.ledger.blocked_seconds
@@ -88,7 +130,7 @@ class JobRun:
         clock = self.ledger.clock
         self.ledger.read_reports()
         remaining = round(self.deadline - clock.monotonic(), 3)
-        if remaining <= 0 and self.ledger.confirm_overdue(self):
+        if remaining <= 0 and (clock.monotonic() >= self._latest_deadline or self.ledger.confirm_overdue(self)):
             self.expire()
         else:
             self._timer = clock.call_later(max(remaining, RECHECK_SECONDS), self._check_deadline)

@@ -13,7 +13,7 @@ import msgspec
 
 from actors._core.abandon import ABANDONED, Abandonable
 from actors._core.call import read_call
-from actors._core.cell import State
+from actors._core.cell import Cell, State
 from actors._core.drain import drain
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors._core.restart_manager import RestartManager
@@ -23,7 +23,7 @@ from actors.encoding.report import Report
 from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.jobs.handler import JobHandler
-from actors.jobs.timing import JobLedger, JobRun
+from actors.jobs.timing import NOT_ADMITTED, Admission, JobLedger, JobRun
 from actors.message import Ask, Message, Progress, Tell
 from actors.ref import Down, Ref
 from actors.remoting.placement import Placed
@@ -42,7 +42,8 @@ class PoolSize(msgspec.Struct, frozen=True):
     job_seconds: float = 60.0
     """A worker that takes longer for a job is killed, and so is a worker process that the job still blocks.
 
-    The time begins when the job starts, and pauses while a neighbour blocks the job's event loop.
+    The time begins when the job starts, and pauses while a neighbour blocks the job's event loop. Such waits add at
+    most the sum of the limits of all workers in the job's process.
     """
     intensity: Intensity = Intensity()
     """If idle workers end more often than this limit allows, they are replaced only after their back-off."""
@@ -87,9 +88,10 @@ class Pool(Actor):
         spec._check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
-        # ``Placed`` passes this limit to the worker's process.
+        # ``Placed`` reads these two attributes to describe a worker to its process.
+        self._pool_worker_factory = spec.factory
         self._pool_job_seconds = math.inf if self._size.job_seconds is None else self._size.job_seconds
-        self._ledgers: dict[str, tuple[JobLedger, str]] = {}  # of each placed worker, with its path in the ledger
+        self._ledgers: dict[str, tuple[JobLedger, str]] = {}  # of each worker, with its path in the ledger
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
         self._pending_claims: deque[asyncio.Future[Ref[Any]]] = deque()
         self._unstarted_tells: dict[asyncio.Future[Ref[Any]], Frame] = {}  # by claim
@@ -129,10 +131,7 @@ class Pool(Actor):
         """Replace a worker that ended."""
         self._worker_count -= 1
         self._ledgers.pop(child.path, None)
-        delay_seconds = 0.0
-        if any(ref == child for ref, _ in self._idle):
-            self._idle = [(ref, since) for ref, since in self._idle if ref != child]
-            delay_seconds = self._record_idle_exit()
+        delay_seconds = self._record_idle_exit() if self._remove_idle(child) else 0.0
         while self._worker_count < self._size.minimum or (
             self._pending_claims and self._worker_count < self._size.maximum
         ):
@@ -160,13 +159,13 @@ class Pool(Actor):
         for frame in self._unstarted_tells.values():
             self.context.system.dead_letters.publish(self.context.path, frame, "stopped")
 
-    def _claim_worker(self) -> asyncio.Future[Ref[Any]]:
-        """Reserve the next free worker, first come first served."""
+    def _claim_worker(self, *, is_first: bool = False) -> asyncio.Future[Ref[Any]]:
+        """Reserve the next free worker, first come first served. A job that has lost its worker ``is_first``."""
         claim: asyncio.Future[Ref[Any]] = self.context.system.loop.create_future()
         if self._idle:
             claim.set_result(self._idle.pop()[0])
         else:
-            self._pending_claims.append(claim)
+            self._pending_claims.insert(0 if is_first else len(self._pending_claims), claim)
             if self._worker_count < self._size.maximum:
                 self._add_worker()
         return claim
@@ -199,19 +198,34 @@ class Pool(Actor):
         worker = await self.context.spawn(self._build_worker_spec())
         cell = self.context.system.cell_of(worker)
         if cell is not None and isinstance(cell.actor, Placed):
-            self._ledgers[worker.path] = cell.actor.join_job_ledger()
+            self._join_ledger(cell, *cell.actor.join_job_ledger())
         elif cell is not None and cell.state is State.RUNNING:
             JobHandler(cell, self._pool_job_seconds)
+            self._join_ledger(cell, self.context.system._job_ledger, worker.path)
         self._release_worker(worker)
 
+    def _join_ledger(self, worker: Cell, ledger: JobLedger, path: str) -> None:
+        def leave_ledger(_: object) -> None:
+            ledger.count_workers(self._pool_job_seconds, -1)
+            ledger.on_closed.discard(hold_worker)
+
+        hold_worker = partial(self._hold_if_idle, worker.ref)
+        self._ledgers[worker.path] = ledger, path
+        ledger.count_workers(self._pool_job_seconds, 1)
+        ledger.on_closed.add(hold_worker)
+        worker.dead = worker.dead or self.context.system.loop.create_future()
+        worker.dead.add_done_callback(leave_ledger)
+
     def _build_worker_spec(self) -> ChildSpec:
-        """The spec of the next worker. Of several nodes it names the connected one with the fewest workers."""
+        """The spec of the next worker. Of several nodes it names the usable one with the fewest workers."""
         manager, nodes = self.context._cell.restart_manager, self._spec.nodes
         if len(nodes) < 2 or manager is None:
             return self._spec
         counts = Counter(node for cell in manager.children.values() for node in cell.spec.nodes)
         peers = self.context.system.remoting.peers
-        node = min(nodes, key=lambda node: (node not in peers, counts[node]))
+        ledgers = {node: peers[node].job_ledger for node in nodes if node in peers}
+        usable = {node for node, ledger in ledgers.items() if not ledger or ledger.admission is not Admission.RETIRING}
+        node = min(nodes, key=lambda node: (node not in usable, counts[node]))
         return msgspec.structs.replace(self._spec, nodes=(node,))
 
     async def _run_job_when_claimed(
@@ -230,8 +244,11 @@ class Pool(Actor):
             except Down:
                 if run.has_begun or not run.ledger.was_ended_by_neighbour(run.path):
                     raise
+            except Refused as refused:
+                if refused.code != NOT_ADMITTED:
+                    raise
             reply_wait.reset()
-            worker = await self._claim_worker()
+            worker = await self._claim_worker(is_first=True)
         self._release_worker(worker)
         return ELSEWHERE
 
@@ -246,12 +263,14 @@ class Pool(Actor):
         """
         cell = self.context.system.cell_of(worker)
         instance = None if cell is None else cell.actor
+        is_admitted = True
         try:
             async with run:
                 try:
                     async with reply_wait:
                         reply = await worker.ask(cast("Ask[Any]", message), None)
-                except Refused:
+                except Refused as refused:
+                    is_admitted = refused.code != NOT_ADMITTED
                     if reply_wait.abandoned and cell is not None:
                         await drain(cell, math.inf)
                     raise
@@ -266,7 +285,7 @@ class Pool(Actor):
             error._setting = "PoolSize.job_seconds"
             raise error from None
         finally:
-            self._done_count += 1
+            self._done_count += is_admitted
             cell = self.context.system.cells.get(worker.path)
             if cell is not None and cell.state is State.RUNNING:
                 self._release_worker(worker)
@@ -278,6 +297,10 @@ class Pool(Actor):
             run.stopping = instance.enforce_deadline(-math.inf if run.is_expired else run.deadline)
 
     def _release_worker(self, worker: Ref[Any]) -> None:
+        entry = self._ledgers.get(worker.path)
+        if entry is not None and entry[0].admission is not Admission.OPEN:
+            self.context.task(self._hold_worker(worker, entry[0]), "a worker waits for its process")
+            return
         while self._pending_claims:
             claim = self._pending_claims.popleft()
             if not claim.done():
@@ -285,6 +308,30 @@ class Pool(Actor):
                 return
         self._idle.append((worker, self.context.clock.monotonic()))
         self._schedule_shrink()
+
+    def _hold_if_idle(self, worker: Ref[Any]) -> None:
+        if self._remove_idle(worker):
+            self._release_worker(worker)
+
+    def _remove_idle(self, worker: Ref[Any]) -> bool:
+        """Returns whether the worker was idle."""
+        before, self._idle = self._idle, [(ref, since) for ref, since in self._idle if ref != worker]
+        return len(self._idle) < len(before)
+
+    async def _hold_worker(self, worker: Ref[Any], ledger: JobLedger) -> None:
+        """Give a worker no job while its process takes none. If the process is replaced, replace the worker too."""
+        await ledger.wait_while(Admission.PAUSED)
+        cell = self.context.system.cell_of(worker)
+        if cell is None or cell.state is not State.RUNNING:  # ``on_child_exit`` replaces the worker.
+            return
+        if ledger.admission is Admission.OPEN:
+            self._release_worker(worker)
+            return
+        del self._ledgers[worker.path]
+        # The stop of the pool cancels this task, and must not interrupt the stop of the worker.
+        await asyncio.shield(self.context.system.create_task(self.context.stop_child(worker), f"{worker.path}: end"))
+        await ledger.wait_while(Admission.RETIRING)
+        await self._spawn_worker(0.0)
 
     def _schedule_shrink(self) -> None:
         """Set a timer for the time when the longest idle worker may be stopped."""

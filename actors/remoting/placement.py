@@ -15,7 +15,7 @@ import asyncio
 import math
 from collections import Counter
 from collections.abc import Callable, Coroutine
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 import msgspec
 
@@ -40,6 +40,7 @@ from actors.supervision import Restart, should_restart_after
 if TYPE_CHECKING:
     from actors._core.cell import Cell
     from actors.remoting.peer import Peer
+    from actors.system import System
 
 SPAWNER = "spawner"
 """The path of the spawner on nodes that accept placed actors."""
@@ -70,6 +71,8 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     kwargs: dict[str, Any] = msgspec.field(default_factory=dict)
     job_seconds: float | None = None
     """For the worker of a pool, the time limit of its jobs."""
+    pool: str = ""
+    """For the worker of a pool that understands ``Admission``, the pool's path."""
 
 
 class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
@@ -105,6 +108,7 @@ class Placed(Actor):
         self._args, self._kwargs = args, kwargs
         self._actor: Ref[Any] | None = None
         self._placement: tuple[Peer, Ref[Any]] | None = None  # kept after the end
+        self._stand_ins: set[str] = set()  # of the worker process
         self._burst_size = self._burst_remaining = 1  # messages of this burst, in all and from now on
         self._bursts = 0  # sent, but not taken yet
 
@@ -112,7 +116,11 @@ class Placed(Actor):
         system, cell = self.context.system, self.context._cell
         peer = await system.remoting.wait_for_peer(self._node, CONNECT_SECONDS)
         spawner = system.ref(SPAWNER, self._node)
-        spec = cell.spec
+        spec, pool = cell.spec, None
+        if peer.job_ledger is not None:
+            self._stand_ins = peer.job_ledger.stand_ins
+            self._stand_ins.add(cell.path)
+            pool = cell.parent and cell.parent.actor
         place = Place(
             self.context.ref,
             self._factory,
@@ -122,7 +130,8 @@ class Placed(Actor):
             spec.later,
             _find_state_key(cell),
             self._kwargs,
-            getattr(cell.parent and cell.parent.actor, "_pool_job_seconds", None) if peer.job_ledger else None,
+            getattr(pool, "_pool_job_seconds", None),
+            cell.path.rpartition("/")[0] if getattr(pool, "_pool_worker_factory", None) is spec.factory else "",
         )
         try:
             may_be_busy = peer.connection.session.silence_seconds == math.inf
@@ -159,6 +168,12 @@ class Placed(Actor):
         return self.context.forward(self._actor)
 
     async def stop(self, exit: Exit) -> None:
+        try:
+            await self._remove_actor()
+        finally:
+            self._stand_ins.discard(self.context.path)
+
+    async def _remove_actor(self) -> None:
         system = self.context.system
         actor, self._actor = self._actor, None
         if actor is None or self._node not in system.remoting.peers:
@@ -284,6 +299,21 @@ class PlacedActorManager(RestartManager):
             raise StartFailed(cell.path, failure.error)
 
 
+class JobObserver(Protocol):
+    """What a spawner needs of the ``JobMonitor`` of its process."""
+
+    pools: dict[str, str]
+    """``Place.pool`` of each placed actor, by the actor's path."""
+
+    def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None: ...
+
+    def interrupt_job(self, cell: Cell) -> None:
+        """Called before ``cell`` is killed."""
+
+    async def wait_for_programs(self, path: str) -> None:
+        """Wait until the programs of the worker's interrupted job are killed."""
+
+
 class Spawner(Actor):
     """Starts actors for the stand-ins on other nodes, and ends them when the stand-in ends or its node disconnects.
 
@@ -291,11 +321,9 @@ class Spawner(Actor):
     are not restarted here; their stand-ins do that.
     """
 
-    def __init__(
-        self, leading: asyncio.Future[tuple[Any, ...]], add_pool_worker: Callable[[Cell, float], object] | None = None
-    ) -> None:
+    def __init__(self, leading: asyncio.Future[tuple[Any, ...]], jobs: JobObserver | None = None) -> None:
         self._leading_args = leading
-        self._add_pool_worker = add_pool_worker
+        self._jobs = jobs
         self._placed: dict[str, Ref[Any]] = {}  # by address of the stand-in
         self._owners: dict[str, Ref[Any]] = {}  # the stand-ins, by path of the placed actor
         self._locks: dict[str, asyncio.Lock] = {}
@@ -330,6 +358,8 @@ class Spawner(Actor):
                 return self.context.later(self._run_serialized(owner, self._suspend_placed_actor(owner)), "rest")
             case Down(owner, reason):
                 if reason == KILLED and (cell := self._find_placed_cell(owner)) is not None:
+                    if self._jobs is not None:
+                        self._jobs.interrupt_job(cell)
                     self.context.system.kill(cell.path)
                 if message.restarting:
                     self.context.watch(owner)
@@ -369,8 +399,8 @@ class Spawner(Actor):
         except (StartFailed, NotImportable, NameTaken) as error:
             raise Refused("not placed", str(error)) from error
         cell = self._find_placed_cell(message.owner)
-        if message.job_seconds is not None and self._add_pool_worker and cell and cell.state is State.RUNNING:
-            self._add_pool_worker(cell, message.job_seconds)
+        if message.job_seconds is not None and self._jobs and cell and cell.state is State.RUNNING:
+            self._jobs.add_worker(self.context.system, cell, message.job_seconds)
         self.context.watch(message.owner)
         return ref
 
@@ -380,8 +410,10 @@ class Spawner(Actor):
 
     async def _spawn_placed_actor(self, message: Place, leading_args: tuple[Any, ...]) -> Ref[Any]:
         owner = message.owner
-        name = f"{owner.node}.{owner.path}".replace("/", ".")
+        name = _name_placed_actor(owner)
         self.context.system.state_keys[f"{self.context.path}/{name}"] = message.state
+        if self._jobs is not None:
+            self._jobs.pools[f"{self.context.path}/{name}"] = message.pool
         ref = self._placed[owner.address.decode()] = await self.context.spawn(
             find_factory(message.factory),
             *leading_args,
@@ -399,6 +431,8 @@ class Spawner(Actor):
         cell = self._find_placed_cell(owner)
         if cell is not None:
             await self._placed_manager.suspend_actor(cell)
+        if self._jobs is not None:
+            await self._jobs.wait_for_programs(f"{self.context.path}/{_name_placed_actor(owner)}")
         journal = self.context.system.journal
         if journal is not None:
             await journal.flush()  # The parent may close the connection, or start the next instance elsewhere.
@@ -409,3 +443,9 @@ class Spawner(Actor):
             await self.context.stop_child(ref)
             self.context.system.state_keys.pop(ref.path, None)
             del self._owners[ref.path]
+            if self._jobs is not None:
+                self._jobs.pools.pop(ref.path, None)
+
+
+def _name_placed_actor(owner: Ref[Any]) -> str:
+    return f"{owner.node}.{owner.path}".replace("/", ".")

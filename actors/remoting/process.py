@@ -18,6 +18,7 @@ from actors._core.lifecycle import wait_until_done
 from actors.actor import Actor
 from actors.errors import ActorError
 from actors.exit import Exit
+from actors.jobs.timing import RECHECK_SECONDS, Admission
 from actors.ref import Down, Ref
 from actors.remoting.errors import ConnectionViolation
 from actors.remoting.limits import Limits, limits_silence_of_workers
@@ -149,6 +150,32 @@ class NodeProcess(Actor):
         if self._peer is None:
             raise NodeDied(self._name, f"did not connect; {await self._describe_exit_status(self._process)}")
         self.context.task(self._crash_when_disconnected(self._process, self._peer), "guard the process")
+        self.context.task(self._replace_when_retired(self._process), "replace the process")
+
+    async def _replace_when_retired(self, process: asyncio.subprocess.Process) -> None:
+        """Replace the process within this instance, so that no supervisor counts a restart."""
+        from actors.jobs.processes import ProcessTree
+
+        jobs = self._jobs
+        assert jobs is not None, "the process has started"
+        while jobs.admission is not Admission.RETIRING or jobs.stand_ins:
+            await jobs.retiring.wait()
+            await self.context.clock.sleep(RECHECK_SECONDS)
+        self.context.log.info("a worker process is replaced after an interrupted job", node=self._name)
+        for task in set(self.context._cell.tasks or ()) - {asyncio.current_task()}:
+            task.cancel()  # All other tasks guard or serve the old process.
+        jobs.close()
+        programs = ProcessTree(process.pid)
+        try:
+            try:
+                await self._stop_process()
+            finally:
+                ProcessTree(process.pid, *programs.list_survivors()).kill()
+            await self._close()
+            self._peer = None
+            await self.start()
+        finally:
+            jobs.admission = Admission.OPEN  # The pool starts its workers again.
 
     def _supervise_peer(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
         peer.related, peer.end_if_blocked = True, self.end_if_blocked
@@ -192,9 +219,9 @@ class NodeProcess(Actor):
     def _kill_programs_of_jobs(self, process: asyncio.subprocess.Process) -> None:
         """If the process has run the workers of a pool, kill it and all programs that it has started."""
         if self._jobs is not None and self._jobs.has_workers:
-            from actors.jobs.programs import kill_process_tree
+            from actors.jobs.processes import ProcessTree
 
-            kill_process_tree(process.pid)
+            ProcessTree(process.pid).kill()
 
     async def receive(self, message: Any) -> Any:
         """Handles what the process wants of this system's store."""
@@ -203,11 +230,15 @@ class NodeProcess(Actor):
         return self.context.later(self._serve(self.context.system.journal, message), "store")
 
     async def stop(self, exit: Exit) -> None:
-        if self._probe is not None:
-            self._probe.close()
         if self._jobs is not None:
             self._jobs.read_reports()
             self._jobs.close()
+            self._jobs.admission = Admission.OPEN  # The pool must not wait for a replacement.
+        await self._close()
+
+    async def _close(self) -> None:
+        if self._probe is not None:
+            self._probe.close()
         if self._logs is not None:
             with contextlib.closing(self._logs):
                 try:
@@ -242,7 +273,7 @@ class NodeProcess(Actor):
             yield child_socket.fileno(), marker_file.fileno()
 
     async def _stop_process(self) -> None:
-        process, self._process = self._process, None
+        process = self._process
         if process is None or process.returncode is not None:
             return
         clock = self.context.clock

@@ -15,13 +15,12 @@ import select
 import socket
 import sys
 import threading
-from functools import partial
 from typing import Any
 
 import msgspec
 
 from actors.jobs.monitor import JobMonitor
-from actors.jobs.programs import kill_process_tree
+from actors.jobs.processes import ProcessTree
 from actors.remoting.placement import SPAWNER, Spawner, find_factory
 from actors.remoting.process import START_SECONDS, WorkerSettings
 from actors.remoting.security import Secret
@@ -39,8 +38,7 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) 
     async with System(settings.name, limits=settings.limits) as system:
         parent_socket = socket.socket(fileno=settings.descriptor)
         leading_args: asyncio.Future[tuple[Any, ...]] = system.loop.create_future()
-        add_worker = None if monitor is None else partial(monitor.add_worker, system)
-        await system.spawn(Spawner, leading_args, add_worker, name=SPAWNER)
+        await system.spawn(Spawner, leading_args, monitor, name=SPAWNER)
         peer = await system.remoting.adopt_socket(
             parent_socket, Secret(settings.secret), dialer=True, handshake_timeout=START_SECONDS
         )
@@ -64,6 +62,8 @@ async def run_worker_node(settings: WorkerSettings, monitor: JobMonitor | None) 
         if isinstance(logging.lastResort, ParentHandler):
             logging.root.addHandler(logging.lastResort)
         await peer.connection.ended
+    if monitor is not None:
+        await monitor.wait_for_programs()
     return 0
 
 
@@ -75,8 +75,8 @@ def end_with_parent(monitor: JobMonitor | None) -> None:
         while os.getppid() == parent_id:
             if select.select([0], [], [], PARENT_POLL_SECONDS)[0] and not os.read(0, 4096):
                 break
-        if monitor is not None and monitor.running:
-            kill_process_tree(os.getpid())
+        if monitor is not None and (monitor.jobs.running or monitor.jobs.cleanups):
+            ProcessTree(os.getpid()).kill()
         os._exit(ORPHANED)
 
     threading.Thread(target=exit_after_parent, name="end with the parent", daemon=True).start()

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from actors import Actor, Ask, AskTimeout, Down, JobRules, Jobs, Limits, PoolSize, Refused, System, child, submit
+from actors import Actor, Ask, AskTimeout, Down, JobRules, Jobs, Limits, Pool, PoolSize, Refused, System, child, submit
 from actors.remoting.limits import limits_silence_of_workers
 from tests.actors.remoting.processes import block_until_deleted, is_running
 from tests.support.polling import block_until, wait_until
@@ -106,7 +106,7 @@ async def test_a_job_waits_for_a_process_that_another_actor_blocks_and_its_cance
     async with System("main") as system:
         await system.spawn_node("one")
         neighbour = await system.spawn(Busy, node="one")
-        jobs = await system.spawn(Jobs, child(Busy, node="one"), PoolSize(2, 2, job_seconds=1.0), JobRules(attempts=1))
+        jobs = await system.spawn(Jobs, child(Busy, node="one"), PoolSize(2, 2, job_seconds=2.0), JobRules(attempts=1))
         blocking = asyncio.create_task(neighbour.ask(Work("block until deleted", str(tmp_path / "gate")), None))
         await wait_until((tmp_path / "gate").exists)
         cancelled, waiting = await submit(jobs, Work("block", 600.0)), await submit(jobs, Work())
@@ -115,6 +115,21 @@ async def test_a_job_waits_for_a_process_that_another_actor_blocks_and_its_cance
         await asyncio.sleep(2.5)  # The parent probes the process meanwhile.
         (tmp_path / "gate").unlink()
         assert await blocking == await waiting.result() == await neighbour.ask(Work(), None)
+
+
+async def test_the_time_limit_of_a_job_spares_a_process_that_another_actor_blocks(tmp_path):
+    """SEMANTICS 16.9, 16.10"""
+    async with System("main") as system:
+        await system.spawn_node("one")
+        neighbour = await system.spawn(Busy, node="one")
+        pool = await system.spawn(Pool, child(Busy, node="one"), PoolSize(1, 1, job_seconds=0.2))
+        blocking = asyncio.create_task(neighbour.ask(Work("block until deleted", str(tmp_path / "gate")), None))
+        await wait_until((tmp_path / "gate").exists)
+        with pytest.raises(Refused, match="job_seconds"):
+            await pool.ask(Work("block", 600.0), None)
+        await asyncio.sleep(2.5)  # The parent probes the process meanwhile.
+        (tmp_path / "gate").unlink()
+        assert await blocking == await neighbour.ask(Work(), None)
 
 
 async def test_the_end_of_a_worker_is_noticed_although_its_fork_keeps_the_socket_open():

@@ -134,6 +134,17 @@ async def test_a_job_is_not_charged_for_its_neighbours(nodes, methods):
         assert 0.0 < await queue.ask(Work("read_deadline")) <= 1.5
 
 
+@pytest.mark.parametrize("nodes", [[], ["one"]])
+async def test_a_hung_job_reaches_its_limit_while_short_jobs_keep_its_process_busy(nodes, tmp_path):
+    """SEMANTICS 16.10"""
+    async with run_queue(3, 0.5, nodes) as queue:
+        hung = await submit(queue, Work("wait", str(tmp_path / "never")))
+        jobs = await asyncio.gather(*(submit(queue, Work("block", 0.1)) for _ in range(60)))
+        with pytest.raises(Refused, match="job_seconds"):
+            await hung.result()
+        assert (await jobs[-1].status()).state is JobState.WAITING
+
+
 @pytest.mark.nightly
 async def test_twenty_jobs_of_25_seconds_succeed_at_their_first_attempt_with_default_settings():
     async with System("main") as system:

@@ -1,0 +1,58 @@
+"""The time limit of a job that waits for its neighbours, and the blame for the end of a process."""
+
+import asyncio
+import socket
+from contextlib import closing
+
+import pytest
+
+from actors import System
+from actors.jobs.channel import StepMarker, create_marker_file
+from actors.jobs.ledger import ProcessLedger
+from actors.jobs.timing import JobLedger, JobRun
+
+
+@pytest.fixture
+async def system():
+    async with System() as system:
+        yield system
+
+
+@pytest.mark.parametrize(
+    ("blocked_seconds", "changes", "expected_seconds"),
+    [(4.0, [], 7.0), (99.0, [], 19.0), (99.0, [1], 29.0), (99.0, [-1], 19.0), (99.0, [1, -1, -1], 29.0)],
+)
+async def test_waiting_adds_at_most_the_largest_sum_of_the_limits_of_all_workers(
+    system, blocked_seconds, changes, expected_seconds
+):
+    """SEMANTICS 16.10"""
+    ledger, began = JobLedger(system.clock), system.clock.monotonic()
+    ledger.count_workers(3.0, 2)
+    ledger.count_workers(10.0, 1)
+
+    async def run_job():
+        async with JobRun(ledger, "worker", 3.0):
+            ledger.record_blocking(["neighbour"], blocked_seconds)
+            for change in changes:
+                ledger.count_workers(10.0, change)
+            await asyncio.Event().wait()
+
+    with pytest.raises(TimeoutError):
+        await run_job()
+    assert system.clock.monotonic() - began == pytest.approx(expected_seconds)
+
+
+@pytest.mark.real_loop
+async def test_a_running_neighbour_is_blamed_only_if_the_process_has_ended(system):
+    """SEMANTICS 16.11"""
+    parent_socket, worker_socket = socket.socketpair()
+    with (
+        worker_socket,
+        open(create_marker_file(), "rb") as file,  # noqa: ASYNC230
+        closing(ProcessLedger(system, parent_socket, StepMarker(file.fileno()))) as ledger,
+    ):
+        ledger.marker.write("neighbour")
+        assert not ledger.was_ended_by_neighbour("worker")
+        ledger.is_connected = lambda: False
+        assert ledger.was_ended_by_neighbour("worker")
+        assert not ledger.was_ended_by_neighbour("neighbour")
