@@ -361,6 +361,8 @@ def build_request_body(request: Request) -> bytes | None:
 
 def _build_delete_options(options: Options) -> Object:
     document: Object = {"apiVersion": "v1", "kind": "DeleteOptions"}
+    if options.dry_run:  # Kubernetes ignores the query of a DELETE that has a body.
+        document["dryRun"] = ["All"]
     if options.grace_period_seconds is not None:
         document["gracePeriodSeconds"] = options.grace_period_seconds
     if options.propagation_policy:

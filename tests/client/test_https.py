@@ -23,7 +23,7 @@ from orchestrator.client.https import HttpTransport, _parse_watch_frame, build_q
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES, Kind
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.reader import parse_kubeconfig
-from orchestrator.client.protocol import Options
+from orchestrator.client.protocol import Options, Request, Verb
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
 from tests.support.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
 from tests.support.polling import wait_until
@@ -58,6 +58,12 @@ class Subscriber(Actor):
 
     async def receive(self, message: Any) -> None:
         self.messages.append(message)
+
+
+@pytest.mark.parametrize("verb", [Verb.DELETE, Verb.DELETECOLLECTION])
+def test_the_dry_run_of_a_delete_is_in_its_body(verb: Verb) -> None:
+    request = Request(verb, CONFIGMAPS.target("default"), options=Options(dry_run=True))
+    assert orjson.loads(build_request_body(request))["dryRun"] == ["All"]
 
 
 async def serve(app: web.Application) -> tuple[web.AppRunner, str]:
