@@ -64,6 +64,8 @@ if TYPE_CHECKING:
 
 REFRESH_SECONDS = 10.0
 """Interval of ``Housekeeping``."""
+COMPARISON_HEARTBEATS = 6
+"""A real node compares the statuses of all its pods once a minute. For simulated nodes, that costs too much."""
 WAIT_SECONDS = 0.5
 """While heartbeats get no reply from the API server, opening a watch is postponed in steps of this length."""
 
@@ -304,6 +306,8 @@ class Kubelet(Reflector):
         if self._pods is not None and self._pods.intake.is_resizing and not self._dispatcher.is_turn_taken():
             await self._dispatcher.run_in_turn(self._pods.sync_changed_pods, [])
         self._heartbeat_count += 1
+        if self._dispatcher.uses_tasks and self._pods is not None and not self._heartbeat_count % COMPARISON_HEARTBEATS:
+            self._pods.compare_statuses()
         if self._heartbeat_count % STATUS_HEARTBEATS == 0:
             await self._dispatcher.run(self._report_node_status(), "node status")
         elif self._node.may_have_changed and self._node.has_lease:

@@ -195,6 +195,13 @@ class PodManager:
 
     # Ending pods
 
+    def compare_statuses(self) -> None:
+        """Write each status that differs from the pod's state, even if no change was noticed."""
+        for pod_state in self._pod_states.values():
+            if not (pod_state.syncing or pod_state.finished or pod_state.uid in self.boundary.suspended):
+                self._writer.mark_dirty(pod_state)
+        self._writer.flush_soon()
+
     def start_housekeeping(self) -> None:
         if self._housekeeping is None:
             from orchestrator.kubelet.housekeeping import Housekeeping

@@ -1,5 +1,6 @@
 """Counts the API requests and the runtime calls of a cluster's components, and fails one chosen call."""
 
+import asyncio
 import inspect
 from collections import Counter
 from typing import NamedTuple
@@ -14,6 +15,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure, pull_error
 from tests.sweep.required import RUNTIME_METHODS
 
 OUTAGE_SECONDS = 10.0
+LATE_SECONDS = 3.0
 RUNTIME = "runtime"
 
 
@@ -30,13 +32,16 @@ class Call(NamedTuple):
         - ``before``: an error, and no effect.
         - ``after``: the effect, and then an error.
         - ``lost``: the effect, and then a broken connection.
+        - ``late``: the same, but the connection breaks only after the watch event has arrived.
         - ``conflict``: the status 409, and no effect.
         - ``outage``: this call and all others of its operation fail for ten seconds.
         """
         verb = self.operation.split()[0]
         if verb in ("get", "list", "watch"):
             return ("before", "lost", "outage")
-        return ("before", "after", "outage") if verb == RUNTIME else ("before", "after", "lost", "conflict", "outage")
+        if verb == RUNTIME:
+            return ("before", "after", "outage")
+        return ("before", "after", "lost", "late", "conflict", "outage")
 
 
 class CallLog:
@@ -69,19 +74,19 @@ class SweptTransport(LinkTransport):
         self._log = log
 
     async def request(self, request):
-        is_lost = self._inject_faults([request])
-        return _deliver(await super().request(request), is_lost)
+        modes = self._inject_faults([request])
+        return await _deliver(await super().request(request), modes)
 
     async def batch(self, requests):
-        is_lost = self._inject_faults(requests)
-        return _deliver(await super().batch(requests), is_lost)
+        modes = self._inject_faults(requests)
+        return await _deliver(await super().batch(requests), modes)
 
     async def watch(self, request, subscriber, tag):
-        _deliver(None, self._inject_faults([request]))
+        await _deliver(None, self._inject_faults([request]))
         return await super().watch(request, subscriber, tag)
 
     def _inject_faults(self, requests):
-        """Return whether the response must be lost."""
+        """Return the mode of each request."""
         modes, faults = [], self._links.faults
         for request in requests:
             operation = describe_request(request)
@@ -89,19 +94,21 @@ class SweptTransport(LinkTransport):
             if mode == "outage":
                 outage = faults.add(Refuse(500, verb=request.verb, path=operation.split()[1]))
                 self._links.clock.call_later(OUTAGE_SECONDS, lambda outage=outage: faults.end(outage))
-            elif mode not in ("", "lost"):
+            elif mode not in ("", "lost", "late"):
                 scope = {"who": self._user, "verb": request.verb, "path": unquote(request.target.path), "times": 1}
                 code = 409 if mode == "conflict" else 500
                 faults.add(TimeOut(0.0, applied=True, **scope) if mode == "after" else Refuse(code, **scope))
-        return "lost" in modes
+        return modes
 
 
 def describe_request(request):
     return f"{request.verb} {request.target.resource}/{request.target.subresource}".rstrip("/")
 
 
-def _deliver(response, is_lost):
-    if is_lost:
+async def _deliver(response, modes):
+    if "late" in modes:
+        await asyncio.sleep(LATE_SECONDS)
+    if "lost" in modes or "late" in modes:
         raise TransportError("the sweep's request", "a broken connection")
     return response
 

@@ -114,21 +114,26 @@ class PodState:
     def drop_shared_object(self) -> None:
         self._object = None
 
+    def set_object(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> None:
+        """The only way to change the object, so that no decoded view outlives its bytes."""
+        if status != self.status or metadata != self.metadata or rest != self.rest:
+            self._pod = self._object = None
+        self.metadata, self.status, self.rest, self.revision = metadata, status, rest, revision
+
     def update_object(self, metadata: bytes, status: bytes, rest: bytes, revision: int) -> bool:
         """Store a new revision of the object. Returns True if the change may need work."""
         if revision <= self.revision:
             # For the watch event of our own write, take its bytes: other caches of the process share them.
             if revision == self.revision:
-                self.metadata, self.status, self.rest = metadata, status, rest
+                self.set_object(metadata, status, rest, revision)
             return False
         same = rest == self.rest and (metadata == self.metadata or _is_same_metadata(metadata, self.metadata))
         status_same = status in (self.status, self.status_in_flight)
-        self.metadata, self.rest, self.revision = metadata, rest, revision
-        self.status = status
+        self.set_object(metadata, status, rest, revision)
         conflicted, self.conflicted = self.conflicted, False
         if same and status_same and not conflicted:
             return False
-        self._pod = self._object = self.needs_object = None
+        self.needs_object = None
         return True
 
     def cancel_deletion(self) -> None:
@@ -143,8 +148,7 @@ class PodState:
     def record_status_write(self, status: bytes, revision: int) -> None:
         """Record a successful status write, so that its watch event is not treated as a change."""
         if revision > self.revision:
-            self.status, self.revision = status, revision
-        self._pod = self._object = None
+            self.set_object(self.metadata, status, self.rest, revision)
 
     def build_status_update(self, status: Object) -> StatusUpdate | None:
         """The update that gives the pod this status; None if it would change nothing."""

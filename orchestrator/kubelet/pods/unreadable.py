@@ -25,9 +25,7 @@ class UnreadPod(NamedTuple):
 
     def apply_metadata(self, pod_state: PodState, readable_status: bytes, readable_rest: bytes) -> None:
         """Let a known pod notice its deletion, with the status and spec that were read last."""
-        pod_state.metadata, pod_state.revision = self._reduce_metadata(), self.revision
-        pod_state.status, pod_state.rest = readable_status, readable_rest
-        pod_state.drop_decoded_view()
+        pod_state.set_object(self._reduce_metadata(), readable_status, readable_rest, self.revision)
 
     def _reduce_metadata(self) -> bytes:
         metadata = decode_part(self.metadata)
