@@ -5,20 +5,35 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import Iterator
+from traceback import walk_tb
 
 
 @contextlib.contextmanager
-def withdraw_own_cancellations() -> Iterator[None]:
-    """grpclib ends a call by cancelling its task, and leaves that request counted.
+def guard_grpc_call() -> Iterator[None]:
+    """Keep two habits of grpclib from reaching the caller.
 
-    With Debian 12's Python 3.11.2, the task's next ``asyncio.timeout`` would then cancel the task for good.
+    - If the peer hangs up or breaks the protocol, grpclib can raise any exception, such as ``AttributeError`` for the
+      transport that it has deleted. These exceptions become ``ConnectionError``.
+    - grpclib ends a call by cancelling its task, and leaves that request counted. With Debian 12's Python 3.11.2, the
+      task's next ``asyncio.timeout`` would then cancel the task for good.
     """
     task = asyncio.current_task()
     assert task is not None
     count = task.cancelling()
     try:
         yield
-    except Exception:
+    except Exception as error:
         while task.cancelling() > count:
             task.uncancel()
-        raise
+        packages = (frame.f_globals.get("__package__") for frame, _ in walk_tb(error.__traceback__))
+        if isinstance(error, grpc_errors()) or "grpclib" not in packages:
+            raise
+        raise ConnectionError(f"the connection broke ({type(error).__name__}: {error})") from error
+
+
+def grpc_errors() -> tuple[type[Exception], ...]:
+    """The exceptions that a guarded call can raise."""
+    from google.protobuf.message import DecodeError
+    from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
+
+    return GRPCError, ProtocolError, StreamTerminatedError, DecodeError, OSError

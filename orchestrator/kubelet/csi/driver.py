@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any
 
-from orchestrator.kubelet.devices.connection import PluginConnection, grpc_errors
-from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
+from orchestrator.kubelet.devices.connection import PluginConnection
+from orchestrator.kubelet.grpc_calls import grpc_errors, guard_grpc_call
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 REQUEST_SECONDS = 120.0
@@ -27,7 +27,7 @@ class GrpcSocket(PluginConnection):
 
         call = UnaryUnaryMethod(self.channel, method, type(request), reply)
         try:
-            with withdraw_own_cancellations():
+            with guard_grpc_call():
                 return await call(request, timeout=seconds)
         except grpc_errors() as failure:
             raise RuntimeFailure(

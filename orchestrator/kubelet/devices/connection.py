@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from orchestrator.health import report_missed_events
-from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
+from orchestrator.kubelet.grpc_calls import grpc_errors, guard_grpc_call
 
 if TYPE_CHECKING:
     from grpclib.client import Channel
@@ -64,7 +64,7 @@ class PluginConnection:
 
         call: Any = UnaryUnaryMethod(self.channel, method, api.Empty, api.Empty)
         try:
-            with withdraw_own_cancellations():
+            with guard_grpc_call():
                 await call(api.Empty(), timeout=CHECK_TIMEOUT_SECONDS)
         except GRPCError:
             return ""  # An error status is an answer too.
@@ -79,11 +79,3 @@ class PluginConnection:
         folder, self._folder = self._folder, CLOSED
         with suppress(OSError):
             os.close(folder)
-
-
-def grpc_errors() -> tuple[type[Exception], ...]:
-    """The exceptions that a call of a plugin can raise."""
-    from google.protobuf.message import DecodeError
-    from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
-
-    return GRPCError, ProtocolError, StreamTerminatedError, DecodeError, OSError

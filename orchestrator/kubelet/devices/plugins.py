@@ -17,9 +17,9 @@ from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.devices.connection import CHECK_SECONDS, PluginConnection, grpc_errors
+from orchestrator.kubelet.devices.connection import CHECK_SECONDS, PluginConnection
 from orchestrator.kubelet.devices.ledger import DeviceAllocation, DeviceLedger
-from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
+from orchestrator.kubelet.grpc_calls import grpc_errors, guard_grpc_call
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Device, Mount, Notify
 from orchestrator.kubelet.state_file import STATE_WRITING, load_state, save_state
@@ -223,12 +223,13 @@ class DevicePlugins:
             if resource not in self._ledger.resources:
                 self._ledger.resources.append(resource)
                 save_state(self._ledger, self._file)
-            async with method.open() as stream:
-                await stream.send_message(api.Empty(), end=True)
-                async for device_list in stream:
-                    self._set_devices(
-                        resource, {device.ID: device.health == "Healthy" for device in device_list.devices}
-                    )
+            with guard_grpc_call():
+                async with method.open() as stream:
+                    await stream.send_message(api.Empty(), end=True)
+                    async for device_list in stream:
+                        self._set_devices(
+                            resource, {device.ID: device.health == "Healthy" for device in device_list.devices}
+                        )
             log.warning("a device plugin has ended", resource=resource)
             return False
         except grpc_errors() as failure:
@@ -330,10 +331,12 @@ class DevicePlugins:
     async def _call_plugin(self, resource: str, method: str, request: Any, reply: Any) -> Any:
         from grpclib.client import UnaryUnaryMethod
 
+        if resource not in self._plugins:
+            raise RuntimeFailure(ADMISSION_ERROR, f"{method} failed for {resource}: the plugin is gone")
         channel, _ = self._plugins[resource]
         call = UnaryUnaryMethod(channel, f"/{VERSION}.DevicePlugin/{method}", type(request), reply)
         try:
-            with withdraw_own_cancellations():
+            with guard_grpc_call():
                 return await call(request, timeout=REQUEST_SECONDS)
         except grpc_errors() as failure:
             raise RuntimeFailure(ADMISSION_ERROR, f"{method} failed for {resource}: {failure}") from failure

@@ -9,10 +9,10 @@ from typing import Any, TypeVar
 
 from grpclib.client import Channel, StreamStreamMethod, UnaryStreamMethod, UnaryUnaryMethod
 from grpclib.const import Status
-from grpclib.exceptions import GRPCError, ProtocolError, StreamTerminatedError
+from grpclib.exceptions import GRPCError
 
 from orchestrator.health import report_missed_events
-from orchestrator.kubelet.grpc_calls import withdraw_own_cancellations
+from orchestrator.kubelet.grpc_calls import grpc_errors, guard_grpc_call
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
@@ -134,14 +134,14 @@ class CriClient:
     @contextlib.contextmanager
     def _translate_errors(self, reason: str) -> Iterator[None]:
         try:
-            with withdraw_own_cancellations():
+            with guard_grpc_call():
                 yield
         except GRPCError as error:
             raise CallFailure(reason, error.message or error.status.name, error.status) from error
         except TimeoutError as failure:
             text = f"the container runtime at {self.socket} did not answer in time"
             raise CallFailure(reason, text) from failure
-        except (StreamTerminatedError, ProtocolError, OSError) as failure:
+        except grpc_errors() as failure:
             text = f"the container runtime at {self.socket} does not answer: {failure}"
             raise CallFailure(reason, text) from failure
 
