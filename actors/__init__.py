@@ -41,7 +41,7 @@ from actors.context import Context
 from actors.dead_letters import DeadLetter
 from actors.deprecation.modules import MovedModules
 from actors.durable import Durable
-from actors.durable.migration import migration
+from actors.durable.migrations.numbered import migration
 from actors.encoding.custom_types import register_type
 from actors.errors import (
     ActorError,

@@ -7,8 +7,7 @@ Modules in reading order:
   ``state`` (snapshots and events), ``initial`` (the values of a new actor), ``snapshot`` (the stored form),
   ``field_codec`` (encodes the fields), ``read_back`` (refuses values that would not be read back),
   ``lookalikes`` (warns about declarations that store nothing).
-- A changed class: ``migration`` (finds the numbered migrations), ``loading`` (what a start stores), ``conversion``
-  (runs the migrations), ``hidden_defaults`` and ``plain_data`` (compare and merge versions of a value).
+- A changed class: ``migrations/``.
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.plain_data import list_extra_paths, merge_unknown_data
+from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data
 from actors.durable.read_back import check_read_back, warn_about_type_change
 from actors.durable.snapshot import EncodedFields
 from actors.encoding.supplement import unwrap, wrap

@@ -7,7 +7,7 @@ from typing import Annotated, Any, NamedTuple, get_origin
 
 from actors._core.accepted import read_annotated_types
 from actors.durable import DURABLE_MARKER
-from actors.durable.migration import Step, find_steps
+from actors.durable.migrations.numbered import Step, find_steps
 from actors.encoding.annotations import evaluate_annotation, read_annotations
 
 

@@ -17,7 +17,7 @@ from actors._core.cell import Cell
 from actors.durable.field_codec import FieldCodec
 from actors.durable.fields import DurableFields, event_name
 from actors.durable.initial import set_defaults
-from actors.durable.loading import Loaded, Loader
+from actors.durable.migrations.loading import Loaded, Loader
 from actors.durable.read_back import check_read_back
 from actors.durable.reminders import ReminderRecord, Reminders
 from actors.durable.snapshot import REMINDERS, EncodedFields, Event, Notes, Snapshot, decode_snapshot, encode_snapshot

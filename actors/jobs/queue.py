@@ -311,9 +311,8 @@ class Jobs(Pool):
         record, killed_run = job.record, job.killed_run
         if record.state not in (JobState.FAILED, JobState.CANCELLED):
             return self._table.reply_when_stored(job, False)
-        del self._table.jobs[
-            record.id
-        ]  # A new record keeps a cancelled attempt that is still ending from affecting the job.
+        # A new record keeps a cancelled attempt that is still ending from affecting the job.
+        del self._table.jobs[record.id]
         job = self._table.add(JobRecord(record.id, 0, record.type, record.body, record.priority, exact=record.exact))
         job.killed_run = killed_run
         self._table.write(job)

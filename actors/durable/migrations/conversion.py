@@ -11,9 +11,9 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.hidden_defaults import HiddenDefaults
-from actors.durable.migration import Step
-from actors.durable.plain_data import list_extra_paths, walk_paths
+from actors.durable.migrations.hidden_defaults import HiddenDefaults
+from actors.durable.migrations.numbered import Step
+from actors.durable.migrations.plain_data import list_extra_paths, walk_paths
 from actors.durable.snapshot import EncodedFields, Event, Snapshot
 from actors.encoding.supplement import split_any, unwrap, wrap
 from actors.encoding.typed import TypedCodec

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from typing import Any
 
 from actors.codec import Codec
-from actors.durable.plain_data import is_library_key
+from actors.durable.migrations.plain_data import is_library_key
 
 
 class HiddenDefaults:

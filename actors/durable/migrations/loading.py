@@ -12,10 +12,10 @@ from typing import Any
 import msgspec
 
 from actors.codec import Codec
-from actors.durable.conversion import Conversion, warn_about_dropped_data
 from actors.durable.field_codec import FieldCodec, decode_named, keep_unknown_data
 from actors.durable.fields import DurableFields
-from actors.durable.plain_data import list_extra_paths, walk_paths
+from actors.durable.migrations.conversion import Conversion, warn_about_dropped_data
+from actors.durable.migrations.plain_data import list_extra_paths, walk_paths
 from actors.durable.snapshot import (
     EncodedFields,
     Event,
