@@ -35,18 +35,15 @@ class ProcessJobs:
         self.running: dict[Cell, JobScope] = {}
         self.begun_count = 0
         self.cleanups: set[Cleanup] = set()
-        self.is_tainted = False
-        """Whether an interrupted job has left something behind that can harm later jobs."""
-
-    def taint(self, event: str, cell: Cell, program: Program) -> None:
-        warn_once(event, program.name, actor=cell.path, program=program.name, remedy=REMEDY)
-        self.is_tainted = True
+        self.tainting_pools: set[str] = set()
+        """The pools whose interrupted jobs have left something behind that can harm later jobs."""
 
 
 class JobScope:
     """The programs and threads of one job."""
 
-    def __init__(self, jobs: ProcessJobs, cell: Cell) -> None:
+    def __init__(self, jobs: ProcessJobs, cell: Cell, pool: str) -> None:
+        self.pool = pool
         self.jobs = jobs
         self.cell = cell
         self.has_ended = False
@@ -68,7 +65,7 @@ class JobScope:
                 Cleanup(self, [program], pauses_jobs=False)
             else:
                 event = "a thread or task of an interrupted job has started a program, perhaps for another job"
-                self.jobs.taint(event, self.cell, program)
+                self.taint_process(event, program)
 
     def interrupt(self) -> None:
         with self._lock:
@@ -82,6 +79,10 @@ class JobScope:
         with self._lock:
             self.has_ended, self._programs = True, []
         self.jobs.running.pop(self.cell, None)
+
+    def taint_process(self, event: str, program: Program) -> None:
+        self.jobs.tainting_pools.add(self.pool)
+        warn_once(event, program.name, actor=self.cell.path, program=program.name, remedy=REMEDY)
 
     def _may_serve_others(self) -> bool:
         """Whether a thread or task that this job has left behind may now be working for another job."""
@@ -135,8 +136,8 @@ class Cleanup:
             if not (killed := list(filter(Program.has_handle, killed))):
                 return
         for program in killed:
-            self.job.jobs.taint(
-                "a program was killed with its job, but later jobs can still use its handle", cell, program
+            self.job.taint_process(
+                "a program was killed with its job, but later jobs can still use its handle", program
             )
 
     def _collect_garbage(self) -> None:

@@ -66,19 +66,22 @@ class JobMonitor:
     def report_admission(self, system: System) -> Admission:
         """Decide whether the process takes new jobs, and tell the parent of a change."""
         with self._send_lock:
-            is_paused = any(cleanup.pauses_jobs for cleanup in self.jobs.cleanups.copy())
-            admission = Admission.OPEN
-            if (is_paused or self.jobs.is_tainted) and self._has_only_one_pool(system):
-                admission = Admission.RETIRING if self.jobs.is_tainted else Admission.PAUSED
+            pausing_pools = {cleanup.job.pool for cleanup in self.jobs.cleanups.copy() if cleanup.pauses_jobs}
+            if self._serves_only_one_of(system, self.jobs.tainting_pools):
+                admission = Admission.RETIRING
+            else:
+                admission = Admission.PAUSED if self._serves_only_one_of(system, pausing_pools) else Admission.OPEN
             if admission is not self._admission:
                 self._admission = admission
                 self.send(channel.ADMISSION, admission)
             return admission
 
-    def _has_only_one_pool(self, system: System) -> bool:
-        """Whether all actors of the process are workers of the same pool, or their descendants."""
+    def _serves_only_one_of(self, system: System, pools: set[str]) -> bool:
+        """Whether all actors of the process are workers of a single one of ``pools``, or their descendants."""
+        if not pools:
+            return False
         owners = {self.pools.get(_find_placed_path(path)) for path in list(system.cells) if path not in ("", SPAWNER)}
-        return len(owners) <= 1 and all(owners)
+        return len(owners) <= 1 and all(owners) and owners <= pools
 
     def send(self, *report: Any) -> None:
         with self._send_lock, suppress(OSError):  # The parent is gone.
@@ -131,7 +134,7 @@ class MonitoredHandler(JobHandler):
             raise Refused(ABANDONED, "the job was ended before it began")
         if self._monitor.report_admission(self._system) is not Admission.OPEN and not self._has_timeout():
             raise Refused(NOT_ADMITTED, "the process takes no new jobs")
-        self._job = JobScope(self._monitor.jobs, self.cell)
+        self._job = JobScope(self._monitor.jobs, self.cell, self._monitor.pools[self.cell.path])
         current_job.set(self._job)
         self._monitor.send(channel.BEGIN, self.cell.path)
 

@@ -323,6 +323,17 @@ async def test_a_process_with_a_stale_handle_stays_for_as_long_as_it_has_other_a
         await queue.ask(Work("convert"), 60.0)
 
 
+async def test_the_stale_handle_of_one_pool_does_not_replace_the_workers_of_another_pool(tmp_path, caplog):
+    """SEMANTICS 16.15"""
+    async with run_queue() as (system, queue):
+        other = await system.spawn(Pool, child(Worker, node="one"))
+        pid = await other.ask(Work(), 60.0)
+        await (await begin_job(queue, "convert", tmp_path)).cancel()
+        await wait_until(lambda: "shared_programs" in caplog.text)
+        await system.stop_actor(queue)
+        assert {await other.ask(Work(), 60.0) for _ in range(5)} == {pid}
+
+
 async def test_an_actor_that_arrives_in_a_retiring_process_keeps_the_process(tmp_path, caplog):
     """SEMANTICS 16.15"""
     async with run_queue(2) as (system, queue):
