@@ -10,7 +10,7 @@ PYTEST = $(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml="$(JUNIT)")
 UNIT_TESTS = $(PYTEST) -p tests.support.medium -p tests.support.quick
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference medium-list docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-compatibility test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference medium-list docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -48,6 +48,9 @@ test-e2e: $(DEV) ## run the tests with kubectl, helm and Docker, where installed
 
 test-examples: $(DEV) ## run the tests of the examples: embedding, and operators with kopf, kr8s, lightkube and kubernetes
 	@$(PYTEST) -m "" -p tests.support.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
+
+test-compatibility: $(DEV) ## run the last release's examples, manual and tests against the current code; ARGS=--help
+	@$(BIN)/python -m tests.compatibility $(ARGS)
 
 test-engines: $(DEV) ## run the pod tests on the Docker, containerd and Podman of Debian unstable; needs root and mmdebstrap
 	@$(BIN)/python -m tests.engines $(ARGS)

@@ -1,4 +1,4 @@
-"""Podium reaches the states that Kubernetes reached. CI replays the first scenarios; ``explore`` replays all."""
+"""Podium reaches the states that Kubernetes reached. CI replays the first scenarios; ``replay.py`` replays all."""
 
 from itertools import islice
 

@@ -13,12 +13,12 @@ CURRENT_TREE = Path(__file__).parents[2]
 TIMEOUT_SECONDS = 120
 
 
-def extract_release(commit, tree):
+def extract_release(commit, tree, paths=("actors", "orchestrator")):
     """Write the source of ``commit`` into the directory ``tree``, and return that directory."""
     git = ["git", "-C", str(CURRENT_TREE)]
     if subprocess.run([*git, "cat-file", "-e", f"{commit}^{{commit}}"], capture_output=True).returncode:
         skip_unavailable(f"the commit {commit} is not in this clone; `git fetch --unshallow` gets it")
-    archive = subprocess.run([*git, "archive", commit, "actors", "orchestrator"], capture_output=True, check=True)
+    archive = subprocess.run([*git, "archive", commit, *paths], capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", str(tree)], input=archive.stdout, check=True)
     program = "import actors, orchestrator; print(actors.__file__, orchestrator.__file__)"
     assert run_python(tree, "-c", program).count(str(tree)) == 2

@@ -138,6 +138,9 @@ STEPS = [
     Step("unit-medium", "ci", "make test-medium"),
     build_python_step("3.14", "ci"),
     Step("examples", "ci", "make test-examples"),
+    Step("compatibility-public", "ci", "make test-compatibility", serial=True),
+    Step("compatibility-unit", "release", "make test-compatibility ARGS='--select unit'"),
+    Step("compatibility-unchanged", "release", "make test-compatibility ARGS='--select unchanged'", serial=True),
     *split_tests(
         "e2e",
         f"{PYTEST} -m 'e2e and not nightly'",
@@ -180,7 +183,7 @@ STEPS = [
     Step("census", "full", "python -m tests.census", blocks_release=True),
     Step("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
     Step("sweep-all", "full", "python -m tests.sweep", blocks_release=True),
-    Step("differential", "full", "python -m tests.differential.replay --first 60"),
+    Step("differential", "full", "python -m tests.differential.replay", blocks_release=True),
     # Planted bugs: a sample in CI, and all in the full suite.
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),
     Step("mutants-store", "ci", f"{MUTANTS} store --only log_tail_lost no_up_to_date_check reply_before_fsync"),
