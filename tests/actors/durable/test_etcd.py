@@ -154,3 +154,49 @@ async def test_actors_match_a_plain_model_across_releases(url: str) -> None:
     """SEMANTICS 22.17"""
     for seed in range(4):
         await compare_with_model(EtcdStore(url, "releases"), seed)
+
+
+async def test_a_new_lease_replaces_the_own_lease_but_not_that_of_a_namesake(session: EtcdSession, url: str) -> None:
+    """SEMANTICS 24.5"""
+    await asyncio.wait_for(session.open(), 60.0)
+    namesake = EtcdStore(url, session._prefix.rstrip("/"), lease_seconds=LEASE_SECONDS).session("a")
+    namesake.lease_seconds = 0.0  # It does not wait for the end of the other lease.
+    with pytest.raises(StoreFailed, match="another system is called 'a'"):
+        await namesake.open()
+
+
+async def test_the_next_endpoint_answers_if_the_first_is_down(url: str) -> None:
+    (port,) = etcd.free_ports(1)
+    async with System(store=EtcdStore([f"127.0.0.1:{port}", url], "endpoints")) as system:
+        assert await system.journal.load("a") == Stored()
+
+
+async def test_a_write_that_was_given_up_cannot_follow_a_read(session: EtcdSession, monkeypatch) -> None:
+    """SEMANTICS 24.3"""
+    late = []
+
+    async def delay_request(*request):
+        late.append(request)
+        raise OutcomeUnknown("the request is late")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(session, "lease_seconds", 0.0)
+        patch.setattr(session._client, "call", delay_request)
+        with pytest.raises(StoreFailed, match="is late"):
+            await session.commit([Change("a", b"1")])
+    assert await session.load(["a"]) == [Stored()]
+    await session._client.call(*late[0])
+    assert await session.load(["a"]) == [Stored()]
+
+
+async def test_a_refused_transaction_does_not_end_the_lease(session: EtcdSession) -> None:
+    with pytest.raises(StoreFailed, match="duplicate key"):
+        await session.commit([Change("a", b"1"), Change("a", b"2")])
+    await session.commit([Change("a", b"3")])
+
+
+async def test_a_short_lease_and_a_closed_store_are_named(url: str) -> None:
+    with pytest.raises(ValueError, match="at least 2"):
+        EtcdStore(url, lease_seconds=1)
+    with pytest.raises(StoreFailed, match="the store is closed"):
+        await EtcdStore(url).session("a").scan("a")

@@ -58,3 +58,10 @@ async def test_a_listing_needs_a_keyed_actor_a_limit_and_a_store():
             await system.list_keys(purses, limit=0)
         with pytest.raises(StoreFailed, match="no store"):
             await system.list_keys(purses)
+
+
+async def test_a_key_with_only_events_is_listed():
+    store = MemoryStore()
+    store.apply([Change("purses/ann", None, [b"event"])])
+    async with System(store=store) as system:
+        assert await system.list_keys(await system.spawn(PURSES, name="purses")) == ["ann"]

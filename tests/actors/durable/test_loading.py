@@ -1,12 +1,14 @@
 """A start that only reads takes nothing away from the classes that start later."""
 
 import copy
+from datetime import datetime
+from zoneinfo import ZoneInfo
 
 import msgspec
 import pytest
 from structlog.testing import capture_logs
 
-from actors import StartFailed
+from actors import StartFailed, migration
 from actors.durable.store import Change
 from actors.testing import MemoryStore
 from tests.actors.durable.alternation_model import alternate_versions
@@ -221,3 +223,101 @@ async def test_notes_that_outlived_a_change_by_an_early_release_are_ignored():
     ((_, snapshot),) = await store.scan("")
     changed = create_store(**msgspec.msgpack.decode(snapshot) | {"cents": 7})
     assert await read_input_of_migrate(changed) == {"coins": 10, "cents": 7}
+
+
+def create_store_of_events(*amounts):
+    """As versions up to 0.4.0 wrote it."""
+    store = MemoryStore()
+    store.apply([Change("ann", None, [msgspec.msgpack.encode(("Added", {"coins": coins})) for coins in amounts])])
+    return store
+
+
+async def test_the_initial_state_below_old_events_is_data_unless_its_own_class_would_migrate_it():
+    migrating = define_class({}, Migrating, apply=add_cents, cents=500)
+    store = create_store_of_events(3)
+    await show(store, define_class({}, CoinEvents, coins=100))
+    assert await show(store, migrating) == {"cents": 10300}
+    store, inheriting = create_store_of_events(3), define_class({}, migrating, Coins)
+    assert [(await show(store, inheriting))["cents"] for _ in range(2)] == [800, 800]
+
+
+@pytest.mark.parametrize("wrap", [lambda method: {"migrate": method}, lambda method: {"first": migration(1)(method)}])
+async def test_old_events_have_no_snapshot_to_migrate(wrap):
+    keep_event = migration(1, events=True)(lambda _, *event: [event])
+    fail = wrap(lambda _, saved: {"coins": saved["coins"]})
+    assert await show(create_store_of_events(3), define_class({}, CoinEvents, keep=keep_event, **fail)) == {"coins": 3}
+
+
+@pytest.mark.parametrize("numbered", [{}, {"keep": migration(1, events=True)(lambda _, *event: [event])}])
+async def test_a_migrate_event_that_would_convert_its_own_result_takes_effect_once(numbered):
+    store, received = create_store(other=1), []
+    store.apply([Change("ann", None, [msgspec.msgpack.encode(("Added", {"coins": 3}))])])
+    members = {"migrate_event": lambda _, *event: [event] * 2, "migrate": lambda _, old: received.append(old) or old}
+    doubling = define_class({"limit": int}, CoinEvents, **members, **numbered)
+    assert [(await show(store, doubling))["coins"] for _ in range(2)] == [6, 6]
+    assert received[-1] == {"other": 1, "coins": 6}
+
+
+async def test_hidden_defaults_that_the_migrated_class_rejects_are_dropped():
+    class Strict(msgspec.Struct, forbid_unknown_fields=True, tag="Added"):
+        coins: int
+
+    class Numbered(msgspec.Struct, tag="Added"):
+        coins: int
+        id: str = ""
+
+    def define_version(name, type_, **members):
+        def apply(self, event: type_):
+            self.coins += event.coins
+
+        return define_class({name: type_ | None}, Coins, apply=apply, **members)
+
+    store = create_store(last={"coins": 1})
+    await show(store, CoinEvents, 3)
+    await show(store, define_version("last", Numbered))
+    strict = define_version("first", Strict, migrate=lambda _, old: {"first": old.get("last", old.get("first"))})
+    assert await show(store, strict) == {"coins": 3, "first": {"type": "Added", "coins": 1}}
+
+
+async def test_a_migration_keeps_the_time_zone_of_a_renamed_field():
+    store, berlin = MemoryStore(), datetime(2030, 1, 1, tzinfo=ZoneInfo("Europe/Berlin"))
+    await show(store, define_class({"at": datetime, "coins": int}, at=berlin), 1)
+
+    async def receive(self, message):
+        return {"zone": str(self.due.tzinfo)}
+
+    rename = migration(1)(lambda _, saved: {"due": saved["at"]})
+    for _ in range(2):
+        shown = await show(store, define_class({"due": datetime | None}, rename=rename, receive=receive))
+        assert shown == {"zone": "Europe/Berlin"}
+
+
+async def test_a_change_of_the_old_class_keeps_the_id_that_the_new_class_has_shown():
+    store = create_store(coins=10)
+    newer = define_class({"id": str}, Migrating, __init__=lambda self: setattr(self, "id", create_id()))
+    shown = await show(store, newer)
+    await show(store, Coins, 5)
+    assert await show(store, newer) == shown | {"cents": 1500}
+
+
+@pytest.mark.parametrize("convert", [lambda text: {"card": {"pin": "hash"}}, lambda text: {"card": {}}])
+async def test_a_migration_that_renames_nothing_leaves_no_copy_of_the_old_value(convert):
+    store = create_store(card={"pin": "secret"})
+    await show(store, define_class({"card": dict}, migrate=staticmethod(convert)))
+    assert "secret" not in str(await store.scan(""))
+
+
+@pytest.mark.parametrize(
+    ("create", "members"),
+    [
+        (lambda: create_store_of_events(1), {}),
+        (lambda: create_store_of_events(1), {"migrate": lambda _, old: old, "migrate_event": lambda _, *old: [old]}),
+        (MemoryStore, {"migrate": lambda _, old: old}),
+    ],
+)
+async def test_events_that_need_no_migration_cause_no_warning(create, members):
+    store, cls = create(), define_class({}, CoinEvents, **members)
+    with capture_logs() as entries:
+        for _ in range(2):
+            await show(store, cls, 1)
+    assert entries == []

@@ -100,3 +100,13 @@ async def test_actors_match_a_plain_model_across_releases(url: str) -> None:  # 
     """SEMANTICS 22.17"""
     for seed in range(4):
         await compare_with_model(PostgresStore(url, "releases"), seed)
+
+
+def test_a_schema_cannot_contain_sql() -> None:
+    with pytest.raises(ValueError, match="the name of a schema"):
+        PostgresStore("", 'a"; --')
+
+
+async def test_a_change_that_postgres_refuses_is_not_repeated(session: PostgresSession) -> None:
+    with pytest.raises(StoreFailed, match="0x00"):
+        await asyncio.wait_for(session.commit([Change("\0", b"1")]), 60.0)
