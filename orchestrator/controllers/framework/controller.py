@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from os.path import commonprefix
-from typing import Any, ClassVar, assert_never
+from typing import Any, ClassVar, NamedTuple, assert_never
 
 import msgspec
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.client.cache import Cache
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
@@ -25,6 +26,15 @@ from orchestrator.controllers.framework.reconciler import Reconciler
 
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
+MAX_CONDITION_CONFLICTS = 5
+"""How often a condition is merged again at once. After that, the whole reconcile is repeated with back-off."""
+
+
+class KnownStatus(NamedTuple):
+    """The latest status that a reconcile has seen."""
+
+    fields: Object
+    revision: int
 
 
 class Controller(Reconciler):
@@ -101,7 +111,7 @@ class Controller(Reconciler):
         return retry(failures[0][2]) if failures and failures[0][1] != "NotFound" else DONE
 
     async def _perform_actions(self, key: str, view: View, planned: Sequence[actions.Action], now: float) -> Outcome:
-        status = view.status
+        status = KnownStatus(view.status, view.revision)
         delays: list[float] = []
         reports = [action for action in planned if isinstance(action, actions.SetStatus | actions.SetCondition)]
         for action in planned:
@@ -116,8 +126,7 @@ class Controller(Reconciler):
                     status = await self._patch_status(key, view, status, fields)
                 case actions.SetCondition(condition_type, holds, reason, text):
                     condition = conditions.make(condition_type, holds, reason, text, now)
-                    fields = {"conditions": conditions.put(status.get("conditions") or (), condition)}
-                    status = await self._patch_status(key, view, status, fields)
+                    status = await self._set_condition(key, view, status, condition)
                 case actions.Emit(reason, text, warning):
                     self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
                 case actions.RequeueAt(requeue_time):
@@ -132,15 +141,34 @@ class Controller(Reconciler):
             self._reported_generations[key] = (view.uid, view.generation)
         return requeue_after(min(delays)) if delays else DONE
 
-    async def _patch_status(self, key: str, view: View, status: Object, fields: Object) -> Object:
+    async def _set_condition(self, key: str, view: View, status: KnownStatus, condition: Object) -> KnownStatus:
+        """A merge patch replaces the whole list, so it applies only to the revision that the list comes from."""
+        conflicts = 0
+        while True:
+            fields = {"conditions": conditions.put(status.fields.get("conditions") or (), condition)}
+            try:
+                return await self._patch_status(key, view, status, fields, is_conditional=True)
+            except StatusError as error:
+                conflicts += 1
+                if error.reason != "Conflict" or conflicts > MAX_CONDITION_CONFLICTS:
+                    raise
+            # An empty patch returns the current object, and unlike a GET needs no further permission.
+            status = await self._send_status_patch(key, view, {"status": {}})
+
+    async def _patch_status(
+        self, key: str, view: View, status: KnownStatus, fields: Object, *, is_conditional: bool = False
+    ) -> KnownStatus:
         """Merge ``fields`` into the current ``status``, unless nothing would change. Returns the new status."""
-        if _encode_sorted(merge_patch.apply(status, fields)) == _encode_sorted(status):
+        if _encode_sorted(merge_patch.apply(status.fields, fields)) == _encode_sorted(status.fields):
             return status
-        written = await self.client.patch(
-            self.kind, view.name, view.namespace, {"status": fields}, subresource="status"
-        )
-        self.expect(key, self.kind, int(written["metadata"]["resourceVersion"]))
-        return written.get("status") or {}
+        precondition = {"metadata": {"resourceVersion": str(status.revision)}} if is_conditional else {}
+        return await self._send_status_patch(key, view, {**precondition, "status": fields})
+
+    async def _send_status_patch(self, key: str, view: View, change: Object) -> KnownStatus:
+        written = await self.client.patch(self.kind, view.name, view.namespace, change, subresource="status")
+        status = KnownStatus(written.get("status") or {}, int(written["metadata"]["resourceVersion"]))
+        self.expect(key, self.kind, status.revision)
+        return status
 
     async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
         metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
