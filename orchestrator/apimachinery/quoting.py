@@ -1,4 +1,4 @@
-"""Quotes strings like Go's ``%q``, which Kubernetes uses in its messages, and shortens quotations of a body."""
+"""Quotes strings like Go's ``%q`` and Go's JSON encoder, and shortens quotations of a body."""
 
 from __future__ import annotations
 
@@ -16,6 +16,20 @@ _ESCAPES = {
     '"': '\\"',
     "\\": "\\\\",
 }
+ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
+GO_ESCAPES = (
+    *ASCII_ESCAPES,
+    ("\u2028".encode(), b"\\u2028"),
+    ("\u2029".encode(), b"\\u2029"),
+)
+"""The characters that Go's JSON encoder escapes. They occur only within strings, so a plain replacement is safe."""
+
+
+def escape_like_go(text: bytes) -> bytes:
+    """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
+    for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
+        text = text.replace(char, escape)
+    return text
 
 
 def quote(text: str) -> str:

@@ -18,6 +18,7 @@ from orchestrator.api.codec.protobuf import BYTES, FIXED64, MAGIC, VARINT
 from orchestrator.api.codec.wire import encode_delimited_field, encode_field_header, encode_string_field, encode_varint
 from orchestrator.api.schema import Field, Type, load_schema
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.quoting import escape_like_go
 from orchestrator.apimachinery.timestamps import CACHE_SIZE, parse_time
 from orchestrator.version import DEFAULT_MINOR
 
@@ -146,7 +147,7 @@ def _build_content_writer(type: Type) -> Writer:
         case "time" | "micro_time":
             return _encode_timestamp
         case "raw" | "fields" | "json" | "any":
-            return lambda item: encode_delimited_field(1, orjson.dumps(item))
+            return lambda item: encode_delimited_field(1, escape_like_go(orjson.dumps(item)))
         case "list":
             return _build_list_writer(1, type)
         case "schema_or_array" | "schema_or_bool" | "schema_or_strings":

@@ -300,3 +300,8 @@ def test_numbers_outside_of_the_calendar_are_an_error() -> None:
     body = b"k8s\0" + b"\x0a\x0f\x0a\x02v1\x12\x09Namespace" + b"\x12" + _prefix_length(b"\x0a" + _prefix_length(meta))
     with pytest.raises(ProtobufError):
         decode(body)
+
+
+def test_embedded_json_is_escaped_as_by_go():
+    revision = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "data": {"command": "a && b <c >d \u2028"}}
+    assert rb'{"command":"a \u0026\u0026 b \u003cc \u003ed \u2028"}' in encode(revision)

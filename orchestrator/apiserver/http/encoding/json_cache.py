@@ -13,6 +13,7 @@ from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.managed_fields.field_sets import sort_field_set
 from orchestrator.apimachinery.metadata import decode_metadata_shallow
+from orchestrator.apimachinery.quoting import escape_like_go
 from orchestrator.apimachinery.work_budget import charge_work
 
 MAX_RESTS = 512
@@ -41,14 +42,6 @@ _PORT_KEY = rb'"(?:containerPort|port)":([0-9]+),"protocol":"[A-Z]+"\}'
 """Matches the keys of ports, which sort correctly as text if their numbers have the same length."""
 _find_ports = re.compile(rb"k:\{(?!%b)(?:%b)?" % (_PLAIN_KEY, _PORT_KEY)).findall
 """Returns the port number of each key that is not plain, or empty bytes if the key is no port."""
-
-ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
-GO_ESCAPES = (
-    *ASCII_ESCAPES,
-    ("\u2028".encode(), b"\\u2028"),
-    ("\u2029".encode(), b"\\u2029"),
-)
-"""The characters that Go's JSON encoder escapes. They occur only within strings, so a plain replacement is safe."""
 
 T = TypeVar("T")
 
@@ -142,13 +135,6 @@ def _encode_non_metadata_fields(rest: bytes) -> tuple[bytes, bytes]:
     type_meta = {key: obj.pop(key) for key in ("kind", "apiVersion") if key in obj}
     head = orjson.dumps(type_meta)[:-1] + (b"," if type_meta else b"") + b'"metadata":'
     return head, b"," + escape_like_go(orjson.dumps(obj)[1:-1]) if obj else b""
-
-
-def escape_like_go(text: bytes) -> bytes:
-    """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
-    for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
-        text = text.replace(char, escape)
-    return text
 
 
 def put_type_meta_first(obj: Object) -> Object:

@@ -12,10 +12,11 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.quoting import escape_like_go
 from orchestrator.apiserver.http.encoding.conversion import indent_json, json_to_protobuf, json_to_yaml
 from orchestrator.apiserver.http.encoding.forms import select_form, select_json_form
 from orchestrator.apiserver.http.encoding.gzip_stream import GZIP_FROM_BYTES, compress_body, compress_if_large
-from orchestrator.apiserver.http.encoding.json_cache import escape_like_go, put_type_meta_first
+from orchestrator.apiserver.http.encoding.json_cache import put_type_meta_first
 from orchestrator.apiserver.http.encoding.list_cache import ListCacheEntry
 from orchestrator.apiserver.http.encoding.lists import ListStream, encode_items, join_items
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, MediaType, parse_accept

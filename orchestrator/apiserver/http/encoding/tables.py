@@ -11,9 +11,9 @@ from orchestrator.api.schema import Resource
 from orchestrator.api.table_cells import format_object_age, name_of, parse_columns
 from orchestrator.apimachinery.display.tables import column_definitions, partial_object_metadata
 from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.quoting import escape_like_go
 from orchestrator.apimachinery.work_budget import charge_work
 from orchestrator.apiserver.http.encoding.forms import Form
-from orchestrator.apiserver.http.encoding.json_cache import escape_like_go
 from orchestrator.apiserver.objects import rules_of
 from orchestrator.client.protocol import Response
 
