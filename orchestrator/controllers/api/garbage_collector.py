@@ -48,7 +48,7 @@ from orchestrator.controllers.framework.outcome import DONE, Outcome, requeue_af
 BY_OWNER_UID = "owners"
 BY_UID = "metadata.uid"
 MAX_ABSENT = 4096
-"""The most uids of absent owners that are cached, so that the dependents of one owner cause a single lookup."""
+"""The most absent owners that are cached, so that the dependents of one owner cause a single lookup."""
 DELETED_KIND_SECONDS = 60.0
 """How long a kind stays watched after its definition is gone, because the deletions of its objects may arrive later."""
 UNCACHED_OWNER_SECONDS = 10.0
@@ -77,7 +77,9 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         """The caches of aggregated kinds, by label. They have no informer and are not in ``caches``."""
         self._kinds: dict[str, Kind] = {}
         self._kinds_by_name: dict[tuple[str, str], Kind] = {}
-        self._absent_owners: OrderedDict[str, None] = OrderedDict()
+        self._absent_owners: OrderedDict[str | tuple[str, Owner], None] = OrderedDict()
+        """The uids of deleted objects, and the references that led to no object from a namespace. Such a reference
+        may have a wrong name or namespace, so it says nothing about other references to its uid."""
         self._owner_indexes: dict[str, Mapping[str, Collection[str]]] = {}
         """The index ``BY_OWNER_UID`` of each kind; rebuilt when another kind is added."""
         self._indexed_caches = 0
@@ -134,14 +136,14 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
                 return changed_keys
             if old is None:
                 return ()
+            self._blockers.pop(old.uid, None)
             self._remember_absent(old.uid)
             return [*self._dependent_keys(old.uid), *self._waiting_owner_keys(old)]
 
         return keys_for_change
 
-    def _remember_absent(self, uid: str) -> None:
-        self._blockers.pop(uid, None)
-        self._absent_owners[uid] = None
+    def _remember_absent(self, owner: str | tuple[str, Owner]) -> None:
+        self._absent_owners[owner] = None
         if len(self._absent_owners) > MAX_ABSENT:
             self._absent_owners.popitem(last=False)
 
@@ -292,7 +294,7 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
             owner = self._find_cached_owner(view, reference)
             if owner is not None:
                 (owners.waiting if is_deleting_dependents(owner[1]) else owners.solid).append(reference)
-            elif reference.uid in self._absent_owners:
+            elif reference.uid in self._absent_owners or (view.namespace, reference) in self._absent_owners:
                 owners.dangling.append(reference)
             elif await self._owner_exists(view, reference):
                 owners.solid.append(reference)
@@ -322,10 +324,10 @@ class GarbageCollector(Controller, kind=CUSTOMRESOURCEDEFINITIONS):
         except StatusError as error:
             if error.code != 404:
                 raise
-            self._remember_absent(reference.uid)
+            self._remember_absent((view.namespace, reference))
             return False
         if live["metadata"]["uid"] != reference.uid:
-            self._remember_absent(reference.uid)
+            self._remember_absent((view.namespace, reference))
             return False
         return True
 
