@@ -17,6 +17,7 @@ from orchestrator.controllers.framework.ownership import (
     build_adopt_request,
     build_controller_reference,
     claim_objects,
+    owner_still_exists,
 )
 from orchestrator.controllers.workloads import controller_revisions as histories
 
@@ -44,6 +45,9 @@ async def sync_history(controller: Controller, key: str, owner: View, selector: 
     reference = build_controller_reference(owner)
     collisions: int = owner.status.get("collisionCount", 0)
     if claimed.adopt:
+        if not await owner_still_exists(controller.client, controller.kind, owner):
+            message = f"{key} is being deleted: nothing is adopted"
+            raise StatusError({"message": message, "reason": "Conflict", "code": 409})
         adopted = [build_adopt_request(CONTROLLERREVISIONS, view, reference) for view in claimed.adopt]
         await controller.write(key, CONTROLLERREVISIONS, adopted)
     revisions = [*owned, *claimed.adopt]
