@@ -169,7 +169,9 @@ def _find_releasable_pods(snapshot: JobSnapshot, planned: JobPlan) -> list[View]
 
 def _awaits_replacement(snapshot: JobSnapshot, pod: View) -> bool:
     index, pod_tally = get_completion_index(pod), snapshot.tally
-    if index is None or index in pod_tally.completed or index in pod_tally.failed_indexes:
+    if index is None or index >= (snapshot.job_info.completions or 0):
+        return False
+    if index in pod_tally.completed or index in pod_tally.failed_indexes:
         return False
     failures = find_index_failures(snapshot.job_info, snapshot.pods, index)
     return failures is not None and failures.last is pod and not snapshot.pods.list_live_pods(index)
