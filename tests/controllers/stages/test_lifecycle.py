@@ -115,3 +115,14 @@ def validate_stage_expressions(spec: dict[str, Any]) -> None:
 def test_a_wrong_stage_is_refused(spec: dict[str, Any], message: str) -> None:
     with pytest.raises(StageError, match=message):
         validate_stage_expressions(spec)
+
+
+def test_annotations_and_booleans_are_compared_as_text() -> None:
+    assert not selector_matches_pod(matchAnnotations={"delay": "90s"})
+    assert selector_matches_pod(matchExpressions=[{"key": ".spec.priority > 1", "operator": "In", "values": ["true"]}])
+
+
+@pytest.mark.parametrize(("others", "chosen"), [([], "invalid"), (["valid"], "valid")])
+def test_a_stage_with_an_invalid_weight_is_the_last_choice(others, chosen) -> None:
+    stages = [stage("invalid", weightFrom={"expressionFrom": ".metadata.name"}), *map(stage, others)]
+    assert StageLifecycle(stages).choose_next_stage(POD, Random(0), NOW).stage.name == chosen
