@@ -4,8 +4,8 @@ from fnmatch import fnmatchcase
 
 from orchestrator.apimachinery.encoded import EncodedObject, decode_part, encode, encode_part
 from orchestrator.apimachinery.errors import StatusError
-from orchestrator.client.cache import MutableCache
 from orchestrator.client.client import Client
+from orchestrator.client.informers import Informers
 from orchestrator.client.protocol import Options, Response
 from orchestrator.store.protocol import Batch, Change, Get, Range
 from tests.controllers.reconciles.objects import apply_descriptions, build_object, load_kinds
@@ -13,37 +13,27 @@ from tests.controllers.reconciles.objects import apply_descriptions, build_objec
 REFUSALS = {"InternalError": 500, "Forbidden": 403, "NotFound": 404, "Conflict": 409, "AlreadyExists": 409}
 
 
-class ManualInformers:
+async def spawn_no_informer(create, name):
+    return None
+
+
+class ManualInformers(Informers):
     """Caches that change only in ``update_caches``, so that they can be behind the server."""
 
-    def __init__(self):
-        self._caches, self._subscriptions = {}, []
+    def __init__(self, client):
+        super().__init__(client, spawn_no_informer)
+        self._subscriptions = []
 
-    async def cache(self, kind, indexes=None):
-        cache = self._caches.setdefault(kind, MutableCache(kind))
-        for name, index in (indexes or {}).items():
-            cache.add_index(name, index)
-        return cache
-
-    async def subscribe(self, kind, ref, keys, tag=""):
+    async def subscribe(self, kind, ref, keys, tag="", **options):
         self._subscriptions.append((kind, keys))
-        return await self.cache(kind)
+        return await super().subscribe(kind, ref, lambda old, new: (), tag, **options)
 
-    async def synced(self, kind):
-        return await self.cache(kind)
-
-    def is_subscribed(self, ref):
-        return False
-
-    def request_progress(self, kind):
-        pass
-
-    def update_caches(self, values, revision):
+    async def update_caches(self, values, revision):
         """Returns the keys that the changes wake."""
-        changes = {
-            kind: cache.replace([read_value(value) for value in values if value.key.startswith(kind.prefix)], revision)
-            for kind, cache in self._caches.items()
-        }
+        changes = {}
+        for kind in self.kinds():
+            objects = [read_value(value) for value in values if value.key.startswith(kind.prefix)]
+            changes[kind] = (await self.cache(kind)).replace(objects, revision)
         calls = ((keys, change) for kind, keys in self._subscriptions for change in changes[kind])
         return [key for keys, change in calls for key in keys(change.old, change.new)]
 
@@ -100,7 +90,7 @@ class Stepper:
     """The controller sees only the objects that are created after ``start``."""
 
     def __init__(self, harness, controller, options):
-        self._harness, self._informers = harness, ManualInformers()
+        self._harness, self._informers = harness, ManualInformers(harness.client)
         self.clock = harness.system.clock
         self.journal = Journal(harness.create_controller_client(controller).transport)
         self._controller = controller(Client(self.journal), self._informers, self.journal, **options)
@@ -137,7 +127,7 @@ class Stepper:
 
     async def update_caches(self):
         revision = (await self._harness.store.ask(Get([]))).revision
-        for key in self._informers.update_caches(await self._list_values(), revision):
+        for key in await self._informers.update_caches(await self._list_values(), revision):
             self._controller.queue.add(key)
 
     async def reconcile_keys(self, pattern):

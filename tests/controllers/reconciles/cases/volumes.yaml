@@ -19,8 +19,9 @@ claims:
     a lost claim is reported once: {pvc c: *bound, expect: [patch pvc c/status, ClaimLost], then: [{expect: []}]}
     the attributes class is copied only at binding:
       pvc c: *bound
-      pv v: {spec: {claimRef: &ref {namespace: default, name: c, uid: pvc-c}, volumeAttributesClassName: fast}, spec.hostPath: null,
-             spec.csi: {driver: example.com, volumeHandle: h}}
+      pv v:
+        spec: {volumeAttributesClassName: fast, hostPath: null, csi: {driver: example.com, volumeHandle: h}}
+        spec.claimRef: &ref {namespace: default, name: c, uid: pvc-c}
       stored: {pvc c: {status.currentVolumeAttributesClassName: fast}}
       then: [{pv v: {spec.volumeAttributesClassName: slow}, expect: []}]
     the volume of another claim is not taken:
