@@ -15,6 +15,7 @@ from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS, Kind
 from orchestrator.client.served_kinds import list_built_in_kinds
+from orchestrator.controllers.stages.controllers import STAGES
 from tests.controllers.views import view
 
 SHORT_NAMES = {"PersistentVolume": "pv", "PersistentVolumeClaim": "pvc", "CustomResourceDefinition": "crd"}
@@ -35,7 +36,7 @@ def load_yaml(name):
 
 @cache
 def load_kinds():
-    kinds = *list_built_in_kinds(), HORIZONTALPODAUTOSCALERS, WIDGETS  # The autoscaler uses v2, not the first version.
+    kinds = *list_built_in_kinds(), HORIZONTALPODAUTOSCALERS, STAGES, WIDGETS  # A later version replaces the first.
     return {SHORT_NAMES.get(kind.kind, kind.kind.lower()): kind for kind in kinds}
 
 

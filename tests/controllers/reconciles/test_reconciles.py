@@ -27,7 +27,8 @@ from pathlib import Path
 import pytest
 
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.controllers.registry import CONTROLLERS
+from orchestrator.controllers.registry import CONTROLLERS, ControllerEntry
+from orchestrator.controllers.stages.claims import StageClaims
 from tests.controllers.autoscaling import FakeLoad
 from tests.controllers.control_plane import ControlPlaneHarness
 from tests.controllers.machines import BASE, Machine
@@ -39,6 +40,7 @@ TABLES = {
     for path in sorted(Path(__file__).with_name("cases").glob("*.yaml"))
     for name, table in load_yaml(path).items()
 }
+POD_STAGES = ControllerEntry("pod-stages", "stages.controllers:PodStageController", "", ("claims", "address"))
 POOL = [IPv4Network("192.0.2.0/28")]
 CASE_FIELDS = {"refusing", "refused", "then"}
 STEP_FIELDS = {"wait", "uncached", "expect", "stored", "message", "woken"}
@@ -96,9 +98,10 @@ async def run_case(harness, table, steps, refusal=""):
         machine.error = node.labels.get("error", "")
         return machine.handle_request(request)
 
-    entry = next(entry for entry in CONTROLLERS if entry.name == table["controller"])
+    entry = next(entry for entry in (*CONTROLLERS, POD_STAGES) if entry.name == table["controller"])
     measure = FakeLoad(harness.client, harness.system.clock.time).measure  # No pod uses any CPU.
     available = {"base_path": BASE, "ask_node": ask_node, "measure": measure, "pool": POOL}
+    available |= {"claims": StageClaims(), "address": lambda: "10.0.0.1"}
     options = {name: available[name] for name in entry.options if name in available}
     stepper = Stepper(harness, entry.controller, options | table.get("options", {}))
     stepper.journal.refusal = refusal

@@ -52,6 +52,10 @@ garbage:
     a changed owner is checked:
       configmap o: {}
       then: [{secret s: {owner: configmap gone}, expect: [delete secret s]}]
+    a kind stays watched for a minute after its definition is gone:
+      secret s: null
+      crd widgets.example.com: {}
+      then: [{crd widgets.example.com: null, expect: [requeue 60]}]
 
 definitions:
   controller: customresourcedefinition

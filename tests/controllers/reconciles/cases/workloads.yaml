@@ -236,6 +236,13 @@ statefulsets:
       pod web-1: {<<: [*second, *unready]}
       expect: []
       stored: {statefulset web: {status.conditions: null}}
+    a parallel update deletes a broken pod once:
+      statefulset web:
+        spec: {replicas: 2, podManagementPolicy: Parallel, updateStrategy: {rollingUpdate: {maxUnavailable: 2}}}
+      pod web-0: {<<: [*outdated, *unready]}
+      pod web-1: *second
+      expect: [delete pod web-0, SuccessfulDelete]
+      then: [{pod web-0: {conditions: {Ready: true}}, expect: []}]
 
 statefulset-claims:
   controller: statefulset
