@@ -46,7 +46,8 @@ class MembershipChanger:
         term = raft.term
         self._wake()
         await self._wait_until(lambda: raft.log.commit >= index or raft.term != term)
-        if raft.log.commit < index:
+        # A later leader may have committed another entry at this index.
+        if raft.log.commit < index or (raft.term != term and raft.log.term_at(index) != term):
             raise Refused(ProposalFailure.UNKNOWN.value, FAILURE_MESSAGES[ProposalFailure.UNKNOWN])
 
     async def move_leader(self, member: int) -> None:

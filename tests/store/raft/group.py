@@ -121,6 +121,14 @@ class SteppedGroup:
         raise AssertionError("the group does not come to rest")
 
 
+def start_led_group(size: int) -> SteppedGroup:
+    """A group in which member 1 leads term 1, and entry 1 is committed."""
+    group = SteppedGroup(size, lambda line: None, lambda ticks: 0)
+    group.members[1].campaign()
+    group.stabilize()
+    return group
+
+
 def describe(item: LogEntry | RaftMessage) -> str:
     """An entry or a message in one line."""
     if isinstance(item, LogEntry):
