@@ -259,8 +259,9 @@ class SqliteLog:
                 self._rows.append((row, last, len(batch.entries), len(data)))
                 self._bytes += len(data)
         self._entries = len(entries)
-        if state.commit > (entries[-1].index if entries else position.index):
-            last_index = entries[-1].index if entries else position.index
+        # A snapshot from the leader is ahead of the entries until they are removed.
+        last_index = max(entries[-1].index if entries else 0, position.index)
+        if state.commit > last_index:
             raise LogCorrupt(self.path, "the log's end", f"entry {state.commit}, which is committed", f"{last_index}")
         return RecoveredLog(state, position, entries, torn_tail)
 
