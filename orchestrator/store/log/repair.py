@@ -155,8 +155,9 @@ class _IntactContent:
             self._format = int(connection.execute("PRAGMA user_version").fetchone()[0])
             self._read_snapshot(connection)
             self._read_batches(connection)
-        if self.entries and self.entries[0].index > self.snapshot_position.index + 1:
-            first, expected_first = self.entries[0].index, self.snapshot_position.index + 1
+        first = self.entries[0].index if self.entries else self.state.commit + 1
+        expected_first = self.snapshot_position.index + 1
+        if first > expected_first:
             raise LogCorrupt(
                 path, "the snapshot", f"one that reaches entry {first - 1}", f"entries from {expected_first} gone"
             )
