@@ -180,7 +180,7 @@ class RangeReader:
             get_reply = await self._store.ask(Get([key_range.start], revision), ASK_SECONDS)
             values = [value for value in get_reply.values if value is not None]
             return values, len(values), get_reply.revision
-        page_limit = 0 if read_all or not limit else limit
+        page_limit = 0 if read_all else max(0, limit)
         query = Range(key_range.prefix, key_range.after, page_limit, revision, before=key_range.before)
         reply = await self._store.ask(query, ASK_SECONDS)
         return [value for value in reply.values if value.key >= key_range.start], reply.count, reply.revision

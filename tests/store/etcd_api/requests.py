@@ -157,6 +157,28 @@ REQUESTS: list[tuple[str, Any]] = [
             ]
         },
     ),
+    *[
+        read("p/", range_end=prefix_end("p/"), keys_only=True, **options)
+        for options in (
+            {"min_mod_revision": 16},
+            {"max_mod_revision": 16},
+            {"min_create_revision": 16},
+            {"max_create_revision": 16},
+            {"limit": -1},
+            {"limit": None, "sortOrder": 2},
+            {"sort_order": "SIDEWAYS"},
+        )
+    ],
+    ("kv/range", []),
+    ("kv/compaction", {"revision": -1}),
+    *[
+        ("kv/txn", {"compare": [compare("a", target, "EQUAL", range_end=b64("b"), **operand)]})
+        for target, operand in (("CREATE", {"create_revision": 2}), ("MOD", {"mod_revision": 6}), ("LEASE", {}))
+    ],
+    ("kv/txn", {"failure": [{"request_range": read("a")[1]}] * 129}),
+    ("kv/txn", {"failure": [{"request_txn": {"success": [{"request_put": put("d", "1")[1]}] * 2}}]}),
+    ("kv/txn", {"success": [{"request_put": put("d", "1")[1]}, {"request_put": put("e", "1", lease=77)[1]}]}),
+    ("kv/txn", {"success": [{"request_put": put("d", "4")[1]}, {"request_range": read("a", range_end=b64("b"))[1]}]}),
     ("lease/grant", {"TTL": 300, "ID": 4242}),
     ("lease/grant", {"TTL": 300, "ID": 4242}),
     put("on/lease", "1", lease=4242),

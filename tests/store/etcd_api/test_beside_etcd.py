@@ -3,35 +3,23 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
 import json
-from collections.abc import AsyncIterator
+import os
 from pathlib import Path
 from typing import Any
 
 import aiohttp
 import pytest
 
-from actors import Mailbox, System, child
-from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
-from orchestrator.store.log.memory_log import MemoryLog
-from orchestrator.store.store import Store
-from tests.store import etcd
 from tests.store.etcd_api.requests import ALL, REQUESTS, WATCHED, WATCHES
 
-pytestmark = pytest.mark.e2e
+RECORDING = Path(__file__).with_name("etcd_responses.json.gz")
+"""The responses of etcd to ``REQUESTS``. To record them again, run this file with ``RECORD_ETCD=1``."""
 SERVER_SPECIFIC_FIELDS = ("cluster_id", "member_id", "raft_term")
 """Fields whose values differ between any two servers."""
 ERROR_TEXT_FIELDS = ("message", "error")
 """Fields with error texts, some of which are those of Go's JSON decoder."""
-
-
-@pytest.fixture
-async def urls(tmp_path: Path) -> AsyncIterator[tuple[str, str]]:
-    with etcd.run_etcd(tmp_path / "etcd") as etcd_url:
-        async with System() as system:
-            store = await system.spawn(child(Store, MemoryLog(), name="store", mailbox=Mailbox(8192)))
-            gateway = await system.spawn(child(lambda: EtcdGateway(store), name="gateway"))
-            yield etcd_url, await gateway.ask(GetGatewayUrl())
 
 
 async def post_request(session: aiohttp.ClientSession, url: str, path: str, body: Any) -> tuple[int, Any]:
@@ -47,16 +35,35 @@ def without_server_fields(value: Any) -> Any:
     return value
 
 
-async def test_requests_get_the_same_responses(urls: tuple[str, str]) -> None:
-    different = []
+async def collect_responses(url: str) -> list[Any]:
+    responses = []
     async with aiohttp.ClientSession() as session:
         for path, body in REQUESTS:
-            expected, actual = [await post_request(session, url, path, body) for url in urls]
-            if "error" in expected[1] and "etcdserver" not in expected[1]["error"]:
-                expected, actual = [(code, sorted(response_body)) for code, response_body in (expected, actual)]
-            if expected != actual:
-                different.append(f"{path} {json.dumps(body)}\n  etcd {expected}\n  ours {actual}")
-    assert not different, f"{len(different)} of {len(REQUESTS)}\n" + "\n".join(different)
+            status, response = await post_request(session, url, path, body)
+            if "grantedTTL" in response:  # The remaining time depends on the speed of the machine.
+                response["TTL"] = 200 < int(response["TTL"]) <= 300
+            is_decoder_error = "error" in response and not response["error"].startswith("etcdserver:")
+            responses.append([status, sorted(response) if is_decoder_error else response])
+    return responses
+
+
+def check_responses(responses: list[Any]) -> None:
+    recorded = json.loads(gzip.decompress(RECORDING.read_bytes()))
+    for request, expected, actual in zip(REQUESTS, recorded, responses, strict=True):
+        assert actual == expected, request
+
+
+@pytest.mark.e2e
+async def test_etcd_gives_the_recorded_responses(etcd_url: str) -> None:
+    responses = await collect_responses(etcd_url)
+    if os.environ.get("RECORD_ETCD"):
+        RECORDING.write_bytes(gzip.compress(json.dumps(responses).encode(), mtime=0))
+    check_responses(responses)
+
+
+@pytest.mark.real_loop
+async def test_the_gateway_gives_the_recorded_responses(gateway_url: str) -> None:
+    check_responses(await collect_responses(gateway_url))
 
 
 async def collect_events(session: aiohttp.ClientSession, url: str, create: Any, last: str) -> list[Any]:
@@ -81,10 +88,11 @@ async def collect_events(session: aiohttp.ClientSession, url: str, create: Any, 
     return messages
 
 
-async def test_watches_see_the_same(urls: tuple[str, str]) -> None:
+@pytest.mark.e2e
+async def test_watches_see_the_same(etcd_url: str, gateway_url: str) -> None:
     by_server = []
     async with aiohttp.ClientSession() as session:
-        for url in urls:
+        for url in (etcd_url, gateway_url):
             for path, body in WATCHED:
                 assert (await post_request(session, url, path, body))[0] == 200
             streams = await asyncio.gather(*[collect_events(session, url, create, "8") for create in WATCHES])
