@@ -7,8 +7,12 @@ import pytest
 
 from actors import Ref, Refused, System, child
 from orchestrator.store.backup import describe_snapshot, restore_snapshot, save_offline
+from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.protocol import Batch, Change, Get, Range, SaveSnapshot, Watch
+from orchestrator.store.raft.config import Membership, encode_config
+from orchestrator.store.raft.entry import HardState, LogEntry
+from orchestrator.store.recovery import remove_other_members
 from orchestrator.store.snapshot_file import SnapshotDamaged
 from orchestrator.store.store import Store
 from tests.store.conformance import RunningStore, subscribe
@@ -80,3 +84,11 @@ async def test_a_snapshot_that_cannot_be_written_is_refused(tmp_path: Path) -> N
         store = await start_store(system, tmp_path / "one.sqlite")
         with pytest.raises(Refused, match="cannot write"):
             await store.ask(SaveSnapshot(str(tmp_path / "missing" / "snapshot")))
+
+
+async def test_a_recovery_needs_a_log_and_names_the_members_that_it_removes() -> None:
+    log = MemoryLog()
+    with pytest.raises(ValueError, match="has never received the state"):
+        await remove_other_members(log, 1, [2, 3])
+    await log.append(HardState(1), [LogEntry(1, 1, encode_config(Membership((1, 2), (4,), {3: "", 4: "address"})))])
+    assert await remove_other_members(log, 1, [2, 3]) == [2, 4]

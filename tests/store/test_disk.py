@@ -11,11 +11,11 @@ import pytest
 
 from actors import Ref, Refused, System, child
 from orchestrator.store.commands import CompactCommand, encode_command
-from orchestrator.store.disk import DiskPolicy
+from orchestrator.store.disk import DiskPolicy, adds_data
 from orchestrator.store.log.deferring_log import MAX_DEFERRED_CHANGES, DeferringLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.mvcc.retention import COMPACT_MAX_SECONDS, DEFAULT_RETENTION
-from orchestrator.store.protocol import Batch, Change, Compact, Get, MemberAdd, Range, SetQuota, StoreStatus, Txn
+from orchestrator.store.protocol import Batch, Change, Compact, Get, MemberAdd, Range, SetQuota, StoreStatus, Txn, Value
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
 from orchestrator.store.store import Store
 from tests.support.degradations import read_causes
@@ -143,3 +143,39 @@ async def test_a_full_disk_and_a_reached_quota_are_degradations_until_there_is_r
         await store.ask(SetQuota(0))
         await system.clock.sleep(2 * COMPACT_MAX_SECONDS)
         assert read_causes(system) == {}
+
+
+def test_a_kept_part_adds_no_data() -> None:
+    assert not adds_data(Batch([Change("a", (None, b"new"))]), {"a": Value("a", (bytes(5000), b""), 1, 1, 1)})
+
+
+@pytest.mark.parametrize(("commit", "is_still_alone"), [(1, True), (0, False)], ids=["looks complete", "second member"])
+async def test_no_entry_is_deferred_if_its_loss_would_be_unsafe(commit, is_still_alone) -> None:
+    inner_log, command, is_alone = MemoryLog(), CompactCommand(0, 1), True
+    log = DeferringLog(inner_log, lambda: is_alone)
+    await log.append(HardState(1, 1, commit), [LogEntry(1, 1)])
+    log.allow_deferral(command)
+    is_alone = is_still_alone
+    await log.append(HardState(1, 1, 1), [LogEntry(2, 1, encode_command(command))])
+    assert inner_log.statistics().entries == 2
+
+
+@pytest.mark.parametrize(
+    ("commit", "is_alone"), [(0, True), (1, False)], ids=["revisions not skipped", "second member"]
+)
+async def test_closing_commits_nothing_after_a_crash_or_in_a_group(commit, is_alone) -> None:
+    inner_log = MemoryLog()
+    await inner_log.append(HardState(1, 1, commit), [LogEntry(1, 1)])
+    log = DeferringLog(inner_log, lambda: is_alone)
+    await log.open()
+    await log.append(HardState(2, 1, 1), [LogEntry(2, 2)])
+    await log.close()
+    assert (await log.open()).state.commit == 1
+
+
+async def test_a_store_with_a_second_member_skips_no_revisions() -> None:
+    log = MemoryLog()
+    async with start_store(log) as store:
+        await store.ask(MemberAdd(2, "tcp://127.0.0.1:1"))
+    async with start_store(log) as store:
+        assert await put(store, "first") == 1

@@ -1,6 +1,7 @@
-"""Copies of built-in stores in a real etcd."""
+"""Copies of built-in stores in a real etcd, and in Podium's own gateway."""
 
 import pytest
+from msgspec.structs import replace
 
 from actors import Refused
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused
@@ -9,7 +10,6 @@ from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Compact, Range, Txn
-from tests.store.etcd import run_etcd
 from tests.store.etcd_stores import (
     call_etcd,
     enable_authentication,
@@ -19,14 +19,8 @@ from tests.store.etcd_stores import (
     start_store,
 )
 
-pytestmark = [pytest.mark.e2e, pytest.mark.real_loop]
+pytestmark = pytest.mark.real_loop
 OFFSET = 5000
-
-
-@pytest.fixture
-def url(tmp_path):
-    with run_etcd(tmp_path / "etcd") as url:
-        yield url
 
 
 async def contribute(url, keys, *, member=0, index=1, members=(0,)):
@@ -81,6 +75,8 @@ async def test_revisions_continue_after_those_of_the_built_in_store(url):
         assert await store.ask(Range("a", revision=revision - 1)) == earlier
 
 
+@pytest.mark.e2e
+@pytest.mark.parametrize("url", ["etcd"], indirect=True)
 @pytest.mark.parametrize("revoked", [("\0", "\0"), ("podium", "podiun")], ids=["read", "write"])
 async def test_a_move_needs_the_permissions_of_a_daemon_and_checks_them_without_a_write(url, tmp_path, revoked):
     (tmp_path / "password").write_text("first")
@@ -96,3 +92,38 @@ async def test_a_move_needs_the_permissions_of_a_daemon_and_checks_them_without_
             await EtcdMove(client).check_permissions()
     finally:
         await client.close()
+
+
+RECORD = MoveRecord(cluster_id="id", log_end=(1, 5), revision_offset=OFFSET, members={0})
+
+
+async def write_record(url, **fields):
+    client = EtcdClient([url])
+    await EtcdMove(client).write_record(replace(RECORD, **fields))
+    await client.close()
+
+
+@pytest.mark.parametrize(
+    ("fields", "index", "copied_keys"),
+    [
+        pytest.param({}, 5, 1, id="interrupted copy of the same log"),
+        pytest.param({}, 4, 0, id="interrupted copy of a later log"),
+        pytest.param({"is_copied": True}, 5, 0, id="same log"),
+        pytest.param({"is_copied": True, "moved_members": {0}}, 6, 0, id="complete move"),
+    ],
+)
+async def test_a_log_is_copied_only_if_the_move_needs_it(gateway_url, fields, index, copied_keys):
+    await write_record(gateway_url, **fields)
+    await contribute(gateway_url, ["a", "move"], index=index)
+    assert (
+        len((await call_etcd(gateway_url, "kv/range", {"key": encode_key("podium/a")})).get("kvs", [])) == copied_keys
+    )
+
+
+@pytest.mark.parametrize(
+    ("fields", "reason"),
+    [({}, "repeat `podium"), ({"moved_members": {0}}, "is incomplete"), ({"is_undone": True}, "has gone back")],
+)
+async def test_no_store_starts_after_an_interrupted_or_undone_move(gateway_url, fields, reason):
+    await write_record(gateway_url, **fields)
+    assert reason in await read_start_failure(gateway_url, EtcdSettings())

@@ -40,3 +40,19 @@ def test_an_unfinished_file_does_not_take_the_name(tmp_path: Path) -> None:
     with pytest.raises(RuntimeError):
         write_snapshot_file(tmp_path / "file", failing_chunks())
     assert not (tmp_path / "file").exists()
+
+
+@pytest.mark.parametrize(
+    ("damage", "expected"),
+    [
+        (lambda data: b"P" + data[1:], "b'podium-snapshot"),
+        (lambda data: data[:19] + b"\x7f" + data[20:], "a chunk of at most"),
+        (lambda data: data.replace(b"first", b"First"), "checksum"),
+        (lambda data: data[:16] + data[29:], "SHA-256"),  # The first chunk is missing.
+        (lambda data: data + b"x", "the end of the file"),
+    ],
+)
+def test_a_changed_file_is_refused(tmp_path: Path, damage, expected) -> None:
+    (tmp_path / "file").write_bytes(damage(b"".join(frame_chunks(CHUNKS))))
+    with pytest.raises(SnapshotDamaged, match=f"expected {expected}"):
+        verify_snapshot_file(tmp_path / "file")

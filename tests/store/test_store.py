@@ -6,11 +6,23 @@ from pathlib import Path
 
 import pytest
 
-from actors import System, child
+from actors import Refused, System, child
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.log.sqlite_log import SqliteLog
-from orchestrator.store.protocol import Batch, Change, ChangeOutcome
+from orchestrator.store.proposals import to_command
+from orchestrator.store.protocol import (
+    Batch,
+    Change,
+    ChangeOutcome,
+    Compare,
+    CompareRelation,
+    CompareTarget,
+    LeaseGrant,
+    LeaseList,
+    SetQuota,
+    Txn,
+)
 from orchestrator.store.replication.group import FromMember
 from orchestrator.store.store import Store
 from tests.store.conformance import RunningStore
@@ -49,3 +61,30 @@ async def test_undecodable_member_frames_are_ignored(frame: bytes) -> None:
         statistics = system.statistics_of(store)
         assert statistics is not None
         assert statistics.restarts == 0
+
+
+@pytest.mark.parametrize(
+    ("proposal", "reason"),
+    [
+        (Batch([Change("", None)]), "without a key"),
+        (Batch([Change("k" * 1025, None)]), "a key of 1025 characters"),
+        (Batch([Change("k", (b"",) * 17)]), "17 parts"),
+        (Batch([Change("k", None)] * 4097), "the limit of 4096"),
+        (Txn([], [], [Change("k", None)] * 2), "changes a key twice"),
+        (Txn([Compare("k", CompareTarget.VALUE, CompareRelation.LESS, 1)], []), "no operand for VALUE"),
+        (LeaseGrant(0), "ttl_seconds is 0"),
+        (SetQuota(-1), "quota_bytes is -1"),
+    ],
+)
+def test_a_request_that_can_never_succeed_is_refused(proposal, reason) -> None:
+    with pytest.raises(Refused, match=reason):
+        to_command(proposal, 0)
+
+
+async def test_a_short_lease_expires_before_an_earlier_long_lease() -> None:
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        for seconds in (60, 1):
+            await store.ask(LeaseGrant(seconds, lease=seconds))
+        await system.clock.sleep(2)
+        assert await store.ask(LeaseList()) == [60]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import random
+import sqlite3
 from pathlib import Path
 
 import msgspec
@@ -103,3 +104,55 @@ def test_a_start_with_an_unset_clock_loses_no_history(tmp_path: Path) -> None:
     times = (today, today + hour, today + 2 * hour)
     assert [files.find_history_point(timestamp=timestamp).revision for timestamp in times] == [0, 3, 4]
     files.close()
+
+
+@pytest.fixture
+def files(tmp_path):
+    """Revisions 1 to 3 and 10 to 12 are recorded. The key "a" changed at 1, 2, 3, 8, 11 and 12, the key "b" at 7."""
+    files = ArchiveFiles(tmp_path, ArchiveRetention())
+    for start, state in ((1, {"a": 1}), (10, {"a": 8, "b": 7})):
+        files.begin_segment(start, 0)
+        files.add_state([Value(key, (), revision, 1, 1) for key, revision in state.items()])
+        files.complete_segment()
+        for revision in (start + 1, start + 2):
+            files.append(
+                encode([CommittedChange(revision, 0, False, b"", Value("a", (), revision, 1, 1))]), revision, 0
+            )
+    yield files
+    files.close()
+
+
+def list_revisions(files, key, before=0):
+    return [change.revision for change in files.list_key_changes(key, before, 100)]
+
+
+def test_the_changes_of_a_key_include_values_whose_writes_were_not_recorded(files) -> None:
+    files.begin_segment(12, 0)
+    files.add_state([Value("a", (), 12, 1, 1), Value("b", (), 7, 1, 1)])
+    files.complete_segment()
+    assert list_revisions(files, "a") == [12, 11, 8, 3, 2, 1]
+    assert list_revisions(files, "a", before=3) == [2, 1]
+    assert list_revisions(files, "b") == [7]
+    assert [change.revision for change in files.list_changes_until(12, after=11)] == [12]
+
+
+def test_a_truncated_history_hides_later_changes(files) -> None:
+    for through, revisions in ((11, [11, 8, 3, 2, 1]), (9, [3, 2, 1]), (0, [])):
+        files.truncate_after(through)
+        assert (list_revisions(files, "a", before=99), files.last_revision) == (revisions, max(revisions, default=0))
+    with pytest.raises(NotRecorded, match="has not begun"):
+        files.get(["a"], 1)
+
+
+def test_a_new_segment_replaces_an_incomplete_segment_and_a_segment_of_the_same_revision(files, tmp_path) -> None:
+    for revision in (12, 10):
+        files.begin_segment(revision, 0)
+    files.complete_segment()
+    assert sorted(int(path.stem) for path in tmp_path.glob("*.sqlite")) == [1, 10]
+    assert not files.needs_new_segment(86_400_000), "the segment is old, but has no changes"
+
+
+def test_a_file_that_cannot_be_opened_is_not_set_aside_as_damaged(tmp_path) -> None:
+    (tmp_path / "1.sqlite").mkdir()
+    with pytest.raises(sqlite3.OperationalError):
+        ArchiveFiles(tmp_path, ArchiveRetention()).open()

@@ -15,7 +15,7 @@ import pytest
 from actors import Mailbox, Ref, System, child
 from orchestrator.store.etcd_api.server import EtcdGateway, GetGatewayUrl
 from orchestrator.store.log.memory_log import MemoryLog
-from orchestrator.store.protocol import Get, SetQuota
+from orchestrator.store.protocol import Batch, Change, Compact, Get, SetQuota
 from orchestrator.store.snapshot_file import verify_snapshot_file
 from orchestrator.store.store import Store
 from tests.store.etcd_api.wire import b64
@@ -138,3 +138,72 @@ async def test_a_socket_file_is_its_owners_alone(tmp_path: Path) -> None:
         await system.spawn(child(lambda: EtcdGateway(store, path=str(path)), name="gateway"))
         assert path.stat().st_mode & 0o777 == 0o600
     assert not path.exists()
+
+
+@pytest.mark.parametrize(
+    ("options", "expected"),
+    [
+        ({"prev_kv": True}, [("3", None), ("4", "3"), ("6", None)]),
+        ({"filters": ["NODELETE"]}, [("3", None), ("6", None)]),
+        ({"filters": ["NOPUT"]}, [("4", None)]),
+        ({"start_revision": 6}, [("6", None)]),
+    ],
+)
+async def test_a_watch_gets_only_the_events_that_it_asks_for(door: GatewayHarness, options, expected) -> None:
+    """``expected`` has the revision of each event and of its previous value."""
+    request = {"create_request": {"key": b64("b"), "range_end": b64("d"), **options}}
+    async with door.session.post(f"{door.url}/v3/watch", json=request) as reply, asyncio.timeout(5):
+        await reply.content.readline()
+        changes = [
+            Change("a", (b"",)),
+            Change("b", (b"",)),
+            Change("b", None),
+            Change("d", (b"",)),
+            Change("c", (b"",)),
+        ]
+        await door.store.ask(Batch(changes))
+        await door.system.stop_actor(door.store)
+        frame, end = [json.loads(line)["result"] async for line in reply.content]
+    assert [(e["kv"]["mod_revision"], e.get("prev_kv", {}).get("mod_revision")) for e in frame["events"]] == expected
+    assert end["canceled"]
+
+
+async def test_a_watch_that_cannot_begin_gets_the_reason(door: GatewayHarness) -> None:
+    await door.store.ask(Batch([Change("a", (b"",))] * 3))
+    await door.store.ask(Compact(3))
+    request = {"create_request": {"key": b64("a"), "start_revision": 2}}
+    async with door.session.post(f"{door.url}/v3/watch", json=request) as reply, asyncio.timeout(5):
+        assert [json.loads(line)["result"].get("compact_revision") async for line in reply.content] == [None, "4"]
+    await door.system.stop_actor(door.store)
+    assert (await door.post("watch", request))[1]["error"]["http_code"] == 503
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "reason"),
+    [
+        ("kv/put", {"key": b64("k" * 1025)}, "a key of 1025 characters"),
+        ("kv/range", {"key": b64("k"), "sort_order": 3}, "sort_order: expected one of"),
+        ("kv/deleterange", {"key": b64("k"), "range_end": b64("l")}, "too many operations"),
+    ],
+)
+async def test_a_request_beyond_a_limit_is_refused(door: GatewayHarness, path, body, reason) -> None:
+    await door.store.ask(Batch([Change(f"k{number}", (b"",)) for number in range(129)]))
+    status, reply = await door.post(path, body)
+    assert (status, reason in reply["error"]) == (400, True)
+
+
+async def test_a_transaction_does_not_read_its_later_writes(door: GatewayHarness) -> None:
+    key = {"key": b64("k")}
+    _, reply = await door.post("kv/txn", {"success": [{"request_range": key}, {"request_put": key}]})
+    assert "kvs" not in reply["responses"][0]["response_range"]
+
+
+@pytest.mark.parametrize(("path", "status"), [("/version", 200), ("/v3/kv/put", 501)])
+async def test_a_get_request_only_reads(door: GatewayHarness, path, status) -> None:
+    async with door.session.get(door.url + path, json={"key": b64("k")}) as reply:
+        assert reply.status == status
+
+
+async def test_a_store_without_a_group_is_its_only_member(door: GatewayHarness) -> None:
+    [member] = (await door.post("cluster/member/list", {}))[1]["members"]
+    assert (member["name"], member["clientURLs"]) == ("local", [door.url])

@@ -13,6 +13,7 @@ import pytest
 from orchestrator.store.commands import WriteCommand, decode_command, encode_command
 from orchestrator.store.errors import LogCorrupt, LogFailed
 from orchestrator.store.log import upgrade
+from orchestrator.store.log.batch import BatchDamaged
 from orchestrator.store.log.connection import SqliteConnection, connect
 from orchestrator.store.log.repair import check_log, repair_log
 from orchestrator.store.log.schema import FORMAT
@@ -201,3 +202,33 @@ async def test_a_log_that_is_open_to_be_read_takes_nothing(path: Path) -> None:
         await log.append(HardState(2, 2, 4), [entry(5, 2)])
     await log.close()
     assert user_version(path) == 2
+
+
+LEGACY_BATCH = encode_batch_2(HardState(), [entry(1)])
+
+
+@pytest.mark.parametrize(
+    ("data", "reason"),
+    [
+        (LEGACY_BATCH[:39], "expected 40 bytes"),
+        (LEGACY_BATCH[:50], "24 bytes of header"),
+        (LEGACY_BATCH[:-1], "a payload of"),
+        (LEGACY_BATCH + b"x", "the batch's end"),
+        (encode_batch_2(HardState(), [entry(1), entry(3)]), "expected index 2"),
+    ],
+    ids=["header", "entry", "payload", "end", "index"],
+)
+def test_a_malformed_batch_of_an_older_format_is_refused(data, reason) -> None:
+    with pytest.raises(BatchDamaged, match=reason):
+        upgrade.decode_legacy_batch(data)
+
+
+async def test_a_damaged_snapshot_of_format_1_is_refused(path: Path) -> None:
+    write_log(path, 1, APPENDS, SNAPSHOT)
+    execute(path, "UPDATE snapshots SET term = 'text'")
+    assert "expected three numbers" in (await check_log(str(path))).damage[0]
+
+
+async def test_a_database_without_a_write_ahead_log_is_refused(path: Path) -> None:
+    with pytest.raises(LogFailed, match="reads back as memory"):
+        await SqliteLog(path, connect=lambda path: connect(":memory:")).open()

@@ -1,13 +1,22 @@
+import msgspec
+import pytest
+
 from orchestrator.store.commands import (
     CompactCommand,
     GrantLeaseCommand,
     RevokeLeaseCommand,
     SetQuotaCommand,
+    SkipRevisionsCommand,
     TxnCommand,
     WriteCommand,
 )
+from orchestrator.store.mvcc.causes import trace_causes
+from orchestrator.store.mvcc.changes_since import read_changes_since
+from orchestrator.store.mvcc.compare import evaluate_compare
 from orchestrator.store.mvcc.machine import CommandDenied, StateMachine
 from orchestrator.store.mvcc.reading import read_range
+from orchestrator.store.mvcc.recent_changes import read_recent_changes
+from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot
 from orchestrator.store.protocol import (
     BatchReply,
     Change,
@@ -15,10 +24,14 @@ from orchestrator.store.protocol import (
     Compare,
     CompareRelation,
     CompareTarget,
+    GetChangesSince,
+    GetKeyChanges,
     LeaseReply,
     Range,
     TxnReply,
+    Value,
 )
+from tests.store.mvcc.snapshots import load_snapshot
 
 
 def put(key: str, *parts: bytes | None, **options: object) -> Change:
@@ -215,3 +228,61 @@ def test_the_cause_is_kept_beside_the_revision() -> None:
     record = machine.history.get_record(1)
     assert record is not None
     assert (record.revision, record.at, record.cause) == (1, 7, b"why")
+
+
+@pytest.mark.parametrize(
+    ("target", "actual"),
+    [("MOD_REVISION", 30), ("CREATE_REVISION", 20), ("VERSION", 10), ("LEASE", 40), ("REVISION", 50)],
+)
+def test_a_compare_relates_its_target_to_its_operand(target, actual) -> None:
+    value = Value("a", (), 30, 20, 10, lease=40)
+    for offset, expected in ((-1, ["GREATER", "NOT_EQUAL"]), (0, ["EQUAL"]), (1, ["LESS", "NOT_EQUAL"])):
+        compares = [Compare("a", CompareTarget[target], relation, actual + offset) for relation in CompareRelation]
+        assert [compare.relation.name for compare in compares if evaluate_compare(compare, value, 50)] == expected
+
+
+@pytest.mark.parametrize(("expect", "quota", "revision"), [(1, 0, 101), (1, 1, 101), (0, 0, 1)])
+def test_only_a_conflict_prevents_a_skip_of_revisions(expect, quota, revision) -> None:
+    machine = StateMachine()
+    write(machine, put("a"))
+    machine.apply(SetQuotaCommand(0, quota))
+    machine.apply(SkipRevisionsCommand(0, 100, put("a", expect=expect)))
+    assert machine.revision == revision
+
+
+def test_a_chain_of_causes_ends_at_its_limit_or_with_the_history() -> None:
+    machine = StateMachine()
+    write(machine, *[put("a", cause=msgspec.msgpack.encode(["actor", "a", parent])) for parent in range(40)])
+    assert len(trace_causes(machine, 40)) == 32
+    machine.apply(CompactCommand(0, 38))
+    assert [step.revision for step in trace_causes(machine, 40)] == [40, 39]
+    assert [change.revision for change in read_recent_changes(machine, GetKeyChanges("a", before=40))] == [39, 38]
+
+
+@pytest.mark.parametrize(("least", "through"), [(257, 256), (258, 0)])
+def test_a_page_of_changes_waits_for_enough_revisions_and_splits_no_transaction(least, through) -> None:
+    machine = StateMachine()
+    write(machine, *[put("a")] * 255)
+    transact(machine, TxnCommand(0, [], [put("a"), put("second key")], []))
+    write(machine, put("a"))
+    reply = read_changes_since(machine, GetChangesSince(0, least))
+    assert (reply.through, b"second key" in reply.encoded) == (through, bool(through))
+
+
+def test_a_filtered_range_can_be_counted_without_its_values() -> None:
+    machine = StateMachine()
+    write(machine, put("a", fields={"node": "n"}), put("b"))
+    reply = read_range(machine, Range("", fields={"node": "n"}, count_only=True, counted=False))
+    assert (reply.count, reply.values) == (1, [])
+
+
+def test_a_snapshot_keeps_replies_to_transactions_and_values_whose_number_of_parts_changes() -> None:
+    machine, command = StateMachine(), TxnCommand(0, [], [put("a", b"1")], [], "id")
+    reply = transact(machine, command)
+    write(machine, put("a", b"1", b"2"), put("a", b"3"))
+    loaded = load_snapshot(dump_snapshot(machine))
+    assert transact(loaded, command) == reply
+    assert [value.parts for value in loaded.history.former_values("a")] == [(b"1",), (b"1", b"2")]
+    loaded.apply(CompactCommand(0, 3))
+    with pytest.raises(UnreadableSnapshot, match="the head of a snapshot first"):
+        load_snapshot(reversed(list(dump_snapshot(loaded))))

@@ -96,3 +96,51 @@ def test_a_watch_without_events_learns_the_revision(repeats: bool, frames: list[
     subscriber.put("a")
     subscriber.watches.send_progress(1)
     assert subscriber.revisions() == frames
+
+
+def test_a_watch_of_one_key_resumes_without_other_keys() -> None:
+    subscriber = FakeSubscriber()
+    records = subscriber.machine.apply(WriteCommand(0, [Change(key, (b"",)) for key in ("a", "ab")])).records
+    subscriber.watches.open(Watch(subscriber.ref, key="a"), 2, records)
+    assert [event.value.key for event in subscriber.got[0].events] == ["a"]
+
+
+@pytest.mark.parametrize(("count", "size", "frames"), [(1025, 0, [1024, 1025]), (2, (4 << 20) + 1, [1, 2])])
+def test_a_large_commit_is_split_into_frames(count, size, frames) -> None:
+    subscriber = FakeSubscriber()
+    records = subscriber.machine.apply(WriteCommand(0, [Change("a", (bytes(size),))] * count)).records
+    subscriber.watches.publish(records, count)
+    assert subscriber.revisions() == frames
+
+
+@pytest.mark.parametrize(
+    ("resume", "frames"),
+    [
+        pytest.param(lambda subscriber: subscriber.put("a"), [2], id="change"),
+        pytest.param(lambda subscriber: subscriber.watches.send_progress(1), [1], id="progress"),
+        pytest.param(lambda subscriber: subscriber.watches.add_credit(1, 0, 1), [1], id="requested progress"),
+    ],
+)
+def test_no_frame_overtakes_waiting_events(resume, frames) -> None:
+    subscriber = FakeSubscriber()
+    subscriber.full = True
+    subscriber.put("a")
+    subscriber.full = False
+    resume(subscriber)
+    assert subscriber.revisions() == frames
+    assert subscriber.got[0].events[0].value.mod_revision == 1
+
+
+def test_a_progress_frame_needs_credit_and_an_idle_watch_that_asks_for_progress() -> None:
+    subscriber = FakeSubscriber()
+    watches = subscriber.watches
+    number = watches.open(Watch(subscriber.ref, progress=True, credit=0), 0, [])
+    watches.send_progress(1)
+    watches.add_credit(number, 0, 2)
+    watches.add_credit(number, 9, 3)
+    watches.add_credit(number, 0, 4)
+    watches.send_progress(5)
+    watches.send_progress(6)
+    watches.close(number)
+    watches.add_credit(number, 0, 7)
+    assert subscriber.revisions() == [4, 6]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from orchestrator.store.raft.progress import MAX_IN_FLIGHT, PeerProgress, ReplicationState
 
 
@@ -45,3 +47,28 @@ def test_a_refusal_after_news_or_an_answered_heartbeat_is_believed_again() -> No
     progress.on_heartbeat_reply()
     assert progress.on_append_rejected(5, 1)
     assert (progress.state, progress.next) == (ReplicationState.PROBE, 3)
+
+
+@pytest.mark.parametrize(
+    ("method", "arguments", "state", "next_index"),
+    [
+        ("on_snapshot_sent", [9], "snapshot", 5),
+        ("on_snapshot_sent", [10], "probe", 11),
+        ("on_snapshot_failed", [], "probe", 1),
+        ("on_append_accepted", [4], "snapshot", 5),
+        ("on_append_accepted", [10], "stream", 11),
+        ("on_append_rejected", [4, 1], "snapshot", 5),
+    ],
+)
+def test_only_news_of_the_pending_snapshot_resume_the_appends(method, arguments, state, next_index) -> None:
+    progress = PeerProgress(5)
+    progress.start_snapshot(10)
+    getattr(progress, method)(*arguments)
+    assert (progress.state.value, progress.next) == (state, next_index)
+
+
+def test_late_news_of_a_snapshot_do_not_interrupt_a_stream() -> None:
+    progress = streaming_progress()
+    progress.on_snapshot_sent(1)
+    progress.on_snapshot_failed()
+    assert progress.state is ReplicationState.STREAM
