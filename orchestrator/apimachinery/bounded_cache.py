@@ -10,10 +10,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Callable
 from functools import lru_cache, wraps
-from typing import TYPE_CHECKING, Any, TypeVar
-
-if TYPE_CHECKING:
-    from functools import _lru_cache_wrapper
+from typing import Any, Protocol, TypeVar
 
 TEXT_BYTES = 512
 """The ``entry_bytes`` for names, labels and other short text."""
@@ -22,12 +19,18 @@ PART_BYTES = 4096
 
 K = TypeVar("K")
 V = TypeVar("V")
+V_co = TypeVar("V_co", covariant=True)
 
 
-def bounded_cache(entries: int, entry_bytes: int = TEXT_BYTES) -> Callable[[Callable[..., V]], _lru_cache_wrapper[V]]:
+class CachedFunction(Protocol[V_co]):
+    def __call__(self, *args: Any, **options: Any) -> V_co: ...
+    def cache_clear(self) -> None: ...
+
+
+def bounded_cache(entries: int, entry_bytes: int = TEXT_BYTES) -> Callable[[Callable[..., V]], CachedFunction[V]]:
     """Like ``lru_cache``, and as fast on a hit. The size of an entry is that of its positional arguments."""
 
-    def decorate(function: Callable[..., V]) -> _lru_cache_wrapper[V]:
+    def decorate(function: Callable[..., V]) -> CachedFunction[V]:
         excess = 0
 
         @lru_cache(entries)
