@@ -10,7 +10,7 @@ from orchestrator.api.schema import load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.definitions import BY_KIND, find_definitions, index_by_kind
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, VALIDATINGADMISSIONPOLICIES
-from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.controller import Controller, KnownStatus
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome
 
