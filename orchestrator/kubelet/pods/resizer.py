@@ -155,7 +155,7 @@ class Resizer:
         if grow and larger_size == before:
             return
         try:
-            if not grow and size.memory_bytes and size != larger_size:
+            if not grow and size.memory_bytes != larger_size.memory_bytes:
                 await self._check_memory(pod_state.uid, POD_LEVEL, size.memory_bytes)
             await self._runtime.resize_pod(pod_state.uid, larger_size if grow else size)
         except RuntimeFailure as failure:
