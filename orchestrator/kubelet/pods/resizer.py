@@ -147,7 +147,8 @@ class Resizer:
     async def resize_pod(self, pod_state: PodState, *, grow: bool) -> None:
         """Apply the granted pod-level resources; with ``grow``, only the increases."""
         resize, spec = _resize_state(pod_state), pod_state.pod().spec
-        size, before = pod_size(spec, resize.allocated), pod_size(spec, resize.actuated)
+        allocated = resize.allocated  # A newer size may be granted while the runtime works.
+        size, before = pod_size(spec, allocated), pod_size(spec, resize.actuated)
         assert isinstance(self._runtime, ResizableRuntime), "otherwise nothing is granted"
         if size is None or (not grow and not _is_done(pod_state, pod=False)):
             return
@@ -163,7 +164,7 @@ class Resizer:
                 self._record_failure(pod_state, resize, failure.message)
         else:
             if not grow:
-                self.record_actuated(pod_state, resize, POD_LEVEL, resize.allocated[POD_LEVEL])
+                self.record_actuated(pod_state, resize, POD_LEVEL, allocated[POD_LEVEL])
 
     async def resize_volume(self, pod_state: PodState, name: str, volumes: VolumeManager) -> None:
         """Apply the granted size to a volume in memory."""
