@@ -35,7 +35,9 @@ class KubeletHarness(FakeApiHarness):
             yield harness
         harness.world.close()
 
-    async def start_kubelet(self, *rules: Rule, config=None, prober=None, volume_manager=None, clock=None) -> None:
+    async def start_kubelet(
+        self, *rules: Rule, config=None, prober=None, volume_manager=None, clock=None, recorder=None
+    ) -> None:
         """Start a kubelet whose containers follow ``rules``. The keywords replace arguments of ``Kubelet``."""
         self.world = SimulatedWorld(self.clock, random.Random(1), Behaviours(rules))
         self.runtime = self.RUNTIME(self.world)
@@ -46,7 +48,7 @@ class KubeletHarness(FakeApiHarness):
             self.runtime,
             prober or SimulatedProber(self.runtime),
             volume_manager or MinimalVolumeManager(),
-            EventRecorder(None),
+            recorder or EventRecorder(None),
             RegistrationLimiter(),
             HeartbeatScheduler(self.clock),
             clock,

@@ -8,6 +8,7 @@ from orchestrator.apimachinery.encoded import encode
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Pod, decode_pod
+from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.runtime import RunState, RuntimeContainer, Sandbox
 
 NOW = 1_800_000_000.0
@@ -67,3 +68,10 @@ def observed(*containers: RuntimeContainer, sandbox: Sandbox | None = SANDBOX, *
             result.previous_containers[runtime_container.name] = result.containers[runtime_container.name]
         result.containers[runtime_container.name] = runtime_container
     return result
+
+
+def build_pod_state(obj: dict[str, Any], state: ObservedPod | None = None) -> PodState:
+    encoded = encode(obj)
+    pod_state = PodState(encoded.metadata, encoded.status, encoded.rest, 1, NOW)
+    pod_state.observed = state or pod_state.observed
+    return pod_state

@@ -256,3 +256,11 @@ async def test_a_stop_does_not_mark_a_pod_that_runs_again_or_had_ended(node, pol
     await node.run_pod(container(image=image), restartPolicy=policy)
     await node.down()
     assert "DisruptionTarget" not in str(await node.read_status())
+
+
+async def test_only_the_end_of_a_long_log_is_saved(node, monkeypatch):
+    monkeypatch.setattr("orchestrator.kubelet.pods.archive.MAX_LOG_BYTES", 50)  # One line with its timestamp fits.
+    await node.run_pod(container(image="finishes"), restartPolicy="Never")
+    await node.down()
+    await node.up()
+    assert await node.read_log() == b"err\n"

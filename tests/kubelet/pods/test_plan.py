@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import msgspec
+import pytest
 
 from orchestrator.kubelet.pods.action import (
     CreateSandbox,
@@ -17,11 +18,18 @@ from orchestrator.kubelet.pods.action import (
     StopSandbox,
 )
 from orchestrator.kubelet.pods.backoff import Backoff
-from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, StartFailure, StopProgress
+from orchestrator.kubelet.pods.observed import (
+    ContainerState,
+    ObservedPod,
+    StartFailure,
+    StopProgress,
+    TerminationVerdict,
+)
 from orchestrator.kubelet.pods.plan import PodPlan, plan_pod
 from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.probes.schedule import ProbeKind, ProbingState
 from orchestrator.kubelet.runtime.runtime import RunState
-from tests.kubelet.pod_builders import NOW, container, deleted, exited, manifest, observed, pod, running, view
+from tests.kubelet.pod_builders import NOW, SANDBOX, container, deleted, exited, manifest, observed, pod, running, view
 
 SIDECAR = container("side", restartPolicy="Always")
 INIT = container("init")
@@ -231,3 +239,97 @@ def test_a_pod_with_a_final_phase_is_never_started_again() -> None:
     obj = manifest()
     obj["status"]["phase"] = "Succeeded"
     assert plan_pod(view(obj), ObservedPod(start_time=NOW), NOW) == PodPlan()
+
+
+@pytest.mark.parametrize(
+    ("init", "containers", "is_lost"),
+    [
+        (INIT, [exited("init", 0)], True),
+        (INIT, [], False),
+        (INIT, [running("init")], False),
+        (INIT, [exited("init", 0), running()], False),
+        (INIT | {"restartPolicy": "OnFailure"}, [exited("init", 0)], False),
+    ],
+)
+def test_a_lost_sandbox_fails_a_pod_only_if_a_completed_init_container_cannot_run_again(init, containers, is_lost):
+    state = observed(*containers, sandbox=msgspec.structs.replace(SANDBOX, ready=False))
+    assert (plan_pod(pod(initContainers=[init], restartPolicy="Never"), state, NOW).verdict is not None) is is_lost
+
+
+@pytest.mark.parametrize(("failed", "grace"), [(None, 30), (ProbeKind.STARTUP, 30), (ProbeKind.LIVENESS, 5)])
+def test_only_the_failed_probe_can_set_the_grace_period(failed, grace):
+    desired = pod(container(startupProbe={}, livenessProbe={"terminationGracePeriodSeconds": 5}))
+    app = ContainerState(restart_reason="why", probing=ProbingState((), True, True, failed))
+    plan = plan_pod(desired, observed(running(), container_states={"app": app}), NOW)
+    assert plan.actions == (StopContainer("app", NOW + grace, "why"),)
+
+
+@pytest.mark.parametrize(("first", "started"), [(running(), []), (exited(), ["below"])])
+def test_a_post_start_hook_delays_other_containers_only_while_its_container_runs(first, started):
+    desired = pod(container(lifecycle={"postStart": {}}), container("below"), restartPolicy="Never")
+    assert (
+        containers_to_run(desired, observed(first, container_states={"app": ContainerState(post_start=True)}))
+        == started
+    )
+
+
+@pytest.mark.parametrize(
+    ("cause", "grace"),
+    [
+        ({"verdict": TerminationVerdict("Evicted", "")}, 30),
+        ({"verdict": TerminationVerdict("Evicted", "", grace_seconds=5)}, 5),
+        ({"stop_by": NOW + 7}, 7),
+    ],
+)
+def test_an_eviction_or_the_stop_of_the_node_can_shorten_the_grace_period(cause, grace):
+    assert [stop.deadline for stop in plan_pod(pod(), observed(running(), **cause), NOW).actions] == [NOW + grace]
+
+
+def test_a_forced_deletion_does_not_wait_for_a_refused_stop_signal():
+    app = ContainerState(stopping=StopProgress(NOW, NOW + 30, signal_failed_at=NOW))
+    state = observed(running(), container_states={"app": app}, terminating_since=NOW, object_deleted=True)
+    assert plan_pod(pod(), state, NOW + 1).actions == (KillContainer("app"),)
+
+
+def test_a_failed_sandbox_is_created_again_at_the_time_of_its_retry():
+    state = observed(sandbox=None, failure=StartFailure("FailedCreatePodSandBox", "", NOW, retry_at=NOW + 2))
+    assert [containers_to_run(pod(), state, NOW + seconds) for seconds in (1, 2)] == [[], ["app"]]
+
+
+def test_a_main_container_restarts_without_waiting_for_init_containers():
+    state = observed(exited("side"), exited())
+    assert containers_to_run(pod(initContainers=[INIT, SIDECAR]), state) == ["side", "app"]
+
+
+@pytest.mark.parametrize(
+    ("hook", "below", "step"),
+    [("preStop", [], "RunContainer"), ("postStart", [running("below", image="old")], "StopContainer")],
+)
+def test_only_a_post_start_hook_delays_and_it_delays_only_starts(hook, below, step):
+    desired = pod(container(lifecycle={hook: {}}), container("below"))
+    assert action_names(plan_pod(desired, observed(*below), NOW)) == ["RunContainer", step]
+
+
+@pytest.mark.parametrize(
+    ("init", "stopped"),
+    [
+        (SIDECAR | {"lifecycle": {"postStart": {}}}, ["app"]),
+        (SIDECAR | {"lifecycle": {"preStop": {}}}, ["app", "side"]),
+        (container("side"), ["app", "side"]),
+    ],
+)
+def test_only_a_sidecar_without_a_pre_stop_hook_is_left_alone_until_its_turn(init, stopped):
+    state = observed(running(), running("side"), container_states={"side": ContainerState()})
+    assert [
+        stop.name for stop in plan_pod(view(deleted(manifest(initContainers=[init]))), state, NOW).actions
+    ] == stopped
+
+
+def test_a_kill_is_repeated_only_after_ten_seconds():
+    app = ContainerState(stopping=StopProgress(NOW, NOW, signalled=True, killed_at=NOW))
+    state = observed(running(), container_states={"app": app}, object_deleted=True)
+    assert plan_pod(pod(), state, NOW + 1) == PodPlan(wake_at=NOW + 10)
+
+
+def test_a_node_that_stops_leaves_the_sandbox_for_the_later_removal():
+    assert plan_pod(pod(), observed(exited(), stop_by=NOW), NOW) == PodPlan()

@@ -7,10 +7,12 @@ from collections.abc import AsyncIterator
 
 import pytest
 
+from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import PODS
+from orchestrator.kubelet.pods.pruned import restore_lost_containers, restore_pruned_containers
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.runtime import RunState
-from tests.kubelet.pod_builders import container, manifest
+from tests.kubelet.pod_builders import NOW, SANDBOX, container, exited, manifest, observed, pod, running, view
 from tests.kubelet.slow_runtime import CRASH, SlowRuntimeHarness
 
 ONCE = Rule(Behaviour(run_seconds=1.0), image="once*")
@@ -120,3 +122,42 @@ async def test_each_removal_of_a_running_container_counts_as_a_restart(node: Slo
         [app] = status["containerStatuses"]
         assert (app["restartCount"], app["ready"]) == (restarts, True)
         assert status["initContainerStatuses"][0]["restartCount"] == 0
+
+
+def build_restarted_pod(phase, exited_id="cri://stored"):
+    ended = {"terminated": {"containerID": exited_id, "startedAt": rfc3339(NOW)}}
+    status = {"name": "app", "containerID": "cri://stored", "restartCount": 1, "lastState": ended}
+    return view(manifest() | {"status": {"phase": phase, "containerStatuses": [status]}})
+
+
+@pytest.mark.parametrize(
+    ("desired", "present", "expected"),
+    [
+        (build_restarted_pod("Running"), [], ["stored"]),
+        (build_restarted_pod("Running"), [exited()], ["app-0", "stored"]),
+        (build_restarted_pod("Running", "cri://earlier"), [], []),
+        (build_restarted_pod("Failed"), [], []),
+    ],
+)
+def test_the_status_restores_an_attempt_that_was_pruned_while_no_kubelet_ran(desired, present, expected):
+    restore_pruned_containers(desired, state := observed(*present), {}, NOW)
+    assert [each.id for each in (*state.previous_containers.values(), *state.containers.values())] == expected
+
+
+@pytest.mark.parametrize(
+    ("policy", "is_deleted", "expected"), [("Never", False, ["app"]), ("Never", True, []), ("Always", False, [])]
+)
+def test_a_container_that_vanished_with_its_sandbox_is_kept_only_to_prevent_a_second_run(policy, is_deleted, expected):
+    state = observed(sandbox=None, object_deleted=is_deleted)
+    restore_pruned_containers(pod(restartPolicy=policy), state, {"app": running()}, NOW)
+    assert list(state.containers) == expected
+
+
+@pytest.mark.parametrize(
+    ("phase", "from_status", "is_lost"), [("Running", True, True), ("Running", False, False), ("Failed", True, False)]
+)
+def test_a_lost_container_of_an_unfinished_pod_belongs_to_no_later_sandbox(phase, from_status, is_lost):
+    restore_lost_containers(build_restarted_pod(phase), state := observed(), None, NOW, from_status=from_status)
+    state.update_from_runtime(None)
+    state.sandbox = SANDBOX
+    assert (state.is_lost("stored"), state.is_in_current_sandbox("app")) == (is_lost, False)

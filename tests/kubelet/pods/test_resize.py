@@ -5,12 +5,14 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from orchestrator.kubelet.pods import action
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.plan import plan_pod
 from orchestrator.kubelet.pods.pod import Resources
 from orchestrator.kubelet.pods.resize import (
+    ResizeCondition,
     ResizeState,
     container_size,
     detect_resize,
@@ -19,13 +21,14 @@ from orchestrator.kubelet.pods.resize import (
     max_container_size,
     pod_requests,
     pod_size,
+    resize_event_message,
     restore_resize,
     spec_resources,
     with_granted_resources,
 )
 from orchestrator.kubelet.runtime.runtime import ContainerSize
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
-from tests.kubelet.pod_builders import NOW, container, manifest, observed, pod, running, view
+from tests.kubelet.pod_builders import NOW, SANDBOX, container, manifest, observed, pod, running, view
 
 SMALL = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"cpu": "200m"}}
 LARGE = {"requests": {"cpu": "150m", "memory": "64Mi"}, "limits": {"cpu": "300m"}}
@@ -179,3 +182,63 @@ def test_a_new_kubelet_applies_the_volume_sizes_of_a_changed_pod_again(generatio
     stored["metadata"]["generation"] = generation
     state = observed(running("c0"), resize=restore_resize(view(stored)))
     assert plan_pod(view(stored), state, NOW).actions == actions
+
+
+def test_a_failed_resize_of_a_volume_waits_and_an_unchanged_volume_does_not():
+    old, new = (view(build_pod_with_cache(size_limit, "90")) for size_limit in ("10", "20"))
+    for actuated, wake_at in ((old, NOW + 5), (new, None)):
+        resize = ResizeState(spec_resources(new.spec), spec_resources(actuated.spec), retry_at=NOW + 5)
+        plan = plan_pod(new, observed(running("c0"), resize=resize), NOW)
+        assert (plan.actions, plan.wake_at) == ((), wake_at)
+
+
+def test_only_volumes_in_memory_have_a_size_and_containers_inherit_no_huge_pages():
+    volumes = [
+        {"name": "memory", "emptyDir": {"medium": "Memory"}},
+        {"name": "disk", "emptyDir": {}},
+        {"name": "other"},
+    ]
+    whole = {"limits": {"hugepages-2Mi": "2Mi"}}
+    sizes = spec_resources(pod(container(resources={"limits": {"memory": "9"}}), volumes=volumes, resources=whole).spec)
+    assert [get_volume_bytes(sizes, volume["name"]) for volume in volumes] == [9, 0, 0]
+    assert sizes["app"].limits == {"memory": "9"}
+
+
+def test_another_change_of_the_spec_keeps_an_unfinished_resize():
+    desired, state = make_resized_pod()
+    assert detect_resize(state.resize, desired.spec, desired.spec) is state.resize
+
+
+def test_a_new_kubelet_reads_the_conditions_of_an_unfinished_resize():
+    desired, state = make_resized_pod()
+    conditions = ResizeCondition("Deferred", "no room", 3, NOW - 5), ResizeCondition("", "", 2, NOW - 9)
+    state.resize.pending, state.resize.progress = conditions
+    status = build_pod_status(desired, state, HostInfo("192.0.2.1", "simulated"), NOW)
+    restored = restore_resize(view(manifest(container(resources=LARGE)) | {"status": status}))
+    assert (restored.pending, restored.progress) == conditions
+
+
+def test_a_sandbox_that_starts_gets_what_was_granted():
+    obj, resize = manifest(resources=LARGE), ResizeState(spec_resources(pod(resources=SMALL).spec), {})
+    assert with_granted_resources(view(obj), obj, resize)[1]["spec"]["resources"] == SMALL
+
+
+def test_an_overcommitted_resource_does_not_defer_a_pod_that_requests_none_of_it():
+    assert explain_shortfall({"cpu": 1, "memory": 0}, {"cpu": 0, "memory": 9}, {"cpu": "1", "memory": "1"}) == ""
+
+
+def test_a_new_image_is_not_delayed_by_a_resize():
+    [step] = plan_pod(*make_resized_pod(image="new"), NOW).actions
+    assert isinstance(step, action.StopContainer)
+
+
+@pytest.mark.parametrize("sandbox", [None, replace(SANDBOX, ready=False)])
+def test_a_sandbox_that_is_gone_is_not_resized(sandbox):
+    old, new = pod(resources=SMALL), pod(resources=LARGE)
+    state = observed(sandbox=sandbox, resize=ResizeState(spec_resources(new.spec), spec_resources(old.spec)))
+    assert action.ResizePod(grow=True) not in plan_pod(new, state, NOW).actions
+
+
+def test_an_event_has_the_sizes_that_the_spec_asks_for():
+    message = resize_event_message("Started", pod(container(resources={"limits": {"cpu": "1"}})), 2)
+    assert message == 'Started: {"containers":[{"name":"app","resources":{"limits":{"cpu":"1"}}}],"generation":2}'

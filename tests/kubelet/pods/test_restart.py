@@ -8,10 +8,16 @@ import pytest
 
 from orchestrator.kubelet.pods.action import ResetContainers, RunContainer, StopContainer
 from orchestrator.kubelet.pods.backoff import Backoff
-from orchestrator.kubelet.pods.observed import ContainerState
+from orchestrator.kubelet.pods.observed import ContainerState, StartFailure
 from orchestrator.kubelet.pods.plan import plan_pod
 from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.kubelet.pods.restart import should_restart
+from orchestrator.kubelet.pods.restart import (
+    find_restart_all_trigger,
+    may_restart_all_containers,
+    reset_backoffs_of_changed_images,
+    should_restart,
+)
+from orchestrator.kubelet.probes.schedule import ProbeKind, ProbingState
 from orchestrator.kubelet.status.phase import compute_phase
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from tests.kubelet.pod_builders import NOW, container, exited, manifest, observed, pod, running, view
@@ -90,3 +96,51 @@ def test_a_rebooted_pod_stays_running_and_tells_of_the_lost_container() -> None:
     ]
     assert status["restartCount"] == 3
     assert status["lastState"]["terminated"]["reason"] == "ContainerStatusUnknown"
+
+
+def test_a_restart_of_all_containers_spares_the_ephemeral_containers():
+    desired = pod(RESETTING, ephemeralContainers=[container("debug")])
+    state = observed(exited("app", 9, at=NOW - 5), running("debug"))
+    assert plan_pod(desired, state, NOW).actions == (ResetContainers(("app-0",)),)
+    assert [each.name for each in desired.all_containers()] == ["app", "debug"]
+
+
+@pytest.mark.parametrize(
+    ("state", "restarts"),
+    [
+        (observed(exited("init", 0)), True),
+        (observed(running("init")), False),
+        (observed(exited("init", 0), terminating_since=NOW), False),
+    ],
+)
+def test_all_containers_restart_only_after_an_exit_in_a_pod_that_goes_on(state, restarts):
+    desired = pod(initContainers=[container("init", restartPolicyRules=[rule(0, action="RestartAllContainers")])])
+    assert (find_restart_all_trigger(desired, state) is not None) is restarts
+    assert not may_restart_all_containers(pod(container(restartPolicyRules=[rule(0)])))
+
+
+@pytest.mark.parametrize(
+    ("failed_probe", "code", "actions", "wake_at"),
+    [(ProbeKind.LIVENESS, 0, (RunContainer("app", 1),), None), (None, 1, (), NOW + 10), (None, 0, (), None)],
+)
+def test_a_container_that_failed_a_probe_has_served_its_back_off_while_it_ran(failed_probe, code, actions, wake_at):
+    app = ContainerState(Backoff(10, NOW - 10), probing=ProbingState((), True, True, failed_probe))
+    state = observed(exited(code=code), running("other"), container_states={"app": app})
+    plan = plan_pod(pod(container(), container("other"), restartPolicy="OnFailure"), state, NOW)
+    assert (plan.actions, plan.wake_at) == (actions, wake_at)
+
+
+def test_a_new_image_ends_only_the_back_off_of_its_own_container():
+    state = observed(container_states={name: ContainerState(Backoff(10, NOW)) for name in "ab"})
+    reset_backoffs_of_changed_images(
+        state, pod(container("a"), container("b")).spec, pod(container("a", "new"), container("b"))
+    )
+    assert [notes.backoff.seconds for notes in state.container_states.values()] == [0, 10]
+
+
+@pytest.mark.parametrize(("stored", "failure"), [("running", StartFailure("ErrImagePull", "", NOW)), ("waiting", None)])
+def test_notes_on_a_lost_container_do_not_lower_its_restart_count(stored, failure):
+    desired = make_rebooted_pod()
+    desired.status["containerStatuses"][0]["state"] = {stored: {}}
+    state = observed(container_states={"app": ContainerState(failure=failure)})
+    assert plan_pod(desired, state, NOW).actions == (RunContainer("app", 4),)

@@ -1,0 +1,1 @@
+from tests.kubelet.pods.harness import idle_node, node  # noqa: F401 - fixtures
