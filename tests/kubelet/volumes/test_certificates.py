@@ -8,10 +8,15 @@ import pytest
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
+from orchestrator.client.kinds import PODCERTIFICATEREQUESTS
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.volumes.certificates import generate_key
+from orchestrator.kubelet.volumes.payload import build_volume_payload
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from tests.kubelet.volumes.harness import PLACEMENT
 from tests.kubelet.volumes.signer import (
     CHAIN,
+    SOURCE,
     SignerHarness,
 )
 
@@ -71,3 +76,49 @@ async def test_the_request_is_signed_with_the_key(kind: str) -> None:
     request = x509.load_der_x509_csr(proof)
     assert request.is_signature_valid
     assert request.public_key() == load_pem_private_key(key, None).public_key()
+    assert kind.endswith(str(getattr(request.public_key(), "key_size", "ED25519")))
+
+
+async def test_a_deleted_request_is_made_again(signer):
+    for _ in range(2):
+        with pytest.raises(RuntimeFailure, match="is not issued yet"):
+            await signer.credential()
+        [request] = await signer.requests()
+        await signer.client.delete(PODCERTIFICATEREQUESTS, request["metadata"]["name"], "default")
+        with pytest.raises(RuntimeFailure, match="failed to request a certificate"):
+            await signer.credential()
+
+
+async def test_a_certificate_outlasts_a_failed_renewal_but_not_its_pod(signer):
+    with pytest.raises(RuntimeFailure):
+        await signer.credential()
+    await signer.issue()
+    first = await signer.credential()
+    await signer.clock.sleep(3 * 86400)
+    await signer.credential()
+    for request in await signer.requests():
+        await signer.client.delete(PODCERTIFICATEREQUESTS, request["metadata"]["name"], "default")
+    assert await signer.credential() is first
+    signer.certificates.forget_pod("u1")
+    with pytest.raises(RuntimeFailure):
+        await signer.credential()
+
+
+async def test_a_projected_volume_has_the_files_and_the_lifetime_that_it_names(signer):
+    source = {"podCertificate": SOURCE | {"certificateChainPath": "chain", "maxExpirationSeconds": 3600}}
+    volume, sources = {"name": "v", "projected": {"sources": [source]}}, VolumeSources(signer.client, signer.clock)
+    with pytest.raises(RuntimeFailure, match="is not issued yet"):
+        await build_volume_payload(signer.pod, volume, PLACEMENT, sources)
+    await signer.issue()
+    for _ in range(2):
+        payload = await build_volume_payload(signer.pod, volume, PLACEMENT, sources)
+        assert {path: file.content.decode() for path, file in payload.items()} == {"chain": CHAIN}
+    assert [request["spec"]["maxExpirationSeconds"] for request in await signer.requests()] == [3600]
+
+
+async def test_the_pending_request_of_a_removed_pod_is_forgotten(signer):
+    for uid in ("other", "u1", "u1"):
+        with pytest.raises(RuntimeFailure, match="is not issued yet"):
+            await signer.credential()
+        signer.certificates.forget_pod(uid)
+    assert len(await signer.requests()) == 2

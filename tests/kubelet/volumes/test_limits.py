@@ -53,3 +53,9 @@ async def test_a_container_above_its_limit_of_ephemeral_storage_is_named() -> No
     assert await check_storage_limits(desired_pod, observed_pod, FakeDiskRuntime(), None) == expected
     assert await check_storage_limits(desired_pod, observed(), FakeDiskRuntime(), None) == ""
     assert await check_storage_limits(desired_pod, observed_pod, object(), None) == ""
+
+
+def test_a_size_limit_of_zero_is_no_limit(tmp_path):
+    (tmp_path / "cache").mkdir()
+    (tmp_path / "cache/file").write_bytes(os.urandom(8 * 1024))
+    assert check_size_limits({"volumes": [{"name": "cache", "emptyDir": {"sizeLimit": "0"}}]}, tmp_path) == ""

@@ -68,3 +68,14 @@ async def test_the_directories_with_files_are_listed_on_request(tmp_path):
         (directory.parent / name).mkdir(parents=True)
     request = ManageVolumeDirectory("inspect", "/claims/any", with_siblings=True)
     assert (await LocalVolumeDirectories(directory.parent, ["n1"]).handle_request(request)).siblings == ("volume",)
+
+
+@pytest.mark.parametrize(
+    ("own", "other", "is_remote"),
+    [("member-1", "other", True), ("other", "member-1", True), ("member-1", "member-2", False)],
+)
+def test_only_members_of_one_group_share_legacy_volumes(tmp_path, own, other, is_remote):
+    directory = create_volume(tmp_path / other)
+    (tmp_path / other / "pki").mkdir()
+    local = LocalVolumeDirectories(tmp_path / own / "claims", ["n1"], remote_provisioner=is_remote)
+    assert local.resolve_path(str(directory), legacy=True) == tmp_path / own / "claims/volume"

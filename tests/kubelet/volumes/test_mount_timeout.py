@@ -46,3 +46,13 @@ async def test_long_work_goes_on_while_its_mount_responds(tmp_path, monkeypatch)
 
     monkeypatch.setattr(mount_timeout, "check_mount_responds", count_check)
     assert await run_with_timeout(tmp_path, wait_for_three_checks, 0.001, while_responsive=True)
+
+
+async def test_a_mount_is_used_again_after_its_operation_has_ended(tmp_path):
+    unblock, before = threading.Event(), set(threading.enumerate())
+    with pytest.raises(RuntimeFailure, match="does not answer"):
+        await run_with_timeout(tmp_path, lambda: unblock.wait(60), 0)
+    [thread] = set(threading.enumerate()) - before
+    unblock.set()
+    thread.join()
+    assert await run_with_timeout(tmp_path, os.getpid) == os.getpid()

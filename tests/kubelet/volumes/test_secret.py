@@ -6,6 +6,7 @@ import asyncio
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -59,3 +60,15 @@ def test_the_files_of_an_earlier_release_stay_where_containers_use_them(folder: 
     (folder / "password").write_text("tiger-lily")
     create_secret_volume(folder, 2**20)
     assert (folder / "password").read_text() == "tiger-lily"
+
+
+@pytest.mark.parametrize(("user", "in_memory"), [(999, True), (1000, False), (1001, True)])
+def test_secrets_stay_on_the_disk_if_a_logout_would_delete_them(tmp_path, monkeypatch, user, in_memory):
+    for name in ("secret.LOGIND_STATE", "secret.LINGERING_USERS", "memory.RUNTIME_FOLDERS", "memory.SHARED_MEMORY"):
+        monkeypatch.setattr(f"orchestrator.kubelet.volumes.{name}", tmp_path)
+    monkeypatch.setattr("os.geteuid", lambda: user)
+    monkeypatch.setattr("pwd.getpwuid", lambda uid: SimpleNamespace(pw_name=f"user-{uid}"))
+    (tmp_path / "user-1001").touch()  # This user lingers.
+    (folder := tmp_path / "uid/volumes/db").mkdir(parents=True)
+    create_secret_volume(folder, 2**20)
+    assert folder.is_symlink() is in_memory

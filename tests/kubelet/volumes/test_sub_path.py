@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.kubelet.volumes.sub_path import resolve_sub_path
+from orchestrator.kubelet.runtime.runtime import Mount
+from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points, resolve_sub_path
 
 
 def test_missing_directories_get_the_mode_of_the_volume(tmp_path: Path) -> None:
@@ -42,3 +43,11 @@ def test_a_path_that_the_file_system_refuses_fails_the_container(tmp_path: Path,
     (tmp_path / "loop").symlink_to("loop")
     with pytest.raises(RuntimeFailure, match="subPath"):
         resolve_sub_path(tmp_path, path)
+
+
+@pytest.mark.parametrize(("is_generated", "places"), [(True, {"inner": True, "message": False}), (False, {})])
+def test_only_a_generated_volume_gets_places_for_the_mounts_inside_it(tmp_path, is_generated, places):
+    (outer := tmp_path / "outer").mkdir()
+    others = [Mount(str(tmp_path / "other"), target) for target in ("/config/inner", "/beside")]
+    create_nested_mount_points([Mount(str(outer), "/config", is_generated=is_generated), *others], "/config/message")
+    assert {path.name: path.is_dir() for path in tmp_path.rglob("*")} == {"outer": True, **places}

@@ -3,77 +3,25 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
 from actors import LoopClock
 from orchestrator.api.volumes import build_node_affinity
-from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, SECRETS
-from orchestrator.client.nodes.volumes import ManageVolumeDirectory
-from orchestrator.client.protocol import Identity
-from orchestrator.kubelet.container_config.downward import PodPlacement
+from orchestrator.client.kinds import PERSISTENTVOLUMES, SECRETS
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Relabel
+from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
-from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
-from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.kubelet.pod_builders import container, manifest, view
-from tests.support.harness import FakeApiHarness
+from tests.kubelet.volumes.harness import CLAIM, GROUP, PLACEMENT, PROVISIONED, VolumeHarness
 
 pytestmark = pytest.mark.real_loop
-
-GROUP = 4711 if os.geteuid() == 0 else os.getegid()
-PLACEMENT = PodPlacement("node-1", "127.0.0.1", "", 1000, 1, 1)
-PROVISIONED = {"metadata": {"name": "v", "annotations": {"pv.kubernetes.io/provisioned-by": "podium.io/local"}}}
-CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "c"}}
-
-
-class VolumeHarness(FakeApiHarness):
-    """Prepares the volumes of pods and shows their modes and groups."""
-
-    IDENTITY = Identity("system:node:node-1")
-    folder: Path
-    volumes: PodVolumes
-
-    async def prepare(self, *volumes: dict[str, Any], uid: str = "u1", **security: Any) -> None:
-        self.pod = view(manifest(container(), uid=uid))
-        self.spec = {"containers": [{}], "volumes": list(volumes), "securityContext": security}
-        await self.volumes.prepare(self.pod, self.spec, PLACEMENT)
-
-    async def mode(self, name: str, file: str = "") -> tuple[str, int]:
-        status = (await self.volumes.find_path(self.pod, self.spec, name) / file).stat()
-        return oct(status.st_mode & 0o7777), status.st_gid
-
-    async def provision(self, holder: str = "node-1") -> None:
-        """A local volume that was provisioned before the data directory moved. It has no place without ``holder``."""
-        spec: dict[str, Any] = {"hostPath": {"path": "/before/claims/data", "type": "Directory"}}
-        await self.volumes.local.handle_request(ManageVolumeDirectory("create", spec["hostPath"]["path"]))
-        await self.claim(
-            **PROVISIONED, spec=spec | ({"nodeAffinity": build_node_affinity((holder,))} if holder else {})
-        )
-
-    async def claim(self, **source: Any) -> None:
-        """A bound claim ``c`` with a volume of ``source``."""
-        metadata = {"name": "c", "namespace": "default"}
-        spec = {"volumeName": "v"}
-        await self.client.create(
-            PERSISTENTVOLUMECLAIMS, {"metadata": metadata, "spec": spec, "status": {"phase": "Bound"}}
-        )
-        await self.client.create(PERSISTENTVOLUMES, {"metadata": {"name": "v"}} | source)
-
-
-@pytest.fixture
-async def node(tmp_path: Path) -> AsyncIterator[VolumeHarness]:
-    async with VolumeHarness.start() as harness:
-        harness.folder = tmp_path
-        local = LocalVolumeDirectories(tmp_path / "claims", ["node-1"])
-        harness.volumes = PodVolumes(tmp_path / "volumes", VolumeSources(harness.client, LoopClock()), local=local)
-        yield harness
 
 
 @pytest.mark.parametrize(
@@ -230,3 +178,74 @@ async def test_a_credential_belongs_to_the_most_specific_user(
     pod, sources = view(manifest(container())), VolumeSources(node.client, LoopClock())
     payload = await build_volume_payload(pod, {"projected": projected}, PLACEMENT, sources, VolumeAccess(user=pod_user))
     assert (payload["ca"].mode, payload["ca"].user) == expected
+
+
+@pytest.mark.parametrize(("kind", "exists"), [("DirectoryOrCreate", Path.is_dir), ("FileOrCreate", Path.is_file)])
+async def test_a_missing_host_path_is_created_once(node, tmp_path, kind, exists):
+    volumes = {"name": "tmp", "emptyDir": {}}, {"name": "host", "hostPath": {"path": f"{tmp_path}/new", "type": kind}}
+    await node.prepare(*volumes)
+    os.utime(tmp_path / "new", (0, 0))
+    (await node.find_path("tmp") / "kept").touch()
+    await node.prepare(*volumes)
+    assert (exists(path := await node.find_path("host")), path.stat().st_mtime) == (True, 0)
+    assert (await node.find_path("tmp") / "kept").exists()
+
+
+@pytest.mark.parametrize("kind", ["iscsi", "image", "nfs"])
+async def test_an_unsupported_or_undefined_volume_is_named(node, kind):
+    with pytest.raises(RuntimeFailure, match=f"volumes of kind '{kind}' are not supported"):
+        await node.prepare({"name": "data", kind: {}})
+    with pytest.raises(RuntimeFailure, match='volume "other" is not defined'):
+        await node.find_path("other")
+
+
+@pytest.mark.parametrize(
+    ("path", "real", "read_only"), [("node/x", "wide/x", False), ("node/ro/x", "narrow/x", True), ("x", "x", False)]
+)
+async def test_the_longest_mapping_decides_where_a_path_is_and_whether_it_may_change(
+    node, tmp_path, path, real, read_only
+):
+    wide = PathMapping(f"{tmp_path}/node", f"{tmp_path}/wide")
+    node.configure(host_paths=[wide, PathMapping(f"{tmp_path}/node/ro", f"{tmp_path}/narrow", read_only=True)])
+    (tmp_path / real).mkdir(0o700, parents=True)
+    await node.claim(spec={"local": {"path": f"{tmp_path}/{path}"}})
+    volumes = CLAIM, {"name": "host", "hostPath": {"path": f"{tmp_path}/{path}"}}, {"name": "tmp", "emptyDir": {}}
+    await node.prepare(*volumes, fsGroup=GROUP, fsGroupChangePolicy="OnRootMismatch")
+    assert await node.find_path("data") == await node.find_path("host") == tmp_path / real
+    assert [await node.volumes.is_read_only(node.pod, volume) for volume in volumes] == [read_only, read_only, False]
+    assert (await node.mode("data"))[0] == ("0o700" if read_only else "0o2770")
+
+
+@pytest.mark.parametrize(("kind", "problem"), [("local", "expected a block device"), ("iscsi", "has no path on this")])
+async def test_a_block_volume_needs_a_device_on_the_node(node, tmp_path, kind, problem):
+    await node.claim(**PROVISIONED, spec={kind: {"path": str(tmp_path)}, "volumeMode": "Block"})
+    with pytest.raises(RuntimeFailure, match=problem):
+        await node.prepare(CLAIM)
+
+
+@pytest.mark.parametrize(
+    ("kind", "content", "is_mounted"),
+    [("DirectoryOrCreate", "data", True), ("DirectoryOrCreate", "", False), ("Directory", "data", False)],
+)
+async def test_a_volume_without_a_node_is_mounted_only_where_an_earlier_release_left_files(
+    node, tmp_path, kind, content, is_mounted
+):
+    (tmp_path / "claims/v" / content).mkdir(parents=True)
+    await node.claim(**PROVISIONED, spec={"hostPath": {"path": f"{tmp_path}/claims/v", "type": kind}})
+    if not is_mounted:
+        with pytest.raises(RuntimeFailure, match='no node holds persistentvolume "v" yet'):
+            await node.prepare(CLAIM)
+        await node.client.patch(
+            PERSISTENTVOLUMES, "v", "", {"spec": {"nodeAffinity": build_node_affinity(("node-1",))}}
+        )
+    await node.prepare(CLAIM)
+    assert await node.find_path("data") == tmp_path / "claims/v"
+
+
+@pytest.mark.parametrize(("group", "warnings"), [(None, 0), (GROUP, 0), (GROUP + 1, 1)])
+async def test_a_second_pod_with_another_group_is_logged_once(node, group, warnings):
+    await node.claim(spec={"local": {"path": str(node.folder)}})
+    with capture_logs() as entries:
+        for uid, fs_group in (("u1", GROUP), ("u2", group), ("u2", group)):
+            await node.prepare(CLAIM, uid=uid, fsGroup=fs_group)
+    assert (str(entries).count("in use with another fsGroup"), (await node.mode("data"))[1]) == (warnings, GROUP)
