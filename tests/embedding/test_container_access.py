@@ -1,6 +1,7 @@
 """``logs``, ``exec`` and ``port_forward`` on each runtime."""
 
 import asyncio
+import socket
 import subprocess
 import urllib.request
 
@@ -98,6 +99,14 @@ def test_the_address_of_a_service_outlives_its_pod(site):
     site.apply(build_server("successor"))
     site.wait("pod/successor")
     assert fetch_page(address) == b"hello\n"
+
+
+def test_the_end_of_the_input_reaches_the_pod_which_can_still_respond(site):
+    with socket.create_connection(site.port_forward("service/web", 80), timeout=10) as connection:
+        connection.sendall(b"GET / HTTP/1.1\r\nHost: web\r\n\r\n")
+        connection.shutdown(socket.SHUT_WR)
+        with connection.makefile("rb") as response:
+            assert response.read().endswith(b"hello\n")
 
 
 def test_a_wrong_target_is_named(site):

@@ -1,4 +1,4 @@
-"""A pull with Docker may take any time while it makes progress."""
+"""The deadline of a pull with Docker, and the name of the pulled image."""
 
 import asyncio
 from types import SimpleNamespace
@@ -11,7 +11,9 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 IMAGE = "registry.test/big:1"
 
 
-async def pull_with_pauses(*pauses):
+def build_engine(*pauses):
+    tags = []
+
     async def pull(name, **options):
         for seconds in pauses:
             await asyncio.sleep(seconds)
@@ -20,8 +22,14 @@ async def pull_with_pauses(*pauses):
     async def inspect(name):
         return {"Id": "sha256:1"}
 
-    docker = SimpleNamespace(images=SimpleNamespace(pull=pull, inspect=inspect))
-    return await DockerPuller(docker, IMAGE).pull_image(IMAGE, None)
+    async def add_tag(name, repository, *, tag):
+        tags.append((repository, tag))
+
+    return SimpleNamespace(images=SimpleNamespace(pull=pull, inspect=inspect, tag=add_tag), tags=tags)
+
+
+async def pull_with_pauses(*pauses):
+    return await DockerPuller(build_engine(*pauses), IMAGE).pull_image(IMAGE, None)
 
 
 async def test_a_pull_that_makes_progress_has_no_deadline():
@@ -31,3 +39,18 @@ async def test_a_pull_that_makes_progress_has_no_deadline():
 async def test_a_pull_without_progress_fails():
     with pytest.raises(RuntimeFailure, match="no progress for 300 s"):
         await pull_with_pauses(1, PULL_SILENCE_SECONDS + 1)
+
+
+@pytest.mark.parametrize(
+    ("image", "expected"),
+    [
+        ("registry.test:5000/web", [("registry.test:5000/web", "latest")]),
+        ("registry.test:5000/web:1", [("registry.test:5000/web", "1")]),
+        ("web", [("web", "latest")]),
+        (f"web@sha256:{'0' * 64}", []),
+    ],
+)
+async def test_an_image_from_a_mirror_is_tagged_with_its_original_name(image, expected):
+    docker = build_engine()
+    await DockerPuller(docker, image).pull_image("mirror.test/web", None)
+    assert docker.tags == expected
