@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from copy import deepcopy
@@ -179,3 +180,21 @@ async def test_a_store_with_a_second_member_skips_no_revisions() -> None:
         await store.ask(MemberAdd(2, "tcp://127.0.0.1:1"))
     async with start_store(log) as store:
         assert await put(store, "first") == 1
+
+
+async def test_a_write_that_shares_its_commit_with_a_heartbeat_survives_a_crash() -> None:
+    log = MemoryLog()
+    async with start_store(log) as store:
+        await asyncio.gather(put(store, "heartbeat"), put(store, "user"))
+        crashed_log = deepcopy(log)
+    async with start_store(crashed_log) as store:
+        assert "user" in await read_values(store)
+
+
+@pytest.mark.parametrize(("has_room", "snapshot_index"), [(True, 2), (False, 0)])
+async def test_a_snapshot_is_written_only_if_the_disk_has_room(monkeypatch, has_room, snapshot_index) -> None:
+    monkeypatch.setattr("orchestrator.store.replication.replica.SNAPSHOT_ENTRIES", 2)
+    log = MemoryLog()
+    async with start_store(log, lambda: has_room) as store:
+        await store.ask(Batch([Change("missing", None)]))
+    assert (await log.open()).snapshot.index == snapshot_index

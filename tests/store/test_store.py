@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -10,22 +11,27 @@ from actors import Refused, System, child
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.log.sqlite_log import SqliteLog
+from orchestrator.store.mvcc.retention import Retention
 from orchestrator.store.proposals import to_command
 from orchestrator.store.protocol import (
     Batch,
     Change,
     ChangeOutcome,
+    Compact,
     Compare,
     CompareRelation,
     CompareTarget,
     LeaseGrant,
+    LeaseKeepAlive,
     LeaseList,
     SetQuota,
+    StoreStatus,
     Txn,
 )
 from orchestrator.store.replication.group import FromMember
 from orchestrator.store.store import Store
-from tests.store.conformance import RunningStore
+from tests.store.conformance import RunningStore, error_code
+from tests.store.group import StoreGroup
 from tests.store.guarantees import Guarantee, every_promise
 
 
@@ -88,3 +94,22 @@ async def test_a_short_lease_expires_before_an_earlier_long_lease() -> None:
             await store.ask(LeaseGrant(seconds, lease=seconds))
         await system.clock.sleep(2)
         assert await store.ask(LeaseList()) == [60]
+
+
+async def test_a_member_without_a_leader_limits_its_waiting_writes_and_renews_no_lease(monkeypatch) -> None:
+    monkeypatch.setattr("orchestrator.store.store.MAX_WAITING", 1)
+    async with System() as system:
+        group = StoreGroup(system)
+        await group.start(1)
+        requests = [error_code(group.ref(1).ask(request, 60)) for request in (Batch([]), Batch([]), LeaseKeepAlive(1))]
+        assert await asyncio.gather(*requests) == ["unavailable", "busy", "unavailable"]
+
+
+async def test_old_history_is_compacted_by_one_entry() -> None:
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), Retention(seconds=1), name="store"))
+        await store.ask(Batch([Change("a", (b"",))] * 2))
+        await system.clock.sleep(70)
+        status = await store.ask(StoreStatus())
+        assert (status.compacted, status.raft_index) == (2, 3)
+        assert await error_code(store.ask(Compact(1))) == "compacted"

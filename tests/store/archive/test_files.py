@@ -156,3 +156,12 @@ def test_a_file_that_cannot_be_opened_is_not_set_aside_as_damaged(tmp_path) -> N
     (tmp_path / "1.sqlite").mkdir()
     with pytest.raises(sqlite3.OperationalError):
         ArchiveFiles(tmp_path, ArchiveRetention()).open()
+
+
+def test_a_revision_within_a_block_has_its_own_time_and_changes(files) -> None:
+    changes = [
+        CommittedChange(number, number * 10**12, False, b"", Value("a", (), number, 1, 1)) for number in (13, 14)
+    ]
+    files.append(encode(changes), 14, 0)
+    assert files.find_history_point(revision=13) == files.find_history_point(timestamp=13 * 10**12)
+    assert files.list_changes_until(13, after=12) == changes[:1]

@@ -196,6 +196,7 @@ async def test_after_a_restore_the_history_continues_from_the_restored_state(tmp
         changes = await recorder.ask(GetKeyChanges("a/x"))
         assert [change.value.parts[0] for change in changes] == [b"5", b"4", b"3", b"2", b"1"]
         assert [change.revision for change in changes] == [*reversed(others), *reversed(shared)]
+    assert [int(path.stem) for path in list_segment_files(tmp_path)] == [0, 2], "the shared changes were kept"
 
 
 async def test_secrets_are_encrypted_with_the_keys_of_the_store(tmp_path: Path) -> None:

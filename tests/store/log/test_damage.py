@@ -95,7 +95,7 @@ async def test_a_damaged_snapshot_is_reported_and_cannot_be_repaired(path, entri
 
 
 async def test_a_backup_omits_entries_that_contradict_the_snapshot(path):
-    await write_log(path, [puts(5, 6, term=2)], snapshot=5)
+    await write_log(path, [puts(5, term=2), puts(6, term=2)], snapshot=5)
     assert (await load_log_state(path)).live == {}
 
 

@@ -287,3 +287,16 @@ async def test_a_reserved_write_ahead_log_is_opened_after_a_crash_before_and_aft
         await again.close()
         await log.append(HardState(1, 1, 0), entries(rows, rows))
     await log.close()
+
+
+async def test_only_a_checkpoint_after_enough_appends_moves_them_to_the_main_file(tmp_path: Path) -> None:
+    path = tmp_path / "store.db"
+    log = SqliteLog(path, checkpoint_idle_bytes=10_000)
+    await log.open()
+    is_moved = []
+    for index in (1, 2):
+        await log.append(HardState(), entries(index, index))
+        await log.checkpoint()
+        is_moved.append(path.stat().st_size > 4096)
+    await log.close()
+    assert is_moved == [False, True]

@@ -81,3 +81,7 @@ def test_frames_from_before_a_checkpoint_do_not_count(tmp_path: Path) -> None:
     connection.execute("INSERT INTO rows VALUES (1)")
     assert inspect_wal((tmp_path / "file.db-wal").read_bytes()) == WalTail(1, 0, 0)
     connection.close()
+
+
+def test_a_commit_that_reached_the_disk_before_its_other_frames_is_a_tail(wal: bytes) -> None:
+    assert inspect_wal(flip_bit(wal, len(wal) - FRAME_BYTES - 50)).transactions == ROWS

@@ -14,7 +14,7 @@ from orchestrator.store.mvcc.causes import trace_causes
 from orchestrator.store.mvcc.changes_since import read_changes_since
 from orchestrator.store.mvcc.compare import evaluate_compare
 from orchestrator.store.mvcc.machine import CommandDenied, StateMachine
-from orchestrator.store.mvcc.reading import read_range
+from orchestrator.store.mvcc.reading import RevisionUnavailable, read_range
 from orchestrator.store.mvcc.recent_changes import read_recent_changes
 from orchestrator.store.mvcc.snapshot import UnreadableSnapshot, dump_snapshot
 from orchestrator.store.protocol import (
@@ -269,11 +269,12 @@ def test_a_page_of_changes_waits_for_enough_revisions_and_splits_no_transaction(
     assert (reply.through, b"second key" in reply.encoded) == (through, bool(through))
 
 
-def test_a_filtered_range_can_be_counted_without_its_values() -> None:
+@pytest.mark.parametrize(("fields", "count"), [({}, 2), ({"node": "n"}, 1)])
+def test_a_range_can_be_counted_without_its_values(fields, count) -> None:
     machine = StateMachine()
     write(machine, put("a", fields={"node": "n"}), put("b"))
-    reply = read_range(machine, Range("", fields={"node": "n"}, count_only=True, counted=False))
-    assert (reply.count, reply.values) == (1, [])
+    reply = read_range(machine, Range("", fields=fields, count_only=True, counted=False))
+    assert (reply.count, reply.values) == (count, [])
 
 
 def test_a_snapshot_keeps_replies_to_transactions_and_values_whose_number_of_parts_changes() -> None:
@@ -286,3 +287,15 @@ def test_a_snapshot_keeps_replies_to_transactions_and_values_whose_number_of_par
     loaded.apply(CompactCommand(0, 3))
     with pytest.raises(UnreadableSnapshot, match="the head of a snapshot first"):
         load_snapshot(reversed(list(dump_snapshot(loaded))))
+
+
+def test_a_deleted_key_frees_all_its_quota_when_it_is_compacted() -> None:
+    machine = StateMachine()
+    write(machine, put("a"), Change("a", None))
+    machine.apply(CompactCommand(0, 2))
+    assert machine.history.bytes == 0
+
+
+def test_a_read_of_a_future_revision_names_the_current_revision() -> None:
+    with pytest.raises(RevisionUnavailable, match="in the future: the current one is 0"):
+        list_keys(StateMachine(), revision=1)

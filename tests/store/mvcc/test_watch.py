@@ -144,3 +144,11 @@ def test_a_progress_frame_needs_credit_and_an_idle_watch_that_asks_for_progress(
     watches.close(number)
     watches.add_credit(number, 0, 7)
     assert subscriber.revisions() == [4, 6]
+
+
+@pytest.mark.parametrize("options", [{"key": "a"}, {"fields": {"node": "n"}}, {"previous": True}])
+def test_closing_a_watch_leaves_the_other_watches_open(options) -> None:
+    subscriber = FakeSubscriber()
+    subscriber.watches.close(subscriber.watches.open(Watch(subscriber.ref, **options), 0, []))
+    subscriber.put("a")
+    assert [frame.watch for frame in subscriber.got] == [subscriber.number]

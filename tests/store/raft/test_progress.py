@@ -72,3 +72,22 @@ def test_late_news_of_a_snapshot_do_not_interrupt_a_stream() -> None:
     progress.on_snapshot_sent(1)
     progress.on_snapshot_failed()
     assert progress.state is ReplicationState.STREAM
+
+
+@pytest.mark.parametrize("answer", [PeerProgress.on_heartbeat_reply, lambda progress: progress.on_append_accepted(2)])
+def test_an_answer_makes_room_for_one_more_append(answer) -> None:
+    progress = streaming_progress()
+    answer(progress)
+    assert not progress.is_paused()
+    progress.on_append_sent(progress.next)
+    assert progress.is_paused()
+
+
+def test_a_snapshot_counts_as_lost_after_ten_election_timeouts() -> None:
+    progress = PeerProgress(5)
+    progress.start_snapshot(10)
+    for _ in range(10):
+        progress.on_heartbeat_reply()
+        assert progress.is_paused()
+        progress.count_snapshot_timeout()
+    assert not progress.is_paused()

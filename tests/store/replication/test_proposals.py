@@ -2,8 +2,8 @@
 
 import pytest
 
-from orchestrator.store.commands import CompactCommand, GrantLeaseCommand, WriteCommand, encode_command
-from orchestrator.store.protocol import Change
+from orchestrator.store.commands import CompactCommand, GrantLeaseCommand, TxnCommand, WriteCommand, encode_command
+from orchestrator.store.protocol import AFTER, Change
 from orchestrator.store.raft.entry import LogEntry, LogPosition
 from orchestrator.store.raft.messages import AppendEntries, Heartbeat, HeartbeatReply
 from orchestrator.store.replication import member as member_module
@@ -63,8 +63,9 @@ async def test_a_new_term_repeats_only_the_proposals_of_earlier_terms(follower, 
     lost, alive = await forward(follower, COMPACT), await forward(follower, PUT)
     replies = ForwardReply(2, 1, lost, lost_index, 1), ForwardReply(2, 1, alive, 2, 2)
     await follower.deliver(*replies, commit_entries(2), ticks=1)
-    await follower.deliver(AppendEntries(2, 1, 2, LogPosition(1, 2), [LogEntry(2, 2, encode_command(PUT))], 2))
     assert [(message.token, message.since) for message in follower.take(ForwardProposal)] == [(lost, -1)]
+    await follower.deliver(AppendEntries(2, 1, 2, LogPosition(1, 2), [LogEntry(2, 2, encode_command(PUT))], 2))
+    assert follower.queued_proposal_count == 1
     assert [result.reply.revision for result in follower.results] == [1]
 
 
@@ -103,7 +104,7 @@ async def test_the_expiry_of_a_lease_does_not_outlive_the_term(leader):
     leader.propose(GrantLeaseCommand(0, 1000, 5), None)
     await leader.commit()
     await leader.deliver(ticks=2)
-    leader.replica.raft.transfer_leadership(3)
+    leader.replica.raft.transfer_leadership(3)  # Nothing is appended during a transfer.
     leader.expire_leases(0)
     leader.propose(PUT, leader.results.append)
     await leader.deliver()
@@ -149,3 +150,26 @@ async def test_a_read_is_repeated_until_it_has_an_index_and_then_waits_for_that_
     assert (follower.take(ReadIndexRequest), follower.results) == ([request], [])
     await follower.deliver(commit_entries(3))
     assert follower.results == [True]
+
+
+async def test_a_forwarded_proposal_keeps_its_age_if_its_entry_is_lost(follower):
+    """A duplicate of the message may have put the proposal into the log a second time."""
+    await follower.deliver(ForwardReply(2, 1, await forward(follower, PUT), 1, 1), commit_entries(2), ticks=1)
+    assert [message.since for message in follower.take(ForwardProposal)] == [0]
+
+
+async def test_a_new_leader_restarts_the_leases(follower):
+    grant = LogEntry(1, 1, encode_command(GrantLeaseCommand(0, 2000, 5)))
+    await follower.deliver(AppendEntries(2, 1, 1, LogPosition(), [grant], 1))
+    await follower.deliver(ticks=9)
+    assert follower.deadlines.get_expiry(5) == 0
+    await follower.lead()
+    assert follower.deadlines.get_expiry(5) == 11
+
+
+async def test_a_dependent_change_follows_the_pending_proposals(leader):
+    changes = [Change("a", (b"",), expect) for expect in (None, AFTER, 0)]
+    for command in (PUT, TxnCommand(0, [], [], []), WriteCommand(0, changes)):
+        leader.propose(command, leader.results.append)
+    await leader.commit()
+    assert [result.outcome.name for result in leader.results[-1].reply.results] == ["DONE", "DONE", "CONFLICT"]

@@ -97,3 +97,12 @@ async def test_a_change_that_the_next_leader_overwrites_is_not_acknowledged(grou
     with pytest.raises(Refused, match="may or may not"):
         await submit(group, 1, MemberRemove(4), wake=elect_another_leader)
     assert group.members[2].config.learners == (4,)
+
+
+async def test_a_committed_change_is_acknowledged_also_after_an_election(group):
+    def commit_and_hand_over():
+        group.members[1].transfer_leadership(2)
+        group.stabilize()
+
+    await submit(group, 1, MemberRemove(4), wake=commit_and_hand_over)
+    assert (group.members[1].leader, group.members[2].config.learners) == (2, ())

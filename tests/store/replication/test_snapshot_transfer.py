@@ -110,3 +110,11 @@ def test_only_an_acknowledged_chunk_makes_room_and_postpones_the_timeout(mark, e
         sender.tick()
     sender.on_reply(SnapshotChunkReply(1, 2, mark, expected))
     assert ([chunk.number for chunk in sender.next_chunks()], sender.failed) == (numbers, not numbers)
+
+
+def test_a_transfer_is_done_when_its_last_chunk_is_acknowledged():
+    sender = SnapshotSender(INSTALL, iter([b""] * 6))
+    for expected, is_done in ((4, False), (5, False), (6, True), (6, True)):
+        sender.next_chunks()
+        sender.on_reply(SnapshotChunkReply(1, 2, INSTALL.mark, expected))
+        assert sender.done == is_done
