@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from contextlib import aclosing
 from types import SimpleNamespace
 
 import pytest
@@ -9,7 +10,14 @@ import pytest
 from actors import Refused, System
 from orchestrator.http.http1_client import ConnectionPool
 from orchestrator.store.etcd_backend import client as client_module
-from orchestrator.store.etcd_backend.client import COMPACTED, PERMISSION_DENIED, TOKEN_ERRORS, EtcdClient, EtcdRefused
+from orchestrator.store.etcd_backend.client import (
+    COMPACTED,
+    FUTURE_REVISION,
+    PERMISSION_DENIED,
+    TOKEN_ERRORS,
+    EtcdClient,
+    EtcdRefused,
+)
 from orchestrator.store.etcd_backend.rollback import RollbackRecord
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.store import EtcdStore
@@ -153,3 +161,22 @@ async def test_concurrent_calls_share_one_login_for_each_expired_token(etcd, tmp
     with pytest.raises(EtcdRefused):
         await client.call("kv/range", {"refusal": PERMISSION_DENIED})
     assert etcd.paths.count("auth/authenticate") == 2
+
+
+@pytest.mark.parametrize(("message", "is_rollback"), [(FUTURE_REVISION, True), (PERMISSION_DENIED, False)])
+async def test_each_new_watch_verifies_the_history(etcd, message, is_rollback):
+    rollback, refusals = RollbackRecord(), [message]
+    async with start_store(URL, rollback=rollback):
+        etcd.refuse = lambda path, body, token: "revision" in body and refusals and refusals.pop()
+        etcd.drain()
+        await asyncio.sleep(5)
+        assert (refusals, rollback.needs_incarnation) == ([], is_rollback)
+
+
+async def test_writes_by_grpc_need_a_watch_and_get_the_revision_offset(etcd):
+    client = EtcdClient([URL])
+    client.revision_offset = 100
+    async with aclosing(client.watch(1)) as watch:
+        await anext(watch)
+        assert await client.try_writes([b""]) == [101]
+    assert await client.try_writes([b""]) == [None]

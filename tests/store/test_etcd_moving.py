@@ -4,6 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from actors import Refused
+from orchestrator.store.commands import GrantLeaseCommand, WriteCommand
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused
 from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
@@ -127,3 +128,13 @@ async def test_a_log_is_copied_only_if_the_move_needs_it(gateway_url, fields, in
 async def test_no_store_starts_after_an_interrupted_or_undone_move(gateway_url, fields, reason):
     await write_record(gateway_url, **fields)
     assert reason in await read_start_failure(gateway_url, EtcdSettings())
+
+
+async def test_keys_are_copied_in_groups_and_keep_their_leases(gateway_url):
+    machine, client, lines = StateMachine(), EtcdClient([gateway_url]), []
+    machine.apply(GrantLeaseCommand(0, 60_000, 5))
+    machine.apply(WriteCommand(0, [Change("a", (bytes(512 << 10),)), Change("b", (b"",), lease=5)]))
+    await EtcdMove(client).contribute_log(RECORD, machine, lines.append)
+    await client.close()
+    assert lines == ["copying: 1 of 2 keys", "copying: 2 of 2 keys"]
+    assert "lease" in (await call_etcd(gateway_url, "kv/range", {"key": encode_key("podium/b")}))["kvs"][0]

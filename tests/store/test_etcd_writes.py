@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from actors import System
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdCompacted, EtcdRefused
 from orchestrator.store.etcd_backend.compaction import EtcdCompactor
@@ -29,8 +30,8 @@ from orchestrator.store.protocol import (
     Txn,
     Watch,
 )
-from tests.store.conformance import error_code
-from tests.store.etcd_stores import call_etcd, put, start_store
+from tests.store.conformance import error_code, subscribe
+from tests.store.etcd_stores import call_etcd, put, start_etcd_store, start_store
 
 pytestmark = pytest.mark.real_loop
 CHANGES = [
@@ -133,3 +134,11 @@ async def test_a_refused_compaction_is_a_failure(client):
     with pytest.raises(EtcdRefused, match="future revision"):
         await compactor.compact(9)
     assert compactor.has_failed
+
+
+async def test_a_watch_sees_the_writes_of_another_store(gateway_url):
+    async with System() as system, start_etcd_store(gateway_url, system) as running:
+        stream = await subscribe(running)
+        await running.store.ask(Watch(stream.ref))
+        await call_etcd(gateway_url, "kv/put", {"key": encode_key("podium/a")})
+        assert await stream.events(1) == [("created", "a", 1)]

@@ -8,6 +8,9 @@ from pathlib import Path
 import pytest
 
 from actors import Refused, System, child
+from orchestrator.store.etcd_api.leases import LeaseHandlers
+from orchestrator.store.etcd_api.messages import LeaseRequest
+from orchestrator.store.etcd_api.responses import ResponseHeader
 from orchestrator.store.log.interface import StoreLog
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.log.sqlite_log import SqliteLog
@@ -103,6 +106,8 @@ async def test_a_member_without_a_leader_limits_its_waiting_writes_and_renews_no
         await group.start(1)
         requests = [error_code(group.ref(1).ask(request, 60)) for request in (Batch([]), Batch([]), LeaseKeepAlive(1))]
         assert await asyncio.gather(*requests) == ["unavailable", "busy", "unavailable"]
+        gateway = LeaseHandlers(group.ref(1), ResponseHeader(1, 1))
+        assert await error_code(gateway.keep_alive(LeaseRequest(1))) == "unavailable"
 
 
 async def test_old_history_is_compacted_by_one_entry() -> None:

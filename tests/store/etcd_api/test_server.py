@@ -19,6 +19,7 @@ from orchestrator.store.protocol import Batch, Change, Compact, Get, SetQuota
 from orchestrator.store.snapshot_file import verify_snapshot_file
 from orchestrator.store.store import Store
 from tests.store.etcd_api.wire import b64
+from tests.support.degradations import read_causes
 
 pytestmark = pytest.mark.real_loop
 
@@ -165,6 +166,7 @@ async def test_a_watch_gets_only_the_events_that_it_asks_for(door: GatewayHarnes
         await door.system.stop_actor(door.store)
         frame, end = [json.loads(line)["result"] async for line in reply.content]
     assert [(e["kv"]["mod_revision"], e.get("prev_kv", {}).get("mod_revision")) for e in frame["events"]] == expected
+    assert all(("version" in event["kv"]) == (event.get("type") != "DELETE") for event in frame["events"])
     assert end["canceled"]
 
 
@@ -207,3 +209,22 @@ async def test_a_get_request_only_reads(door: GatewayHarness, path, status) -> N
 async def test_a_store_without_a_group_is_its_only_member(door: GatewayHarness) -> None:
     [member] = (await door.post("cluster/member/list", {}))[1]["members"]
     assert (member["name"], member["clientURLs"]) == ("local", [door.url])
+
+
+async def test_a_watch_without_a_revision_omits_the_past(door: GatewayHarness) -> None:
+    await door.post("kv/put", {"key": b64("k")})
+    async with door.session.post(f"{door.url}/v3/watch", json={"create_request": {"key": b64("k")}}) as reply:
+        await reply.content.readline()
+        await door.post("kv/put", {"key": b64("k")})
+        assert json.loads(await reply.content.readline())["result"]["events"][0]["kv"]["version"] == "2"
+
+
+async def test_a_stopped_gateway_accepts_no_connection(door: GatewayHarness) -> None:
+    await door.system.stop_actor(door.system.ref("gateway"))
+    with pytest.raises(aiohttp.ClientConnectorError):
+        await door.session.get(f"{door.url}/version")
+
+
+async def test_a_socket_path_that_is_too_long_is_a_degradation(door: GatewayHarness, tmp_path: Path) -> None:
+    await door.system.spawn(lambda: EtcdGateway(door.store, path=str(tmp_path / ("x" * 108))))
+    assert list(read_causes(door.system)) == ["store-socket"]
