@@ -34,7 +34,10 @@ class PolicyTypeCheckController(Controller, kind=VALIDATINGADMISSIONPOLICIES):
         warnings = collect_expression_warnings({"spec": policy.spec}, self._build_catalog(policy.spec))
         checked = {"expressionWarnings": warnings or None}
         await self._patch_status(
-            key, policy, policy.status, {"observedGeneration": generation, "typeChecking": checked}
+            key,
+            policy,
+            KnownStatus(policy.status, policy.revision),
+            {"observedGeneration": generation, "typeChecking": checked},
         )
         return DONE
 
