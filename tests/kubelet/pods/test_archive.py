@@ -264,3 +264,11 @@ async def test_only_the_end_of_a_long_log_is_saved(node, monkeypatch):
     await node.down()
     await node.up()
     assert await node.read_log() == b"err\n"
+
+
+async def test_an_unchanged_record_is_not_written_again(node, tmp_path):
+    await node.run_pod(restartPolicy="Never")
+    (record := tmp_path / node.uid / ".containers/containers.json").unlink()
+    node.runtime.tell(node.uid)
+    await asyncio.sleep(1)
+    assert not record.exists()

@@ -192,3 +192,20 @@ async def test_an_event_tells_where_an_image_came_from(node, monkeypatch, source
     await node.create()
     await node.watch(1)
     assert any(message in text for _, _, text in node.events.records)
+
+
+async def test_a_new_image_that_crashes_backs_off(node):
+    await node.run()
+    await node.edit(containers=[container(image="crash")])
+    assert await node.watch(9) == "0 stop app.0, 0 start app.1, 1 start app.2, 1 remove app.0"
+
+
+async def test_a_container_that_succeeds_after_a_restart_reports_no_back_off(node):
+    await node.run(container(), container("other"), restartPolicy="OnFailure")
+    await node.runtime.kill_container(f"{node.uid}.app.0")
+    node.runtime.notify_all_pods()
+    await node.watch(1)
+    await node.runtime.stop_container(f"{node.uid}.app.1")
+    node.runtime.notify_all_pods()
+    await node.watch(1)
+    assert (await node.read_states(), node.events.take_reasons()) == (["Completed", "running"], STARTED)

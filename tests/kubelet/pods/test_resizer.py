@@ -100,6 +100,7 @@ async def test_freed_resources_go_to_the_resize_with_the_highest_priority(node):
     for priority, name in enumerate(("low", "high")):
         await node.run(app(1), name=name, priority=priority, activeDeadlineSeconds=999)
         await node.edit(name, containers=[app(3)])
+    await node.watch(1)
     await node.client.delete(PODS, "neighbor", "default")
     await node.watch(21)
     assert [await read_conditions(node, name) for name in ("low", "high")] == [{"PodResizePending": "Deferred"}, {}]

@@ -144,3 +144,8 @@ def test_notes_on_a_lost_container_do_not_lower_its_restart_count(stored, failur
     desired.status["containerStatuses"][0]["state"] = {stored: {}}
     state = observed(container_states={"app": ContainerState(failure=failure)})
     assert plan_pod(desired, state, NOW).actions == (RunContainer("app", 4),)
+
+
+def test_a_container_that_was_never_created_has_no_last_status():
+    status = {"containerStatuses": [{"name": "app", "restartCount": 0, "state": {"waiting": {}}}]}
+    assert view(manifest() | {"status": status}).last_container_status("app") == {}

@@ -38,13 +38,14 @@ async def test_the_grace_period_begins_when_the_runtime_accepts_the_signal(node,
     assert await node.watch(9) == f"1 stop app.0, {kill_time} kill app.0, {kill_time} remove pod"
 
 
-async def test_a_hook_that_outlives_its_container_does_not_affect_the_next_attempt(node):
+@pytest.mark.parametrize("seconds", [1, 9], ids=["ends during the next stop", "ends before"])
+async def test_a_hook_that_outlives_its_container_does_not_affect_the_next_attempt(node, seconds):
     lifecycle = {"preStop": {"sleep": {"seconds": 5}}}
     await node.run(container(lifecycle=lifecycle))
     await node.edit(containers=[container(image="new", lifecycle=lifecycle)])
     await node.watch(1)
     await node.kubelet.ask(DisruptPod(node.uid, "app"))
-    assert await node.watch(1) == "0 kill app.0, 0 start app.1"
+    assert await node.watch(seconds) == "0 kill app.0, 0 start app.1"
     await node.delete(30)
     assert await node.watch(6) == "5 stop app.1, 5 remove pod"
 

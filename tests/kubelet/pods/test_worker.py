@@ -79,3 +79,11 @@ async def test_the_start_of_a_pod_is_measured_once_when_its_last_container_runs(
     await node.watch(4)
     assert samples[POD_START_DURATION] == [(pytest.approx(4, abs=0.1),)]
     assert [operation for _, operation in samples[POD_WORKER_DURATION][:2]] == ["create", "sync"]
+
+
+async def test_a_settled_pod_is_not_observed_again(node):
+    await node.run()
+    observed_uids, observe = [], node.runtime.observe
+    node.runtime.observe = lambda uid: observed_uids.append(uid) or observe(uid)
+    await node.watch(9)
+    assert node.uid not in observed_uids
