@@ -41,6 +41,7 @@ GROUPS = {
     "daemonsets": ("apps", "v1"),
     "deployments": ("apps", "v1"),
     "jobs": ("batch", "v1"),
+    "cronjobs": ("batch", "v1"),
     "roles": ("rbac.authorization.k8s.io", "v1"),
 }
 GROUPS |= {"rolebindings": GROUPS["roles"], "poddisruptionbudgets": ("policy", "v1")}
@@ -68,6 +69,9 @@ GROUPS |= {
     "clusterrolebindings": GROUPS["roles"],
     "controllerrevisions": ("apps", "v1"),
     "resourceclaims": ("resource.k8s.io", "v1"),
+    "resourceslices": ("resource.k8s.io", "v1"),
+    "csidrivers": ("storage.k8s.io", "v1"),
+    "csinodes": ("storage.k8s.io", "v1"),
     "apiservices": ("apiregistration.k8s.io", "v1"),
 }
 
@@ -79,6 +83,9 @@ CLUSTER_SCOPED = frozenset(
         "tokenreviews",
         "servicecidrs",
         "nodes",
+        "csidrivers",
+        "csinodes",
+        "resourceslices",
         "priorityclasses",
         "persistentvolumes",
         "customresourcedefinitions",

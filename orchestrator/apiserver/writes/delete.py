@@ -131,6 +131,8 @@ def compute_grace_seconds(obj: Object, options: Options) -> int:
     if not spec.get("nodeName") or (obj.get("status") or {}).get("phase") in ("Succeeded", "Failed"):
         return 0
     requested = options.grace_period_seconds
+    if requested is None:  # A terminating pod keeps the grace period of the earlier delete.
+        requested = obj["metadata"].get("deletionGracePeriodSeconds")
     grace = spec.get("terminationGracePeriodSeconds", DEFAULT_POD_GRACE_SECONDS) if requested is None else requested
     return 1 if grace < 0 else int(grace)
 
