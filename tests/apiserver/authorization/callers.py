@@ -37,3 +37,11 @@ def config_with_webhook(service: ExternalService, folder: Path, *others: Any, **
     head = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthorizationConfiguration"}
     (folder / "authz.yaml").write_text(yaml.safe_dump({**head, "authorizers": entries}))
     return ServerConfig(authorizers=load_authorization_config(folder / "authz.yaml"))
+
+
+async def grant(api, group, *rules):
+    """Give a group these rules in all namespaces."""
+    named = {"metadata": {"name": "granted"}}
+    binding = {"roleRef": {"kind": "ClusterRole", "name": "granted"}, "subjects": [{"kind": "Group", "name": group}]}
+    assert (await api.create("clusterroles", named | {"rules": rules})).code == 201
+    assert (await api.create("clusterrolebindings", named | binding)).code == 201

@@ -14,7 +14,7 @@ from orchestrator.apiserver.authorization.rbac import (
     subjects_of,
 )
 from orchestrator.client.protocol import Identity
-from tests.apiserver.authorization.rules import rule
+from tests.apiserver.authorization.rules import parse_request, rule
 
 JANE = Identity("jane", ("dev", "system:authenticated"))
 
@@ -117,3 +117,47 @@ def test_reasons_and_rules_equal_those_of_a_scan_of_all_bindings(seed) -> None:
         assert rbac.rules_of(JANE, request.namespace) == [granted for granted, _ in grants]
         grants.sort(key=lambda grant: bool(grant[0].names))
         assert rbac.allows(JANE, request) == next((text for granted, text in grants if granted.allows(request)), None)
+
+
+def path_rule(path):
+    return {"verbs": ["get"], "nonResourceURLs": [path]}
+
+
+@pytest.mark.parametrize(
+    ("held", "text", "is_covered"),
+    [
+        (rule("*", "*", "*"), "get jobs.batch/status a", True),
+        (rule("*", "*", "*"), "get /logs", False),
+        (rule("get", "", "jobs"), "get jobs.batch", False),
+        (rule("get", "", "*/log"), "get pods/log", True),
+        (rule("get", "", "*/log"), "get pods/exec", False),
+        (rule("get", "", "*/"), "get pods", False),
+        (rule("get", "", "pods", "a"), "get pods a", True),
+        (rule("get", "", "pods", "a"), "get pods b", False),
+        (rule("get", "", "pods", "a"), "get pods", False),
+        (path_rule("/logs"), "get /logs", True),
+        (path_rule("/logs"), "get /logs/a", False),
+        (path_rule("/logs/*"), "get /logs/a", True),
+        (path_rule("/logs/*"), "get /metrics", False),
+    ],
+)
+def test_a_user_may_do_and_grant_only_what_a_rule_covers(held, text, is_covered):
+    asked = parse_request(text)
+    wanted = path_rule(asked.path) if asked.path else rule("get", asked.group, asked.full_resource, *asked.name.split())
+    missing = find_uncovered_permissions([PolicyRule.from_object(held)], [PolicyRule.from_object(wanted)])
+    assert (bool(build_authorizer(held).allows(JANE, asked)), not missing) == (is_covered, is_covered)
+
+
+def test_the_index_keeps_no_trace_of_deleted_roles_and_bindings():
+    rbac, subjects = RbacAuthorizer(), [{"kind": "User", "name": "jane"}]
+    names = [f"deleted-{number}" for number in range(8)]
+    for verb in ("get", "list"):
+        for name in names:
+            obj = {"metadata": {"name": name}, "rules": [rule(verb, "", name)], "roleRef": {"name": name}}
+            rbac.put("ClusterRole", obj)
+            rbac.put("ClusterRoleBinding", obj | {"subjects": subjects})
+        assert rbac.allows(JANE, parse_request(f"{verb} deleted-0"))
+    for name in names:
+        rbac.drop("ClusterRole", "", name)
+        rbac.drop("ClusterRoleBinding", "", name)
+    assert "deleted" not in repr([vars(rbac), vars(rbac._role_index)])

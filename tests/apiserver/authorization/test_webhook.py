@@ -7,8 +7,12 @@ from typing import Any
 
 import pytest
 
-from orchestrator.client.protocol import Verb
+from orchestrator.apiserver.authorization.modes import parse_authorization_modes
+from orchestrator.apiserver.authorization.webhook import build_review_spec
+from orchestrator.apiserver.config import ServerConfig
+from orchestrator.client.protocol import Identity, Verb
 from tests.apiserver.authorization.callers import as_remote_user, config_with_webhook
+from tests.apiserver.authorization.rules import parse_request
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import body_of, request, start_api_server
 from tests.apiserver.registry.claims import GPU, create_allocated_claim, device_entry, patch_claim_status
@@ -116,3 +120,33 @@ async def test_a_wrong_configuration_is_refused(tmp_path: Path, more: dict[str, 
         with pytest.raises(ValueError) as refused:  # noqa: PT011 - the message is compared below
             config_with_webhook(service, tmp_path, **more)
         assert why in str(refused.value)
+
+
+async def test_a_failing_match_condition_counts_as_a_failure_of_the_webhook(tmp_path):
+    fields = {
+        "failurePolicy": "Deny",
+        "matchConditions": [{"expression": "true"}, {"expression": "request.extra['absent'] == []"}],
+    }
+    async with run_external_service(tmp_path) as service:
+        config = config_with_webhook(service, tmp_path, {"type": "AlwaysAllow", "name": "all"}, **fields)
+        async with start_api_server(config) as api:
+            assert (await as_remote_user(api, "jane").list("pods")).code == 403
+        assert not service.asked
+
+
+def test_a_review_has_the_path_or_the_field_selector_and_no_empty_fields():
+    selector = {"requirements": [{"key": "a", "operator": "In", "values": ["b"]}]}
+    pods = {"verb": "list", "version": "v1", "resource": "pods", "fieldSelector": selector}
+    assert [build_review_spec(Identity("jane"), parse_request(text)) for text in ("get /logs", "list pods?a=b")] == [
+        {"user": "jane", "nonResourceAttributes": {"path": "/logs", "verb": "get"}},
+        {"user": "jane", "resourceAttributes": pods},
+    ]
+
+
+async def test_a_webhook_is_not_asked_about_components_or_after_a_decision(tmp_path):
+    async with run_external_service(tmp_path) as service:
+        modes = parse_authorization_modes("RBAC,Webhook", str(service.kubeconfig(tmp_path, "/authorize")), 0, 0)
+        async with start_api_server(ServerConfig(authorizers=modes)) as api:
+            assert (await as_remote_user(api, "system:kube-scheduler").list("pods")).code == 200
+            assert (await api.as_("component").list("pods")).code == 403
+        assert not service.asked

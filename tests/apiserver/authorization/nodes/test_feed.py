@@ -2,6 +2,7 @@ from __future__ import annotations
 
 import asyncio
 
+from orchestrator.apiserver.authorization.nodes.feed import NodeRelationsWatcher
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.protocol import Verb
 from tests.apiserver.authorization.callers import as_kubelet
@@ -24,3 +25,11 @@ async def test_a_slow_read_does_not_restore_the_references_of_a_deleted_pod(monk
         monkeypatch.setattr(StoreClient, "range", delete_pod_after_read)
         for name in "other", "used":
             assert (await kubelet.ask(request(Verb.GET, "secrets", name))).code == 403
+
+
+async def test_a_node_can_read_its_new_pod_before_the_watch_reports_it(monkeypatch):
+    monkeypatch.setattr(NodeRelationsWatcher, "apply_watch_frame", lambda *args: None)
+    async with start_api_server() as api:
+        assert (await as_kubelet(api, "n1").get("pods", "web"))["code"] == 403
+        await api.create("pods", pod("web", nodeName="n1"))
+        assert (await as_kubelet(api, "n1").get("pods", "web"))["kind"] == "Pod"
