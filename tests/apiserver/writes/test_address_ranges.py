@@ -10,6 +10,7 @@ from typing import Any
 
 from actors import Mailbox, System, child
 from orchestrator.apimachinery import errors
+from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.server import ApiServer
@@ -179,3 +180,26 @@ async def test_a_commit_with_an_unknown_outcome_makes_the_server_read_all_servic
             assert (await first.create("services", service("hidden", clusterIP="10.96.0.21"))).code == 504
         await store_unwatched_service(first, monkeypatch, "10.96.0.21")
         assert (await first.create("services", service("b", clusterIP="10.96.0.21"))).code == 422
+
+
+async def test_a_server_without_a_token_notices_the_allocation_of_another_server(monkeypatch) -> None:
+    async with start_servers() as (first, second):
+        await first.create("services", service("a"))
+        assert (
+            await second.create("services", service("a"))
+        ).code == 409  # It reads all Services, but stores no token.
+        monkeypatch.setattr(ObjectMirror, "apply_watch_events", lambda *args: None)
+        for server, name, code in ((first, "b", 201), (second, "c", 422)):
+            assert (await server.create("services", service(name, clusterIP="10.96.0.5"))).code == code
+
+
+async def test_an_address_that_was_reserved_before_the_services_were_read_is_checked_again(monkeypatch) -> None:
+    async def delay_late_service(write):
+        await asyncio.sleep(1 if write.name == "late" else 0)
+
+    async with ApiServerHarness.start(plugins=[Plugin("slow", delay_late_service, is_external=True)]) as api:
+        await api.create("services", service("a", clusterIP="10.96.0.20", type="ClusterIP"))
+        await store_unwatched_service(api, monkeypatch, "10.96.0.21", Change(SERVICE_RANGES_KEY, (b"",)))
+        bodies = service("late", clusterIP="10.96.0.21"), service("b")
+        responses = await asyncio.gather(*[api.create("services", body) for body in bodies])
+        assert [response.code for response in responses] == [422, 201]

@@ -181,3 +181,7 @@ async def test_messages_of_many_past_their_seats_wait_and_are_all_done() -> None
         ]
         replies = await asyncio.gather(*pending)
         assert [response.code for ((response,),) in replies] == [201] * crowd
+
+
+async def test_an_empty_batch_gets_an_empty_reply(api):
+    assert await api.batch() == []

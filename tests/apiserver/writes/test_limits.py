@@ -89,7 +89,9 @@ async def test_only_an_apply_is_refused_for_the_size_of_the_managed_fields():
         await install_widgets(api)
         large = widget({f"{number:x}": 0 for number in range(MAX_VALUES // 2)})
         assert (await api.patch("widgets", "a", large, PatchType.APPLY, options=APPLYING)).code == 413
-        assert "managedFields" not in body_of(await api.create("widgets", large))["metadata"]
+        created = await api.create("widgets", large)
+        assert created.code == 201
+        assert "managedFields" not in body_of(created)["metadata"]
 
 
 async def test_an_object_that_is_stored_beyond_the_limit_may_shrink():

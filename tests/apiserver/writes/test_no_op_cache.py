@@ -8,9 +8,9 @@ import pytest
 
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.server import ApiServer
-from orchestrator.apiserver.writes import stages
+from orchestrator.apiserver.writes import no_op_cache, stages
 from orchestrator.client.protocol import Options, PatchType
-from tests.apiserver.harness import ApiServerHarness, body_of, config_map, start_api_server
+from tests.apiserver.harness import ApiServerHarness, body_of, config_map, install_crd, start_api_server
 from tests.apiserver.writes import changing_settings as settings
 from tests.apiserver.writes.clocks import FixedStartClock
 
@@ -165,3 +165,28 @@ async def test_a_transition_rule_sees_the_repeated_apply():
         await api.patch("customresourcedefinitions", "widgets.example.com", {"spec": {"versions": versions}})
         await asyncio.sleep(1)
         assert [(await apply_widget(api)).code for _ in range(2)] == [201, 422]
+
+
+async def test_the_oldest_request_is_forgotten_when_the_cache_is_full(validations, api, monkeypatch):
+    monkeypatch.setattr(no_op_cache, "MAX_NO_OPS", 1)
+    await api.create("configmaps", MAP)
+    validations.clear()
+    for manager in "aabba":
+        await api.patch("configmaps", "a", {}, options=Options(field_manager=manager))
+    assert len(validations) == 3
+
+
+async def test_a_request_with_long_warnings_is_not_remembered(validations, api):
+    await api.create("configmaps", MAP)
+    validations.clear()
+    for _ in range(2):
+        await api.patch("configmaps", "a", {letter * 200: 1 for letter in "abcdef"})
+    assert len(validations) == 2
+
+
+async def test_a_repeated_json_patch_of_a_custom_object_takes_effect_again(api):
+    await install_crd(api, settings.build_widget_definition({"type": "array", "items": {"type": "integer"}}))
+    await api.create("widgets", {"metadata": {"name": "a"}, "spec": {"size": []}})
+    for expected in ([1], [1, 1]):
+        response = await api.patch("widgets", "a", [{"op": "add", "path": "/spec/size/-", "value": 1}], PatchType.JSON)
+        assert body_of(response)["spec"]["size"] == expected

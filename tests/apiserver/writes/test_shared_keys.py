@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.client.protocol import PatchType, Response
+from orchestrator.client.protocol import Options, PatchType, Response
 from orchestrator.store.protocol import AFTER
 from tests.apiserver.harness import ApiServerHarness, body_of, config_map, pod, start_api_server
 
@@ -69,9 +69,10 @@ async def test_the_marker_for_a_predicted_revision_is_not_accepted_as_a_revision
             {"data": {"x": "1"}},
             {"data": {"y": "1"}},
             {"metadata": {"resourceVersion": str(AFTER)}, "data": {}},
+            {"metadata": {"resourceVersion": str(AFTER)}, "data": {"z": "1"}},
         ]
         responses = await asyncio.gather(*[api.patch("configmaps", "a", patch) for patch in patches])
-        assert [response.code for response in responses] == [200, 200, 409]
+        assert [response.code for response in responses] == [200, 200, 409, 409]
 
 
 async def test_a_delete_ends_the_updates_behind_it() -> None:
@@ -135,3 +136,19 @@ async def _send_random_write(api: ApiServerHarness, source: random.Random) -> Re
             return await api.update("pods", stored)
         case _:
             return await api.patch("pods", name, {"metadata": {"labels": {f"l{number}": number}}})
+
+
+@pytest.mark.parametrize("dry_key", "bc")
+async def test_a_dry_run_among_concurrent_patches_leaves_no_trace(api, dry_key):
+    await api.create("configmaps", config_map("a"))
+    await asyncio.gather(
+        *[api.patch("configmaps", "a", {"data": {key: ""}}, options=Options(dry_run=key == dry_key)) for key in "abcd"]
+    )
+    assert set((await api.get("configmaps", "a"))["data"]) == set("abcd") - {dry_key}
+
+
+async def test_a_large_patch_among_concurrent_patches_loses_no_change(api):
+    await api.create("configmaps", config_map("a"))
+    data = {"a": "", "b": "x" * 5000, "c": "x" * 100_000, "d": "", "e": ""}
+    await asyncio.gather(*[api.patch("configmaps", "a", {"data": {key: value}}) for key, value in data.items()])
+    assert (await api.get("configmaps", "a"))["data"] == data

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
-from orchestrator.client.protocol import PatchType, Response, Verb
+from orchestrator.client.protocol import Options, PatchType, Response, Verb
 from orchestrator.store.protocol import Range, RangeReply
 from tests.apiserver.harness import ApiServerHarness, body_of, pod, request, start_api_server
 from tests.apiserver.writes.clocks import FixedStartClock
@@ -276,3 +278,46 @@ async def test_equal_events_get_different_generated_names(metadata: Any) -> None
         responses = [await api.create("events", scheduled_event("a", "a", metadata=metadata)) for _ in range(4)]
         names = {body_of(response)["metadata"]["name"] for response in responses}
         assert len(names) == len((await api.list("events")).items) == 4
+
+
+async def test_equal_bindings_add_their_labels_and_need_the_name_of_the_pod_and_a_node(api):
+    async def bind(name, labels, named="", node="n1"):
+        await api.create("pods", pod(name) | {"metadata": {"name": name, "labels": labels}})
+        body = {"metadata": {"name": named or name, "labels": {"zone": "z"}}, "target": {"name": node}}
+        return (await api.create("pods", body, name=name, subresource="binding")).code
+
+    for name, labels in zip("abcde", ({}, {}, {"app": "1"}, {"app": "1"}, {"app": "2"}), strict=True):
+        assert await bind(name, labels) == 201
+        assert (await api.get("pods", name))["metadata"]["labels"] == labels | {"zone": "z"}
+    assert await bind("f", {"app": "1"}, named="other") == 400
+    assert await bind("g", {"app": "1"}, node="") >= 400
+
+
+async def test_renewals_keep_the_time_of_another_manager_of_the_lease(api):
+    created = [
+        await api.create("leases", {"metadata": {"name": name}, "spec": {"holderIdentity": name}}) for name in "ab"
+    ]
+    for _ in range(3):
+        await asyncio.sleep(10)
+        now = api.system.clock.time()
+        for lease in (body_of(response)["metadata"] for response in created):
+            patch = {"spec": {"renewTime": rfc3339_micro(now)}}
+            renewed = body_of(await api.patch("leases", lease["name"], patch, options=Options(field_manager="renewer")))
+            times = [entry["time"] for entry in renewed["metadata"]["managedFields"]]
+            assert times == [lease["creationTimestamp"], rfc3339(now)]
+
+
+async def test_a_template_of_renewals_serves_neither_an_unchanged_nor_an_invalid_time(api):
+    await api.create("leases", {"metadata": {"name": "a"}, "spec": {"holderIdentity": "a"}})
+    times = [*map(rfc3339_micro, (1, 2, 3, 3)), "soon"]
+    *_, renewed, repeated, invalid = [await api.patch("leases", "a", {"spec": {"renewTime": time}}) for time in times]
+    assert (repeated.revision, invalid.code) == (renewed.revision, 422)
+
+
+async def test_a_template_hides_neither_a_taken_name_nor_a_duplicate_field(api):
+    assert [(await api.create("pods", pod("a"))).code for _ in range(2)] == [201, 409]
+    create = request(Verb.CREATE, "pods", body=pod())
+    await api.ask(create)
+    assert (await api.ask(replace(create, problems=('duplicate field "spec"',)))).warnings == (
+        'duplicate field "spec"',
+    )
