@@ -20,6 +20,7 @@ DOC = {"a": {"b": [1, 2, 3]}, "c": "d", "x/y": 1}
         ({"op": "add", "path": "/a/b/0", "value": 0}, {**DOC, "a": {"b": [0, 1, 2, 3]}}),
         ({"op": "remove", "path": "/a/b/-1"}, {**DOC, "a": {"b": [1, 2]}}),
         ({"op": "replace", "path": "/x~1y", "value": 2}, {**DOC, "x/y": 2}),
+        ({"op": "add", "path": "/x~01y", "value": 2}, {**DOC, "x~1y": 2}),
         ({"op": "replace", "path": "/z", "value": 1}, {**DOC, "z": 1}),
         ({"op": "replace", "path": "/a/z~1y", "value": 1}, {**DOC, "a": {"b": [1, 2, 3], "z/y": 1}}),
         ({"op": "replace", "path": "", "value": {"e": 1}}, {"e": 1}),

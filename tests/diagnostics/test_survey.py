@@ -163,3 +163,11 @@ async def test_pods_with_one_address_are_named_unless_they_use_the_nodes_network
     survey = await build_problems_response(cluster._runtime.api, ADMIN_IDENTITY, "", now=cluster.system.clock.time())
     assert list_titles(survey["problems"]) == ([] if host_network else [["pod/a", "pod/b"]])
     assert ("pod/b on far have the same address 10.1.2.3" in str(await cluster.why("pod/a"))) != host_network
+
+
+async def test_a_pod_that_cannot_terminate_is_listed_although_its_workload_is_ready(cluster):
+    await survey_after(cluster, workload(), seconds=5)
+    [name] = [obj["metadata"]["name"] for obj in (await cluster.client.list(PODS, "default")).objects()]
+    await cluster.client.patch(PODS, name, "default", {"metadata": {"finalizers": ["example.com/hold"]}})
+    await cluster.client.delete(PODS, name, "default")
+    assert list_titles((await survey_after(cluster, seconds=120))["problems"]) == [[f"pod/{name}"]]

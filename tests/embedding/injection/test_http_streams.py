@@ -7,6 +7,7 @@ import aiohttp
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
+from orchestrator.embedding.daemon import DaemonServer
 from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.runtime.simulated_responses import FinishedSession
@@ -55,14 +56,17 @@ class EndlessSession(FinishedSession):
 
 
 @pytest.fixture
-async def served(monkeypatch):
+async def served(monkeypatch, request):
     async def open_session(*args, **options):
         return EndlessSession(0, "")
 
     monkeypatch.setattr(SimulatedRuntime, "open_exec", open_session)
     monkeypatch.setattr(SimulatedRuntime, "attach", open_session)
     behaviour = Behaviour(log_lines=("first",), timed_lines=((600, "second"),), http={"/": (200, "")})
-    async with Cluster(nodes=2, serve=True, clock="virtual", behaviours=[Rule(behaviour)]) as cluster:
+    cluster = Cluster(nodes=2, serve=True, clock="virtual", behaviours=[Rule(behaviour)])
+    if hasattr(request, "param"):
+        get_runtime(cluster).http_server_type = request.param
+    async with cluster:
         await cluster.apply(MANIFESTS)
         await cluster.wait("pod/task", "phase=Running")
         yield cluster
@@ -165,3 +169,13 @@ async def test_a_stalled_log_stays_open_and_silent_until_an_outage(served, http)
         assert (stalled.content.read_nowait(), stalled.content.at_eof()) == (b"", False)
         await served.faults.outage(1)
         assert await is_broken_at_its_end(stalled)
+
+
+@pytest.mark.parametrize("served", [DaemonServer], indirect=True)
+async def test_the_first_fault_of_a_daemon_breaks_the_streams_that_are_already_open(served, http):
+    async with AsyncExitStack() as stack:
+        streams = {kind: await stack.enter_async_context(send_request(http, kind)) for kind in STREAMS | WATCHES}
+        assert len(get_runtime(served).links.http_streams) == len(streams)
+        await served.faults.outage(600, "mine")
+        for kind, stream in streams.items():
+            assert await is_broken_at_its_end(stream), kind
