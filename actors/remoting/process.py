@@ -138,10 +138,10 @@ class NodeProcess(Actor):
         try:
             async with asyncio.timeout(START_SECONDS if limits_silence_of_workers(system.remoting.limits) else None):
                 self._peer = await system.remoting.adopt_socket(
-                    parent_socket, secret, dialer=False, handshake_timeout=START_SECONDS
+                    parent_socket, secret, dialer=False, handshake_timeout=START_SECONDS, prepare=self._prepare_peer
                 )
                 if self._peer is not None:
-                    self._supervise_peer(self._process, self._peer)
+                    self.context.task(self._disconnect_after_exit(self._process, self._peer), "wait for the process")
                     await system.ref(SPAWNER, self._name).ask(Ready(), timeout=None)
         except (TimeoutError, Down) as error:
             raise NodeDied(
@@ -177,13 +177,12 @@ class NodeProcess(Actor):
         finally:
             jobs.admission = Admission.OPEN  # The pool starts its workers again.
 
-    def _supervise_peer(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
+    def _prepare_peer(self, peer: Peer) -> None:
         peer.related, peer.end_if_blocked = True, self.end_if_blocked
         assert self._jobs is not None, "the process has started"
         peer.job_ledger, self._jobs.is_connected = self._jobs, lambda: peer.alive
         if not limits_silence_of_workers(self.context.system.remoting.limits):
             peer.connection.session.silence_seconds = math.inf
-        self.context.task(self._disconnect_after_exit(process, peer), "wait for the process")
 
     async def _disconnect_after_exit(self, process: asyncio.subprocess.Process, peer: Peer) -> None:
         """The socket normally closes with the process, but stays open in any process that the worker has forked."""

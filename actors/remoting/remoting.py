@@ -90,6 +90,7 @@ class Remoting:
         self._chosen: dict[NodeConnection, Hello] = {}  # the connections over which this node has sent its proof
         self._connections: dict[NodeConnection, None] = {}
         self._handshaking: dict[NodeConnection, None] = {}  # unauthenticated connections
+        self._preparations: dict[NodeConnection, Callable[[Peer], None]] = {}
         self._listeners: list[Listener] = []
         self._waiters: dict[str, dict[asyncio.Future[None], None]] = {}
         self._last_logged: dict[str, float] = {}  # when an error with this code was last logged
@@ -121,13 +122,22 @@ class Remoting:
         return listener.address
 
     async def adopt_socket(
-        self, stream_socket: socket.socket, security: Security, *, dialer: bool, handshake_timeout: float = 0.0
+        self,
+        stream_socket: socket.socket,
+        security: Security,
+        *,
+        dialer: bool,
+        handshake_timeout: float = 0.0,
+        prepare: Callable[[Peer], None] | None = None,
     ) -> Peer | None:
         """Use an existing stream socket as a connection. Returns None if the handshake fails; it is not repeated.
 
         ``handshake_timeout`` is in seconds, for a process that has yet to start; 0 uses that of the limits.
+        ``prepare`` is called with the peer before any actor can use that peer.
         """
         connection = NodeConnection(self, security, dialer=dialer, handshake_timeout=handshake_timeout)
+        if prepare is not None:
+            self._preparations[connection] = prepare
         await self.loop.create_unix_connection(lambda: connection, sock=stream_socket)
         outcomes: list[asyncio.Future[Any]] = [connection.opened, connection.ended]
         await asyncio.wait(outcomes, return_when=asyncio.FIRST_COMPLETED)
@@ -271,6 +281,8 @@ class Remoting:
         if old is not None:
             old.connection.close(ConnectionViolation("replaced", f"another connection with {node} takes its place"))
         peer = self.peers[node] = Peer(self.system, self, self.limits, connection, hello)
+        if connection in self._preparations:
+            self._preparations[connection](peer)
         if self.leaving:
             peer.sharing.announce_leave()
         for waiter in self._waiters.get(node, ()):
@@ -282,6 +294,7 @@ class Remoting:
     def on_connection_ended(self, connection: NodeConnection, violation: ConnectionViolation | None) -> None:
         self._handshaking.pop(connection, None)
         self._chosen.pop(connection, None)
+        self._preparations.pop(connection, None)
         if connection.peer is not None:
             node = connection.peer.node
             if self.peers.get(node) is connection.peer:

@@ -368,3 +368,11 @@ async def test_other_processes_take_the_jobs_of_a_retiring_process_whose_workers
         assert await system.ref("jobs/worker-2").ask(Work(), 60.0) == retiring
         assert await queue.ask(Work("convert"), 60.0) != retiring
         await wait_until(lambda: not is_running(retiring))
+
+
+async def test_the_programs_of_a_worker_that_has_waited_for_its_process_end_with_their_job(tmp_path):
+    """SEMANTICS 16.12"""
+    async with System("main") as system:
+        spawning = system.spawn(Jobs, child(Worker, node="one"), PoolSize(1, 1))
+        queue, _ = await asyncio.gather(spawning, system.spawn_node("one"))
+        await cancel_jobs(queue, ["read_lines"], tmp_path)
