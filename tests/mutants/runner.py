@@ -133,6 +133,7 @@ class _Server:
             if not source.endswith("__main__.py"):
                 with suppress(ImportError):
                     importlib.import_module(source.removesuffix(".py").removesuffix("/__init__").replace("/", "."))
+        session.config._tmp_path_factory.getbasetemp()  # A worker could not clear what a bug has mounted there.
         gc.freeze()
         gc.enable()
         items = {item.nodeid: item for item in session.items}

@@ -72,7 +72,7 @@ def test_broken(): assert clamp(10) == 0
 
 
 def test_a_test_that_passed_only_during_the_recording_catches_nothing(draw):
-    assert draw("def test_once(): clamp(-1); os.mkdir('once')")["number < 0"] == "survived"
+    assert draw("def test_once(): clamp(-1); os.mkdir('once')")["number < 0"] == "undecided"
 
 
 def test_a_shared_fixture_is_built_again_for_each_bug(draw):

@@ -9,11 +9,11 @@ from functools import cache
 from itertools import accumulate
 
 from tests.mutants.edits import Edit
-from tests.mutants.record import Record, RecordedTest
+from tests.mutants.record import CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS, Record, RecordedTest
 from tests.mutants.runner import CollectionError, Outcome, Runner, start_runner
 
 SLOWDOWN_LIMIT = 5
-"""With a bug, a test may take this multiple of its recorded time, plus the margin that a new worker needs."""
+"""With a bug, a test may take this multiple of its recorded time, plus a margin."""
 CPU_MARGIN_SECONDS = 3
 WALL_MARGIN_SECONDS = 30
 CATCHING_VERDICTS = {"failed": "caught", "timeout": "timeout"}
@@ -36,6 +36,8 @@ class Trial:
         if not self.reaching_count:
             return "unreached", "no test"
         evidence = f"{Counter(self.outcomes.values())['passed']} of {self.reaching_count} tests passed"
+        if set(self.outcomes.values()) == {"skipped"}:
+            return "undecided", evidence
         return "survived" if len(self.outcomes) >= self.reaching_count else "over-budget", evidence
 
 
@@ -107,22 +109,18 @@ def _run_pending(trial: Trial, record: Record, runner: Runner, control: Runner) 
 def _run_with_control(test: RecordedTest, bug: str, runner: Runner, control: Runner) -> Outcome:
     """A failure counts only if the test then passes without the bug, and fails again with the bug.
 
-    Otherwise an earlier run may have damaged the worker, so the runs are repeated, each in a new worker.
+    An earlier run may have damaged the worker, so the run without the bug gets a second attempt in a new worker. That
+    run has generous limits, because the first test of a worker can take seconds longer.
     """
-    cpu_limit = CPU_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.cpu_seconds
-    wall_limit = WALL_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.wall_seconds
-
-    def run(runner: Runner, bug: str | None, is_isolated: bool) -> Outcome:
-        if is_isolated:
-            runner.replace_worker()
-        return runner.run(test.id, bug, cpu_limit, wall_limit).outcome
-
-    for is_isolated in (False, True):
-        outcome = run(runner, bug, is_isolated)
-        if outcome not in CATCHING_VERDICTS:
-            return outcome
-        if run(control, None, is_isolated) == "passed" and (
-            outcome == "timeout" or run(runner, bug, is_isolated) == "failed"
-        ):
-            return outcome
+    limits = (
+        CPU_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.cpu_seconds,
+        WALL_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.wall_seconds,
+    )
+    outcome = runner.run(test.id, bug, *limits).outcome
+    if outcome not in CATCHING_VERDICTS:
+        return outcome
+    for _ in range(2):
+        if control.run(test.id, None, CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS).outcome == "passed":
+            return runner.run(test.id, bug, *limits).outcome
+        control.replace_worker()
     return "skipped"
