@@ -13,7 +13,7 @@ import msgspec
 from actors.codec import Codec
 from actors.durable.migrations.hidden_defaults import HiddenDefaults
 from actors.durable.migrations.numbered import Step
-from actors.durable.migrations.plain_data import list_extra_paths, walk_paths
+from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data, walk_paths
 from actors.durable.snapshot import EncodedFields, Event, Snapshot
 from actors.encoding.supplement import split_any, unwrap, wrap
 from actors.encoding.typed import TypedCodec
@@ -78,6 +78,24 @@ class Conversion:
         events = [(event.name, event.written or event.body) for events in self.events for event in events]
         values = [*self.written.items(), *events]
         return {path for name, body in values for path in walk_paths(self._codec.decode_value(body), name)}
+
+    def adopt_defaults(self, other: Snapshot) -> None:
+        """Take the values that ``other``, a migrated form of the same data, has for the fields without written data."""
+        written = other.select_written()
+        for name, body in other.fields.items():
+            if self.written.get(name) in (None, written.get(name)):
+                self.fields[name] = body
+            elif name in self._types and written.get(name, body) != body:
+                self._add_nested_defaults(name, HiddenDefaults(self._codec, written[name], body))
+
+    def _add_nested_defaults(self, name: str, hidden: HiddenDefaults) -> None:
+        codec, (plain, supplement) = self._codec, unwrap(self.fields[name])
+        complete = codec.encode_value(hidden.restore(hidden.call(lambda _: codec.decode_value(plain))))
+        with suppress(ValueError):
+            merged = merge_unknown_data(codec, complete, plain, plain)  # Only appends, as the supplement requires.
+            body = wrap(merged, self._types[name].update_checksums(merged, supplement))
+            if self._fits(name, body):
+                self.fields[name] = body
 
     # Fields
 

@@ -155,10 +155,7 @@ class Loader:
         original, written = decode_snapshot(stored.notes.original), stored.select_written()
         try:
             state = self._convert(original)
-            # Both states stem from the same data, so the defaults of the migrated state hold for the original.
-            for name, body in stored.fields.items():
-                if state.written.get(name) in (None, written.get(name)):
-                    state.fields[name] = body
+            state.adopt_defaults(stored)
             found, _ = self._classify_paths(state)
         except Exception:
             return None

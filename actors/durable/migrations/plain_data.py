@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from actors.codec import Codec
-from actors.encoding.supplement import CLASS_KEY
+from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
 
 
 def is_library_key(key: object) -> bool:
@@ -58,10 +58,8 @@ def merge_unknown_data(codec: Codec, stored: bytes, known: bytes, current: bytes
 
 def _merge(codec: Codec, stored: Any, known: Any, current: Any) -> Any:
     if isinstance(stored, dict) and isinstance(known, dict) and isinstance(current, dict):
-        merged = {
-            key: _merge(codec, stored[key], known[key], item) if key in stored and key in known else item
-            for key, item in current.items()
-        }
+        common = [key for key in current if key in stored and key in known and key != UNSET_KEY]
+        merged = current | {key: _merge(codec, stored[key], known[key], current[key]) for key in common}
         return merged | {key: item for key, item in stored.items() if key not in known and key not in current}
     if isinstance(stored, list) and isinstance(known, list) and isinstance(current, list):
         originals: dict[bytes, list[Any]] = {}  # List items have no identity, so only unchanged items are matched.

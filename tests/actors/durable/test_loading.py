@@ -321,3 +321,18 @@ async def test_events_that_need_no_migration_cause_no_warning(create, members):
         for _ in range(2):
             await show(store, cls, 1)
     assert entries == []
+
+
+async def test_a_nested_id_stays_when_a_class_reads_the_state_from_before_a_renaming():
+    class Renamed(msgspec.Struct):
+        cost: int
+        id: str = msgspec.field(default_factory=create_id)
+
+    def migrate(self, saved):
+        return {"lines": [{"cost": line.pop("price"), **line} if "price" in line else line for line in saved["lines"]]}
+
+    store, newer = create_store(lines=[{"price": 3}]), define_class({"lines": list[Renamed]}, migrate=migrate)
+    shown = await show(store, newer)
+    older = await show(store, define_class({"lines": list[NumberedLine]}))
+    assert older == {"lines": [{"price": 3, "id": shown["lines"][0]["id"]}]}
+    assert await show(store, newer) == shown

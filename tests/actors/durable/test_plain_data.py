@@ -34,6 +34,7 @@ def test_a_value_of_another_shape_has_no_extra_paths_but_a_longer_array_has(code
     [
         ({"deleted": 1, "unknown": 2}, {"deleted": 1}, {}, {"unknown": 2}),
         ({"omitted": 0}, {}, {"omitted": 5}, {"omitted": 5}),
+        ({"//unset": ["a", "b"], "b": 2}, {"//unset": ["a"]}, {"//unset": []}, {"//unset": [], "b": 2}),
         ({"unknown": 2}, {}, None, None),
         ([1], [1], None, None),
         (None, {"a": 1}, {"a": 2}, {"a": 2}),
