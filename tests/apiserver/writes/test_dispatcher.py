@@ -5,9 +5,11 @@ import asyncio
 import pytest
 
 from actors import Refused
+from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flowcontrol.fairness import MAX_RUNNING_PER_USER
 from orchestrator.client.protocol import MAX_BATCH_REQUESTS, Batch, BatchRequest, Identity, Request, Response, Verb
 from orchestrator.store.protocol import StatusReply, StoreStatus
+from tests.apiserver.authorization.callers import as_remote_user
 from tests.apiserver.harness import ADMIN, ApiServerHarness, body_of, config_map, pod, request, start_api_server
 
 
@@ -185,3 +187,8 @@ async def test_messages_of_many_past_their_seats_wait_and_are_all_done() -> None
 
 async def test_an_empty_batch_gets_an_empty_reply(api):
     assert await api.batch() == []
+
+
+async def test_a_remote_request_is_served_without_flow_control():
+    async with start_api_server(ServerConfig(seats=0)) as api:
+        assert (await as_remote_user(api, "root", "system:masters").list("pods")).code == 200

@@ -141,10 +141,11 @@ async def _send_random_write(api: ApiServerHarness, source: random.Random) -> Re
 @pytest.mark.parametrize("dry_key", "bc")
 async def test_a_dry_run_among_concurrent_patches_leaves_no_trace(api, dry_key):
     await api.create("configmaps", config_map("a"))
-    await asyncio.gather(
+    responses = await asyncio.gather(
         *[api.patch("configmaps", "a", {"data": {key: ""}}, options=Options(dry_run=key == dry_key)) for key in "abcd"]
     )
     assert set((await api.get("configmaps", "a"))["data"]) == set("abcd") - {dry_key}
+    assert AFTER not in [response.revision for response in responses]
 
 
 async def test_a_large_patch_among_concurrent_patches_loses_no_change(api):
@@ -152,3 +153,15 @@ async def test_a_large_patch_among_concurrent_patches_loses_no_change(api):
     data = {"a": "", "b": "x" * 5000, "c": "x" * 100_000, "d": "", "e": ""}
     await asyncio.gather(*[api.patch("configmaps", "a", {"data": {key: value}}) for key, value in data.items()])
     assert (await api.get("configmaps", "a"))["data"] == data
+
+
+async def test_a_patch_that_a_quota_refuses_is_not_stored_by_the_next_patch(api):
+    await api.create("services", {"metadata": {"name": "a"}, "spec": {"ports": [{"port": 80}]}})
+    none = {"services.nodeports": "0"}
+    await api.create("resourcequotas", {"metadata": {"name": "a"}, "spec": {"hard": none}})
+    await api.patch("resourcequotas", "a", {"status": {"hard": none, "used": none}}, subresource="status")
+    patches = [{"metadata": {"labels": {key: ""}}} for key in "abc"]
+    patches.insert(2, {"spec": {"type": "NodePort"}})
+    responses = await asyncio.gather(*[api.patch("services", "a", patch) for patch in patches])
+    assert [response.code for response in responses] == [200, 200, 403, 200]
+    assert (await api.get("services", "a"))["spec"]["type"] == "ClusterIP"

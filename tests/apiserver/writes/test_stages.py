@@ -8,7 +8,7 @@ from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.writes.allocation_guard import SERVICE_RANGES_KEY
 from orchestrator.client.protocol import Options, PatchType, ResponseDetail, Verb
 from orchestrator.store.protocol import Get
-from tests.apiserver.authorization.callers import grant
+from tests.apiserver.authorization.callers import as_kubelet, grant
 from tests.apiserver.authorization.rules import rule
 from tests.apiserver.conversion.conversion_webhook import WidgetClient, run_conversion_webhook, widget_definition
 from tests.apiserver.harness import body_of, config_map, install_crd, pod, request, start_api_server
@@ -162,3 +162,45 @@ async def test_a_pod_status_gets_warnings_and_only_that_of_a_kubelet_may_break_a
     assert (refused.code, accepted.code) == (422, 200)
     assert "2001:db8::1" in accepted.warnings[0]
     assert not (await api.patch("pods", "a", {}, subresource="resize")).warnings
+
+
+async def test_a_mutating_plugin_admits_a_delete_and_keeps_its_first_annotation():
+    async def mutate(write):
+        write.reinvokes = True
+        for value in ("first", "second"):
+            write.annotate("key", value)
+        seen.append(write.annotations)
+
+    seen = []
+    async with start_api_server(plugins=[Plugin("a", mutate, handles_secrets, mutates=True, is_external=True)]) as api:
+        await api.create("secrets", config_map("a"))
+        assert (await api.delete("secrets", "a")).code == 200
+    assert seen == [{"key": "first"}] * 2
+
+
+async def test_taints_in_a_status_update_are_ignored_unless_a_remote_kubelet_sends_them(api):
+    await api.create("nodes", {"metadata": {"name": "n1"}})
+    tainted = {"metadata": {"name": "n1"}, "spec": {"taints": [{"key": "a", "effect": "NoSchedule"}]}}
+    assert [(await caller.update("nodes", tainted, "status")).code for caller in (api, as_kubelet(api, "n1"))] == [
+        200,
+        403,
+    ]
+
+
+async def test_only_a_controller_may_store_a_trust_bundle_without_the_check_of_its_certificates(api):
+    pem = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+    bundle = {"metadata": {"name": "a"}, "spec": {"trustBundle": pem}}
+    controller = api.as_("system:serviceaccount:kube-system:publisher", "system:masters")
+    assert [(await caller.create("clustertrustbundles", bundle)).code for caller in (api, controller)] == [422, 201]
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_an_empty_patch_moves_an_object_to_the_new_storage_version(api, tmp_path):
+    async with run_conversion_webhook(tmp_path) as webhook:
+        await install_crd(api, widget_definition(webhook.config))
+        await WidgetClient(api, "v1").create("a", hostPort="a:1")
+        await api.patch("customresourcedefinitions", "widgets.example.com", widget_definition(webhook.config, "v2"))
+        await api.patch("widgets", "a", {})
+        [stored] = (await api.store.ask(Get(["example.com/widgets/default/a"]))).values
+        assert b"example.com/v2" in stored.parts[2]

@@ -3,6 +3,7 @@
 from msgspec.structs import replace
 
 from orchestrator.client.protocol import Options, PatchType, Verb
+from tests.apiserver.authorization.callers import as_remote_user
 from tests.apiserver.harness import body_of, config_map, encode, install_crd, pod, request
 from tests.apiserver.writes.changing_settings import build_widget_definition
 from tests.apiserver.writes.objects import JOB, apply, create
@@ -88,3 +89,19 @@ async def test_a_custom_object_takes_no_strategic_patch_and_no_null_in_a_list_it
     await api.create("widgets", widget)
     assert (await api.patch("widgets", "a", {}, PatchType.STRATEGIC)).code == 415
     assert body_of(await api.patch("widgets", "a", {"metadata": {"managedFields": []}}))["metadata"]["managedFields"]
+
+
+async def test_the_only_manager_of_the_metadata_cannot_apply_a_configuration_without_metadata(api):
+    client = as_remote_user(api, "root", "system:masters")
+    await apply(client, "configmaps", MAP | {"metadata": {"name": "a", "labels": {"a": "b"}}})
+    assert (await apply(client, "configmaps", {"apiVersion": "v1", "kind": "ConfigMap"})).code == 400
+
+
+async def test_a_custom_kind_gets_no_rules_of_the_built_in_kind_with_its_name(api):
+    definition = build_widget_definition(None)
+    definition["spec"]["names"] |= {"kind": "LimitRange", "listKind": "LimitRangeList"}
+    definition["spec"]["versions"][0]["subresources"] = {"status": {}}
+    await install_crd(api, definition)
+    assert (await api.create("widgets", {"metadata": {}})).code == 422
+    created = body_of(await api.create("widgets", {"metadata": {"name": "a"}}))
+    assert (await api.update("widgets", created | {"status": {"undeclared": 1}}, "status")).code == 200
