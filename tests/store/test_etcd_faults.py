@@ -17,7 +17,9 @@ from orchestrator.store.etcd_backend.client import (
     TOKEN_ERRORS,
     EtcdClient,
     EtcdRefused,
+    EtcdUnavailable,
 )
+from orchestrator.store.etcd_backend.messages import WatchResponse
 from orchestrator.store.etcd_backend.rollback import RollbackRecord
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.store import EtcdStore
@@ -180,3 +182,26 @@ async def test_writes_by_grpc_need_a_watch_and_get_the_revision_offset(etcd):
         await anext(watch)
         assert await client.try_writes([b""]) == [101]
     assert await client.try_writes([b""]) == [None]
+
+
+@pytest.mark.parametrize(
+    ("path", "had_grpc", "uses_gateway"), [("", False, True), ("", True, False), ("/proxy", True, True)]
+)
+async def test_a_silent_grpc_watch_falls_back_only_at_an_endpoint_without_grpc(
+    etcd, monkeypatch, path, had_grpc, uses_gateway
+):
+    async def watch_by_gateway(*arguments):
+        yield WatchResponse(created=True)
+
+    async def stay_silent(*arguments):
+        yield await asyncio.Future()
+
+    monkeypatch.setattr(EtcdClient, "_watch_by_gateway", watch_by_gateway)
+    client = EtcdClient([URL + path])
+    if had_grpc:
+        async with aclosing(client.watch(1)) as watch:
+            await anext(watch)
+    etcd.stream_responses = stay_silent
+    async with aclosing(client.watch(1)) as watch:
+        [result] = await asyncio.gather(anext(watch), return_exceptions=True)
+    assert isinstance(result, WatchResponse if uses_gateway else EtcdUnavailable)

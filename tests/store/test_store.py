@@ -6,6 +6,7 @@ import asyncio
 from pathlib import Path
 
 import pytest
+from structlog.testing import capture_logs
 
 from actors import Refused, System, child
 from orchestrator.store.etcd_api.leases import LeaseHandlers
@@ -118,3 +119,13 @@ async def test_old_history_is_compacted_by_one_entry() -> None:
         status = await store.ask(StoreStatus())
         assert (status.compacted, status.raft_index) == (2, 3)
         assert await error_code(store.ask(Compact(1))) == "compacted"
+
+
+async def test_undecodable_member_frames_are_logged_less_and_less_often() -> None:
+    with capture_logs() as logs:
+        async with System() as system:
+            store = await system.spawn(child(Store, MemoryLog(), name="store"))
+            for _ in range(5):
+                await store.tell(FromMember(b""))
+            await store.ask(StoreStatus())
+    assert [line["times"] for line in logs if line["event"] == "a member is not understood"] == [1, 2, 4]

@@ -165,3 +165,11 @@ def test_a_revision_within_a_block_has_its_own_time_and_changes(files) -> None:
     files.append(encode(changes), 14, 0)
     assert files.find_history_point(revision=13) == files.find_history_point(timestamp=13 * 10**12)
     assert files.list_changes_until(13, after=12) == changes[:1]
+
+
+def test_recording_continues_after_a_failed_append(files) -> None:
+    change = CommittedChange(13, 0, False, b"", Value("a", (), 13, 1, 1))
+    with pytest.raises(OverflowError):
+        files.append(encode([change]), 2**63, 0)
+    files.append(encode([change]), 13, 0)
+    assert files.list_changes_until(13, after=12) == [change]

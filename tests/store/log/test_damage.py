@@ -108,3 +108,10 @@ async def test_the_latest_log_is_the_readable_log_with_the_highest_term(tmp_path
     assert (latest, [type(error) for error in errors]) == (newer, [ForeignLog])
     with pytest.raises(ForeignLog):
         await find_latest_log([foreign, foreign])
+
+
+async def test_a_repair_ignores_the_files_of_an_interrupted_repair(path):
+    await write_log(path, [puts(1)])
+    await write_log(f"{path}.repaired", [], snapshot=5)
+    await repair_log(path)
+    assert list((await load_log_state(path)).live) == ["1"]

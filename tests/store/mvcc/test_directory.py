@@ -1,3 +1,4 @@
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -42,3 +43,14 @@ def test_many_keys_of_a_directory_are_read_slice_by_slice() -> None:
         tree.add(name)
     assert tree.keys("p/") == names
     assert tree.keys("p/", after=names[5], before=names[-5]) == names[6:-5]
+
+
+@pytest.mark.parametrize(
+    ("prefix", "after", "expected"),
+    [("a/b", "", ["a/b/1", "a/bz"]), ("a/", "a/b/1", ["a/bz"]), ("c", "c/d/1", ["c/e"]), ("c", "", ["c/d/1", "c/e"])],
+)
+def test_the_keys_of_nested_directories_are_merged_in_order(prefix, after, expected) -> None:
+    tree = KeyTree()
+    for key in ("a/bz", "a/b/1", "c/e", "c/d/1"):
+        tree.add(key)
+    assert tree.keys(prefix, after) == expected

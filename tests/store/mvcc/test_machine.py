@@ -299,3 +299,16 @@ def test_a_deleted_key_frees_all_its_quota_when_it_is_compacted() -> None:
 def test_a_read_of_a_future_revision_names_the_current_revision() -> None:
     with pytest.raises(RevisionUnavailable, match="in the future: the current one is 0"):
         list_keys(StateMachine(), revision=1)
+
+
+def test_a_page_ends_when_it_has_reached_its_size() -> None:
+    machine = StateMachine()
+    write(machine, *[put(key, bytes(1000)) for key in "abc"])
+    assert list_keys(machine, max_bytes=2000) == ["a", "b"]
+
+
+def test_a_compacted_record_in_a_compressed_block_is_gone() -> None:
+    machine = StateMachine()
+    write(machine, *[put("a")] * 1300)
+    machine.apply(CompactCommand(0, 2))
+    assert [len(trace_causes(machine, revision)) for revision in (2, 3)] == [0, 1]

@@ -146,9 +146,26 @@ def test_a_progress_frame_needs_credit_and_an_idle_watch_that_asks_for_progress(
     assert subscriber.revisions() == [4, 6]
 
 
-@pytest.mark.parametrize("options", [{"key": "a"}, {"fields": {"node": "n"}}, {"previous": True}])
+@pytest.mark.parametrize("options", [{"key": "a"}, {"prefix": "a"}, {"fields": {"node": "n"}}, {"previous": True}])
 def test_closing_a_watch_leaves_the_other_watches_open(options) -> None:
     subscriber = FakeSubscriber()
     subscriber.watches.close(subscriber.watches.open(Watch(subscriber.ref, **options), 0, []))
     subscriber.put("a")
     assert [frame.watch for frame in subscriber.got] == [subscriber.number]
+
+
+def test_a_watch_by_fields_sees_a_matching_key_created_and_deleted() -> None:
+    subscriber, fields = FakeSubscriber(), {"node": "n"}
+    changes = [Change("a", (b"",), fields=fields), Change("a", None)]
+    subscriber.watches.open(
+        Watch(subscriber.ref, fields=fields), 2, subscriber.machine.apply(WriteCommand(0, changes)).records
+    )
+    assert [(event.created, event.deleted) for event in subscriber.got[0].events] == [(True, False), (False, True)]
+
+
+def test_a_stalled_watch_outlives_another_subscriber() -> None:
+    subscriber = FakeSubscriber()
+    subscriber.full = True
+    subscriber.put("a")
+    subscriber.watches.close_subscriber(FakeSubscriber().ref)
+    assert len(subscriber.watches) == 1

@@ -130,3 +130,9 @@ def test_a_compaction_keeps_the_committed_membership():
     for through in (1, 0):
         raft.log.compact(through)
         assert raft.log.config_at(1) == Membership((1, 2))
+
+
+def test_only_the_leader_knows_the_protocols_of_the_other_members():
+    group = start_led_group(2)
+    group.members[1].step(HeartbeatReply(2, 1, 1))
+    assert [[raft.member_protocol(member) for member in (1, 2)] for raft in group.members.values()] == [[2, 1], [0, 2]]

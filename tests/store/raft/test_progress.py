@@ -30,6 +30,7 @@ def test_a_refused_stream_is_followed_by_a_shorter_one() -> None:
     progress.on_append_rejected(3, 1)
     progress.on_append_sent(2)
     progress.on_append_accepted(2)
+    progress.on_append_accepted(2)  # A duplicate does not widen the window.
     sent = 0
     while not progress.is_paused():
         progress.on_append_sent(progress.next)
