@@ -187,13 +187,15 @@ class SqliteLog:
 
     async def truncate(self, through: int) -> None:
         """Removes old batches in steps, with appends in between. Keeps the newest, which contains the hard state."""
+        # The whole log is removed in one step. Its end may be ahead of the snapshot, so a crash would leave a gap.
+        is_whole_log = bool(self._rows) and through > self._rows[-1][1]
         row = step = 0
         while len(self._rows) > 1 and self._rows[0][1] <= through:
             row, _, entries, size = self._rows.popleft()
             self._entries -= entries
             self._bytes -= size
             step += size + ROW_BYTES
-            if step >= STEP_BYTES:
+            if step >= STEP_BYTES and not is_whole_log:
                 await self._delete_batches_through(row)
                 step = 0
         if step:

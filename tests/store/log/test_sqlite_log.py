@@ -12,6 +12,7 @@ from orchestrator.store.log.interface import RecoveredLog
 from orchestrator.store.log.schema import FORMAT
 from orchestrator.store.log.sqlite_log import SqliteLog
 from orchestrator.store.raft.entry import HardState, LogEntry, LogPosition
+from orchestrator.store.replication.replica import MAX_INDEX
 
 pytestmark = pytest.mark.real_loop
 
@@ -300,3 +301,19 @@ async def test_only_a_checkpoint_after_enough_appends_moves_them_to_the_main_fil
         is_moved.append(path.stat().st_size > 4096)
     await log.close()
     assert is_moved == [False, True]
+
+
+async def test_a_crash_while_all_entries_are_removed_leaves_no_gap(log: SqliteLog, monkeypatch) -> None:
+    async def delete_and_crash(self, row):
+        await delete(self, row)
+        raise ConnectionAbortedError
+
+    for index in range(1, 5):
+        await log.append(HardState(1), [LogEntry(index, 1, bytes(600_000))])
+    await log.save_snapshot(LogPosition(1, 2), iter([b"from the leader"]))
+    await log.append(HardState(2, 0, 1), [])
+    delete = SqliteLog._delete_batches_through
+    monkeypatch.setattr(SqliteLog, "_delete_batches_through", delete_and_crash)
+    with pytest.raises(ConnectionAbortedError):
+        await log.truncate(MAX_INDEX)
+    assert (await reopen(log)).entries == []
