@@ -107,8 +107,9 @@ def has_condition_value(obj: Object | None, name: str, value: str) -> bool | Non
     entry = find_condition(obj, name)
     if entry is None:
         return None
-    status = obj.get("status") or {}
-    observed_generation = entry.get("observedGeneration", status.get("observedGeneration"))
+    # Like kubectl, ignore a generation that is not an integer.
+    generations = (part.get("observedGeneration") for part in (entry, obj["status"]))
+    observed_generation = next((value for value in generations if isinstance(value, int)), None)
     if observed_generation is not None and observed_generation < obj["metadata"].get("generation", 0):
         return None
     return True if str(entry.get("status", "")).lower() == value.lower() else None

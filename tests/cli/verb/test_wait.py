@@ -28,6 +28,10 @@ def test_a_condition_of_an_older_generation_does_not_count() -> None:
     assert parse_goal("condition=Available")[0](deployment("True", observed=0)) is None
 
 
+def test_a_generation_in_text_is_ignored() -> None:
+    assert parse_goal("condition=Available")[0](deployment("True", observed="0"))
+
+
 def test_delete_waits_for_absence_and_create_for_existence() -> None:
     assert parse_goal("delete")[0](None)
     assert parse_goal("delete")[0]({}) is None
