@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.api.pod_totals import sum_pod_resources
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.cli.describe.page import (
     DescribePage,
@@ -65,15 +66,8 @@ def format_taint(entry: Object) -> str:
 
 
 def sum_pod_resource(pod: Object, field: str, resource: str) -> int:
-    """A pod's requests or limits (``field``) in thousandths: the sum of its containers, or a larger init container."""
-    spec = pod["spec"]
-
-    def read_container_milli(entry: Object) -> int:
-        amount = ((entry.get("resources") or {}).get(field) or {}).get(resource)
-        return Quantity.parse(amount).milli() if amount is not None else 0
-
-    containers_total = sum(read_container_milli(entry) for entry in spec.get("containers") or ())
-    return max([containers_total, *(read_container_milli(entry) for entry in spec.get("initContainers") or ())])
+    """A pod's requests or limits (``field``) in thousandths."""
+    return Quantity.parse(sum_pod_resources(pod["spec"])[field].get(resource, "0")).milli()
 
 
 def format_resource_amount(milli: int, resource: str, allocatable: Object) -> str:

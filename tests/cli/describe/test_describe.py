@@ -2,6 +2,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.cli.describe import generic, node, pod, service, workload
 
 EVENT = {"type": "Normal", "reason": "Started", "message": "it runs", "lastTimestamp": "1970-01-01T00:00:50Z"}
@@ -89,6 +91,21 @@ def test_a_node_shows_the_sum_of_the_requests_of_its_pods() -> None:
     assert has_line(lines, "Non-terminated Pods (2 in total):")
     assert has_line(lines, "cpu", "1 (50%)", "0 (0%)")
     assert has_line(lines, "memory", "128Mi (100%)", "0 (0%)")
+
+
+@pytest.mark.parametrize(
+    ("fields", "cpu"),
+    [
+        ({"initContainers": [{"resources": {"requests": {"cpu": "300m"}}}]}, "500m"),
+        ({"initContainers": [{"resources": {"requests": {"cpu": "300m"}}, "restartPolicy": "Always"}]}, "800m"),
+        ({"overhead": {"cpu": "100m"}}, "600m"),
+        ({"resources": {"requests": {"cpu": "900m"}}}, "900m"),
+    ],
+)
+def test_a_node_counts_sidecars_overhead_and_pod_level_requests(fields, cpu) -> None:
+    pods = [POD | {"spec": POD["spec"] | fields}]
+    lines = node.describe_node({"metadata": {"name": "node-1"}, "spec": {}}, None, pods, [], 60.0)
+    assert has_line(lines, "cpu", cpu, "0")
 
 
 def test_a_service_shows_the_ready_addresses_of_each_port_and_counts_the_rest() -> None:
