@@ -119,6 +119,8 @@ def _run_with_control(test: RecordedTest, bug: str, runner: Runner, control: Run
     outcome = runner.run(test.id, bug, *limits).outcome
     if outcome not in CATCHING_VERDICTS:
         return outcome
+    if runner is not control:  # The run without the bug does not warm up this runner's worker.
+        limits = (CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS)
     for _ in range(2):
         if control.run(test.id, None, CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS).outcome == "passed":
             return runner.run(test.id, bug, *limits).outcome
