@@ -51,12 +51,15 @@ class MemoryStore:
         """Store ``changes`` immediately."""
         for change in changes:
             stored = Stored(change.state) if change.state is not None else self._states.get(change.key, Stored())
-            self._states[change.key] = Stored(stored.state or None, [*stored.events[: change.first], *change.events])
+            events = [*stored.events[: change.first], *change.events]
+            if stored.state or events:
+                self._states[change.key] = Stored(stored.state or None, events)
+            else:
+                self._states.pop(change.key, None)
 
     async def _list_stored_keys(self, prefix: str, after: str, limit: int) -> list[str]:
         self._raise_if_broken()
-        keys = (key for key, stored in self._states.items() if stored.state or stored.events)
-        return sorted(key for key in keys if key > after and key.startswith(prefix))[:limit]
+        return sorted(key for key in self._states if key > after and key.startswith(prefix))[:limit]
 
     def _raise_if_broken(self) -> None:
         if self.broken:

@@ -121,3 +121,9 @@ def test_programs_without_a_store_do_not_import_sqlite() -> None:
     code = "import sys, actors; print([name for name in sys.modules if name in ('sqlite3', 'actors.durable.saver')])"
     process = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
     assert process.stdout.strip() == "[]"
+
+
+def test_a_store_in_memory_keeps_nothing_of_an_erased_key() -> None:
+    store = MemoryStore()
+    store.apply([Change("a", b"state", [b"event"]), Change("a", b"")])
+    assert vars(store) == vars(MemoryStore())
