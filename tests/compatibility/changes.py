@@ -32,7 +32,11 @@ class Changes(msgspec.Struct, forbid_unknown_fields=True):
 
 
 def parse_changes(text):
-    return msgspec.toml.decode(text, type=Changes)
+    try:
+        return msgspec.toml.decode(text, type=Changes)
+    except msgspec.DecodeError as error:
+        error.add_note(f"The comment at the top of {CHANGES_FILE} explains its entries.")
+        raise
 
 
 def is_within(test_id, path):
