@@ -10,7 +10,7 @@ from itertools import accumulate
 
 from tests.mutants.edits import Edit
 from tests.mutants.record import CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS, Record, RecordedTest
-from tests.mutants.runner import CollectionError, Outcome, Runner, start_runner
+from tests.mutants.runner import CollectionError, Outcome, Result, Runner, start_runner
 
 SLOWDOWN_LIMIT = 5
 """With a bug, a test may take this multiple of its recorded time, plus a margin."""
@@ -110,19 +110,24 @@ def _run_with_control(test: RecordedTest, bug: str, runner: Runner, control: Run
     """A failure counts only if the test then passes without the bug, and fails again with the bug.
 
     An earlier run may have damaged the worker, so the run without the bug gets a second attempt in a new worker. That
-    run has generous limits, because the first test of a worker can take seconds longer.
+    run has generous limits, because a test that sets up shared fixtures takes longer than in the record.
     """
-    limits = (
-        CPU_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.cpu_seconds,
-        WALL_MARGIN_SECONDS + SLOWDOWN_LIMIT * test.wall_seconds,
-    )
-    outcome = runner.run(test.id, bug, *limits).outcome
+    outcome = runner.run(test.id, bug, *_compute_limits(test)).outcome
     if outcome not in CATCHING_VERDICTS:
         return outcome
-    if runner is not control:  # The run without the bug does not warm up this runner's worker.
-        limits = (CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS)
+    generous_limits = (CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS)
     for _ in range(2):
-        if control.run(test.id, None, CPU_LIMIT_SECONDS, WALL_LIMIT_SECONDS).outcome == "passed":
+        result = control.run(test.id, None, *generous_limits)
+        if result.outcome == "passed":
+            # Another runner's worker is still cold.
+            limits = _compute_limits(result) if runner is control else generous_limits
             return runner.run(test.id, bug, *limits).outcome
         control.replace_worker()
     return "skipped"
+
+
+def _compute_limits(measured: RecordedTest | Result) -> tuple[float, float]:
+    return (
+        CPU_MARGIN_SECONDS + SLOWDOWN_LIMIT * measured.cpu_seconds,
+        WALL_MARGIN_SECONDS + SLOWDOWN_LIMIT * measured.wall_seconds,
+    )
