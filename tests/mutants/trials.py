@@ -16,6 +16,8 @@ SLOWDOWN_LIMIT = 5
 """With a bug, a test may take this multiple of its recorded time, plus a margin."""
 CPU_MARGIN_SECONDS = 3
 WALL_MARGIN_SECONDS = 30
+UNGROUPED_TESTS = 20
+"""The further tests of a bug run file by file, so that a module's fixtures are set up only once."""
 CATCHING_VERDICTS = {"failed": "caught", "timeout": "timeout"}
 
 
@@ -50,7 +52,12 @@ def plan_trial(
     ordered = sorted(order_tests(edit, tests), key=lambda test: test.id not in preferred)
     starts = accumulate((test.cpu_seconds for test in ordered), initial=0)
     pending = [test for test, start in zip(ordered, starts, strict=False) if start < budget and test.id not in outcomes]
-    return Trial(edit, len(tests), pending, outcomes)
+    return Trial(edit, len(tests), pending[:UNGROUPED_TESTS] + _group_by_file(pending[UNGROUPED_TESTS:]), outcomes)
+
+
+def _group_by_file(tests: list[RecordedTest]) -> list[RecordedTest]:
+    ranks: dict[str, int] = {}
+    return sorted(tests, key=lambda test: ranks.setdefault(test.file, len(ranks)))
 
 
 def order_tests(edit: Edit, tests: list[RecordedTest]) -> list[RecordedTest]:
