@@ -16,19 +16,15 @@ _ESCAPES = {
     '"': '\\"',
     "\\": "\\\\",
 }
-ASCII_ESCAPES = ((b"<", b"\\u003c"), (b">", b"\\u003e"), (b"&", b"\\u0026"))
-GO_ESCAPES = (
-    *ASCII_ESCAPES,
-    ("\u2028".encode(), b"\\u2028"),
-    ("\u2029".encode(), b"\\u2029"),
-)
+GO_ESCAPES = tuple((char.encode(), b"\\u%04x" % ord(char)) for char in "<>&\u2028\u2029")
 """The characters that Go's JSON encoder escapes. They occur only within strings, so a plain replacement is safe."""
 
 
 def escape_like_go(text: bytes) -> bytes:
     """JSON with the characters escaped that Go's encoder escapes. Clients compare the bytes of ControllerRevisions."""
-    for char, escape in ASCII_ESCAPES if text.isascii() else GO_ESCAPES:
-        text = text.replace(char, escape)
+    for char, escape in GO_ESCAPES:
+        if char[0] in text:  # A search for one byte is much faster than a search for several.
+            text = text.replace(char, escape)
     return text
 
 
