@@ -5,7 +5,7 @@ from datetime import timedelta
 import pytest
 
 from orchestrator.client.cache import MutableCache
-from orchestrator.client.kinds import CONFIGMAPS, SECRETS
+from orchestrator.client.kinds import CONFIGMAPS, NODES, SECRETS
 from orchestrator.controllers import Apply, Controller, RequeueAfter, RequeueAt
 from orchestrator.controllers.framework.actions import Observed, list_actions
 from tests.controllers.harness import ControllerHarness
@@ -41,6 +41,23 @@ async def test_an_object_cannot_own_an_object_in_another_namespace():
         await harness.settle(0.001)
         assert "pass owned=False" in harness.actors[-1].statistics().last_error
         assert await harness.objects(SECRETS) == []
+
+
+async def test_a_cluster_scoped_owner_restores_its_object_in_a_namespace():
+    class Owning(Controller, kind=NODES):
+        owns = (SECRETS,)
+
+        def plan(self, obj, observed, now):
+            if not observed.secrets:
+                yield Apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a", "namespace": "default"}})
+
+    async with ControllerHarness.start() as harness:
+        await harness.client.create(NODES, {"metadata": {"name": "n1"}})
+        await harness.start_controller(Owning)
+        await harness.settle()
+        await harness.client.delete(SECRETS, "a", "default")
+        await harness.settle()
+        assert len(await harness.objects(SECRETS)) == 1
 
 
 @pytest.mark.parametrize("manifest", ["text", {"kind": "Secret"}])

@@ -62,6 +62,12 @@ def test_invalid_schedules_are_refused(line: str) -> None:
         CronSchedule(line)
 
 
+@pytest.mark.parametrize("line", ["\u0663 * * * *", "* * * 1- *"])
+def test_a_number_needs_ascii_digits(line: str) -> None:
+    with pytest.raises(ScheduleError, match="expected a number"):
+        CronSchedule(line)
+
+
 def test_an_unknown_time_zone_is_refused() -> None:
     with pytest.raises(ScheduleError, match="time zone"):
         CronSchedule("* * * * *", "Nowhere/City")
@@ -75,6 +81,11 @@ def test_local_hours_follow_daylight_saving() -> None:
 def test_a_skipped_local_time_does_not_fire() -> None:
     times = list_next_times("30 2 * * *", "2026-03-27T12:00", 2, "Europe/Berlin")
     assert times == ["2026-03-28T01:30", "2026-03-30T00:30"]
+
+
+@pytest.mark.parametrize(("line", "first"), [("0 2 * * *", "2026-03-30T00:00"), ("30 2,3 * * *", "2026-03-29T01:30")])
+def test_a_skipped_local_time_is_not_moved_to_the_end_of_the_gap(line: str, first: str) -> None:
+    assert list_next_times(line, "2026-03-28T12:00", 1, "Europe/Berlin") == [first]
 
 
 def test_a_repeated_local_time_fires_twice() -> None:

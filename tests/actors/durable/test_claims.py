@@ -24,6 +24,7 @@ from actors import (
     child,
     submit,
 )
+from actors.durable.journal import Journal
 from actors.testing import MemoryNetwork, SharedMemoryStore
 from tests.actors.durable.purse import Add, Purse, Where
 
@@ -196,3 +197,16 @@ async def test_a_call_that_began_under_an_earlier_lease_has_no_effect() -> None:
     with pytest.raises(StoreFailed, match="lease of a is over"):
         await late
     assert store.claims["key"].node == "a"
+
+
+async def test_a_key_that_starts_again_during_its_release_stays_claimed(monkeypatch) -> None:
+    async with start_shop("a", "b", idle_seconds=5.0) as shop:
+        ann = {name: purses.of("ann") for name, purses in shop.purses.items()}
+        await asyncio.gather(ann["a"].ask(Add(1)), shop.purses["a"].of("bob").ask(Add(1)))
+        with monkeypatch.context() as patch:
+            patch.setattr(Journal, "flush", lambda journal: asyncio.sleep(2.0))
+            await asyncio.sleep(6.0)
+        assert shop.running == []
+        await ann["a"].ask(Add(1))
+        await asyncio.sleep(2.0)
+        assert [await shop.purses["b"].of(key).ask(Where()) for key in ("ann", "bob")] == ["a", "b"]

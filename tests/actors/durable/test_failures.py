@@ -9,7 +9,20 @@ from contextlib import asynccontextmanager, suppress
 import msgspec
 import pytest
 
-from actors import Actor, Ask, AskTimeout, Down, Durable, Mailbox, MailboxFull, Refused, StoreFailed, System, Tell
+from actors import (
+    Actor,
+    Ask,
+    AskTimeout,
+    Down,
+    Durable,
+    Mailbox,
+    MailboxFull,
+    Refused,
+    StartFailed,
+    StoreFailed,
+    System,
+    Tell,
+)
 from actors.durable.journal import Journal, wait_for_commit
 from actors.durable.parent import Commit, serve_store_request
 from actors.durable.reminders import ReminderRecord
@@ -266,3 +279,43 @@ async def test_a_store_in_memory_creates_no_file(tmp_path, monkeypatch):
     async with run_script(":memory:", act=count) as ann:
         await ann.ask(Act())
     assert os.listdir() == []
+
+
+async def test_a_reminder_that_crashes_after_a_committed_erasure_does_not_bring_the_state_back():
+    async def erase_and_crash(actor):
+        actor.context.erase()
+        await actor.context.commit()
+        raise RuntimeError("the archive is down")
+
+    async with run_script(store := MemoryStore(), act=remind(), ring=erase_and_crash) as ann:
+        await ann.ask(Act())
+        await asyncio.sleep(10.5)
+        assert (await store.scan(""), await store.load(["ann"])) == ([], [Stored()])
+
+
+async def test_a_commit_in_stop_raises_the_failure_of_the_store():
+    class Leaving(Scripted):
+        async def stop(self, exit):
+            self.count, store.broken = 1, "the disk is full"
+            try:
+                await self.context.commit()
+            except StoreFailed as failure:
+                failures.append(failure)
+
+    store, failures = MemoryStore(), []
+    async with System(store=store) as system:
+        await system.spawn(Leaving, {}, name="ann")
+    assert "the disk is full" in str(*failures)
+
+
+@pytest.mark.parametrize(("result", "cause"), [(None, "to return a list"), (asyncio.sleep, "define it without async")])
+async def test_a_wrong_result_of_migrate_event_is_named(result, cause):
+    class Migrating(Document):
+        def migrate_event(self, name, data):
+            return result and result(0)
+
+    async with System(store=(store := MemoryStore())) as system:
+        await (await system.spawn(Document, name="paper")).ask(Note("a"))
+    async with System(store=store) as system:
+        with pytest.raises(StartFailed, match=cause):
+            await system.spawn(Migrating, name="paper")

@@ -27,6 +27,7 @@ SHORT_NAMES |= {
 }
 METADATA_FIELDS = ("labels", "annotations", "finalizers", "uid", "generation", "ownerReferences", "creationTimestamp")
 WIDGETS = Kind("example.com", "v1", "widgets", "Widget")
+GADGETS = Kind("example.com", "v1", "gadgets", "Gadget", namespaced=False)
 
 
 @cache
@@ -36,7 +37,8 @@ def load_yaml(name):
 
 @cache
 def load_kinds():
-    kinds = *list_built_in_kinds(), HORIZONTALPODAUTOSCALERS, STAGES, WIDGETS  # A later version replaces the first.
+    # A later version replaces the first.
+    kinds = *list_built_in_kinds(), HORIZONTALPODAUTOSCALERS, STAGES, WIDGETS, GADGETS
     return {SHORT_NAMES.get(kind.kind, kind.kind.lower()): kind for kind in kinds}
 
 

@@ -30,6 +30,7 @@ def build_body(**spec):
         ({"finalizers": {"add": [{"value": "x"}]}}, None),
         ({"finalizers": {"remove": [{"value": "x"}]}}, {"metadata": {"finalizers": None, "uid": "pod-a"}}),
         ({"patch": {"template": ""}}, None),
+        ({"patch": {"template": "startTime: 2026-01-01T00:00:00Z"}}, {"startTime": "2026-01-01T00:00:00Z"}),
     ],
 )
 def test_a_step_sends_only_changes(step, body):

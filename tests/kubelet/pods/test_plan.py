@@ -246,6 +246,7 @@ def test_a_pod_with_a_final_phase_is_never_started_again() -> None:
     [
         (INIT, [exited("init", 0)], True),
         (INIT, [], False),
+        (INIT, [exited("init", 1)], False),
         (INIT, [running("init")], False),
         (INIT, [exited("init", 0), running()], False),
         (INIT | {"restartPolicy": "OnFailure"}, [exited("init", 0)], False),

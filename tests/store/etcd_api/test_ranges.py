@@ -50,3 +50,8 @@ def test_two_zeros_request_all_keys() -> None:
 def test_what_is_no_key_is_refused(key: bytes) -> None:
     with pytest.raises(GatewayError):
         parse_key_range(key, b"")
+
+
+def test_a_range_can_end_among_the_surrogates() -> None:
+    key_range = parse_key_range(b"a", b"\xed\xa0")
+    assert [key_range.contains(key) for key in "\ud7ff\ue000"] == [True, False]

@@ -89,3 +89,9 @@ def test_the_default_keeps_five_minutes_and_forgets_before_ten() -> None:
     assert run_compactions(machine, planner) == []
     planner.update_target(machine.history, HOUR + 540_000)
     assert run_compactions(machine, planner) == [20]
+
+
+def test_many_old_records_do_not_wait_for_their_minute() -> None:
+    machine, planner = apply_puts(COMPACT_REVISIONS), CompactionPlanner(Retention(seconds=1.0))
+    planner.update_target(machine.history, 5000)
+    assert sum(run_compactions(machine, planner)) == COMPACT_REVISIONS

@@ -107,6 +107,14 @@ quotas:
       node n1: {}
       expect: [update resourcequota q/status]
       stored: {resourcequota q: {status.used: {count/nodes: "0", count/widgets.example.com: "0"}}}
+    a cluster-scoped custom object uses nothing:
+      crd gadgets.example.com:
+        spec: {scope: Cluster, names: &gadgets {plural: gadgets, kind: Gadget}}
+        status.acceptedNames: *gadgets
+      then:
+        - gadget g: {}
+          resourcequota q: {spec.hard: {count/gadgets.example.com: "9"}}
+          stored: {resourcequota q: {status.used: {count/gadgets.example.com: "0"}}}
     a terminating claim counts until it is gone:
       resourcequota q: {spec.hard: {requests.storage: 9Gi}}
       pvc c: {deleting: true, metadata.deletionTimestamp: now-99}

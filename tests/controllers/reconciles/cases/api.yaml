@@ -49,6 +49,9 @@ garbage:
       configmap o: {<<: *foreground, owner: secret s}
       expect: [patch secret s, requeue 0]
       then: [{expect: [patch configmap o, delete secret s]}]
+    a recreated owner does not inherit the dependents:
+      configmap o: {}
+      then: [{configmap o: {uid: new}, expect: [delete secret s]}]
     a changed owner is checked:
       configmap o: {}
       then: [{secret s: {owner: configmap gone}, expect: [delete secret s]}]

@@ -73,6 +73,9 @@ taints:
       pod a: {spec.tolerations: [{key: k, value: other}, {key: k, value: v, effect: NoSchedule}]}
       expect: [TaintManagerEviction, patch pod a/status, delete pod a]
       refused: {patch * InternalError: [retry]}
+    a recreated pod is evicted too:
+      pod a: {spec.tolerations: [{key: k, operator: Exists}]}
+      then: [{pod a: {uid: new, spec.tolerations: null}, expect: [TaintManagerEviction, patch *, delete pod a]}]
     the removal of a pod cancels its eviction:
       pod a: &tolerant {spec.tolerations: [{key: k, value: v, effect: NoExecute, tolerationSeconds: 9}]}
       expect: [requeue 9]

@@ -283,6 +283,12 @@ statefulset-claims:
       pvc data-web-0: {owner: pod web-0}
       expect: [patch pvc data-web-0]
       stored: {pvc data-web-0: {ownerReferences: [{kind: StatefulSet}]}}
+    a claim stays with the set until its pod is next to be scaled away:
+      statefulset web: {spec.persistentVolumeClaimRetentionPolicy.whenDeleted: Delete}
+      pod web-0: *unready
+      pod web-1: {}
+      pvc data-web-1: {owner: statefulset web}
+      expect: []
     another controller conflicts with Delete: {pvc data-web-0: {owner: job other}, expect: [ConflictingController]}
     another controller does not conflict with Retain:
       statefulset web: {spec.persistentVolumeClaimRetentionPolicy.whenScaled: Retain}
@@ -308,6 +314,9 @@ statefulset-claims:
       pvc data-web-0: {}
       expect: [SuccessfulUpdate, patch pvc data-web-0]
       then: [{expect: []}, {statefulset web: {spec.replicas: 0}, stored: *owned}]
+    a changed claim does not wake the set:
+      pvc data-web-0: {}
+      then: [{}, {}, {pvc data-web-0: {labels: {a: b}}, woken: []}]
     a deleted claim is created again after a delay:
       pod web-0: {status.phase: Pending}
       pvc data-web-0: {}
