@@ -18,6 +18,8 @@ from tests.cli.user_files import (
     start,
 )
 
+pytestmark = pytest.mark.usefixtures("user_file")
+
 
 def merge(data_dir):
     assert main(["kubeconfig", "--merge", "--data-dir", str(data_dir)]) == 0

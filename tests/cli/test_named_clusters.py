@@ -20,7 +20,9 @@ from orchestrator.cluster.nodes.pod_isolation import build_isolation_policy
 from orchestrator.daemon import api_port, datadir
 from orchestrator.daemon.kubeconfig_editing import edit_document
 from orchestrator.daemon.named_clusters import get_data_dir, list_other_data_dirs
-from tests.cli.user_files import build_record, read, start, user_file  # noqa: F401
+from tests.cli.user_files import build_record, read, start
+
+pytestmark = pytest.mark.usefixtures("user_file")
 
 DEGRADATION = {"problem": "pods reach neither Services nor DNS", "remedy": "run the daemon as root"}
 
@@ -32,7 +34,7 @@ def create_cluster(name):
     return data_dir
 
 
-def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):  # noqa: F811
+def test_up_adds_the_context_of_a_named_cluster_and_selects_it_only_once(user_file, monkeypatch, capsys):
     monkeypatch.setattr(up, "start_detached_daemon", lambda config: create_cluster(config.name) and build_record())
     for name in ("dev", "test", "dev"):
         assert main(["up", name, "--detach"]) == 0
@@ -58,7 +60,7 @@ def test_up_says_where_the_context_is_if_kubectl_does_not_read_that_file(monkeyp
         ("--cluster test", "default"),
     ],
 )
-def test_a_selected_cluster_has_the_namespace_of_its_context(user_file, arguments, namespace):  # noqa: F811
+def test_a_selected_cluster_has_the_namespace_of_its_context(user_file, arguments, namespace):
     for name in ("dev", "test"):
         create_cluster(name)
         assert main(["kubeconfig", name, "--merge"]) == 0

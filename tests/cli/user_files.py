@@ -22,7 +22,7 @@ contexts: [{name: work, context: {cluster: work, user: work}}]
 """
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def user_file(tmp_path, monkeypatch):
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("KUBECONFIG", raising=False)
