@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import sys
 from collections.abc import Iterator
 from traceback import walk_tb
 
@@ -25,10 +26,17 @@ def guard_grpc_call() -> Iterator[None]:
     except Exception as error:
         while task.cancelling() > count:
             task.uncancel()
-        packages = (frame.f_globals.get("__package__") for frame, _ in walk_tb(error.__traceback__))
-        if isinstance(error, grpc_errors()) or "grpclib" not in packages:
+        if isinstance(error, grpc_errors()) or not _is_raised_by_grpclib(error):
             raise
         raise ConnectionError(f"the connection broke ({type(error).__name__}: {error})") from error
+
+
+def _is_raised_by_grpclib(error: Exception) -> bool:
+    """An exception of a class that grpclib does not know has only passed through grpclib."""
+    origin = type(error).__module__.partition(".")[0]
+    is_known = origin in sys.stdlib_module_names or origin in ("grpclib", "h2", "hpack", "hyperframe")
+    packages = (frame.f_globals.get("__package__") for frame, _ in walk_tb(error.__traceback__))
+    return is_known and "grpclib" in packages
 
 
 def grpc_errors() -> tuple[type[Exception], ...]:
