@@ -33,8 +33,12 @@ class ManualClock:
 
 
 @pytest.fixture
-def ports(unused_tcp_port_factory):
-    return StatusPorts(unused_tcp_port_factory(), unused_tcp_port_factory())
+def ports():
+    """Ports that are free at every address. Other tests also use the addresses of the two nodes."""
+    with socket.socket() as health, socket.socket() as mode:
+        for probe in (health, mode):
+            probe.bind(("", 0))
+        return StatusPorts(health.getsockname()[1], mode.getsockname()[1])
 
 
 async def fetch(address, port, path):
