@@ -120,6 +120,7 @@ class NodeProcess(Actor):
         parent_socket, child_socket = socket.socketpair()
         secret = Secret(secrets.token_bytes(32))
         with (
+            _close_on_error(parent_socket),
             child_socket,
             await self._open_log_socket() as log_socket,
             self._open_probe_socket() as probe_socket,
@@ -250,8 +251,9 @@ class NodeProcess(Actor):
     async def _open_log_socket(self) -> socket.socket:
         """Start receiving log records. Returns the worker's end of the socket."""
         parent_socket, child_socket = socket.socketpair()
-        _, self._logs = await self.context.system.loop.connect_accepted_socket(LogReceiver, parent_socket)
-        self.context.task(self._logs.send_levels_forever(self.context.clock), "log levels")
+        with _close_on_error(child_socket):
+            _, self._logs = await self.context.system.loop.connect_accepted_socket(LogReceiver, parent_socket)
+            self.context.task(self._logs.send_levels_forever(self.context.clock), "log levels")
         return child_socket
 
     def _open_probe_socket(self) -> socket.socket:
@@ -336,3 +338,12 @@ class NodeProcess(Actor):
             return "it is still running"
         finally:
             ending.cancel()
+
+
+@contextlib.contextmanager
+def _close_on_error(unowned_socket: socket.socket) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        unowned_socket.close()
+        raise

@@ -3,6 +3,7 @@
 import asyncio
 import functools
 import os
+import socket
 import subprocess
 import sys
 import threading
@@ -376,3 +377,21 @@ async def test_the_programs_of_a_worker_that_has_waited_for_its_process_end_with
         spawning = system.spawn(Jobs, child(Worker, node="one"), PoolSize(1, 1))
         queue, _ = await asyncio.gather(spawning, system.spawn_node("one"))
         await cancel_jobs(queue, ["read_lines"], tmp_path)
+
+
+@pytest.mark.parametrize("turns", range(1, 13))
+async def test_a_process_whose_start_is_cancelled_leaves_no_socket_open(monkeypatch, turns):
+    def cancel_after(task, remaining):
+        task.get_loop().call_soon(*((cancel_after, task, remaining - 1) if remaining else (task.cancel,)))
+
+    def record_pair():
+        if not sockets:
+            cancel_after(asyncio.current_task(), turns - 1)
+        sockets.extend(create_pair())
+        return sockets[-2:]
+
+    sockets, create_pair = [], socket.socketpair
+    async with System("main") as system:
+        monkeypatch.setattr(socket, "socketpair", record_pair)
+        await asyncio.gather(system.spawn_node("one"), return_exceptions=True)
+    await wait_until(lambda: all(each.fileno() == -1 for each in sockets), timeout_seconds=2)
