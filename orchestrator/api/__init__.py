@@ -25,6 +25,7 @@ In reading order:
 - ``discovery``, ``openapi/``: documents that tell clients what is served
 - ``reason``: why a component decided as it did, with the deciding object and field
 - ``ingress``: the classes and annotations of the built-in Ingress router
+- ``load_balancers``: which Services belong to the built-in load balancer
 - ``volumes``, ``usage``: annotations of volumes, and the objects of ``metrics.k8s.io``
 - ``pod_totals``, ``quota_usage``, ``quota_scopes``: the resources of a whole pod, what an object is charged in a
   ResourceQuota, and the scopes of ResourceQuotas

@@ -32,7 +32,7 @@ from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirec
 from orchestrator.client.protocol import Identity, Target, Verb
 from orchestrator.client.recorder import EventClock, EventRecorder
 from orchestrator.client.view import View
-from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.config import NO_ADDRESSES, ClusterConfig
 from orchestrator.cluster.crash_record import CrashRecord
 from orchestrator.cluster.degradation import Degradation, DegradationsByName, flatten_degradations
 from orchestrator.cluster.identities import ADMIN_IDENTITY, build_component_identity, build_node_identity
@@ -349,6 +349,7 @@ class ComponentFactory:
             "second_pool": get_machine_ipv6_pool(self.config),
             "schema": self.server_config.features.served_schema,
             "pool": self.config.balancer_pool,
+            "assigns_addresses": self.config.load_balancer_addresses != NO_ADDRESSES,
             "on_loopback": self.network.balancers_on_loopback,
             "first_port": self.network.read_lowest_bindable_port,
             "enforced": lambda: self.get_factory("policies") is not None,

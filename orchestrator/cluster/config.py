@@ -25,6 +25,7 @@ RUNTIMES = ("auto", "docker", "cri", "process", "simulated")
 TOOLS_BY_API_GROUP = {"kind.x-k8s.io": "kind", "kind.sigs.k8s.io": "kind", "k3d.io": "k3d"}
 """Other tools whose configuration files users pass to ``--config``."""
 DEFAULT_PORT = 6443
+NO_ADDRESSES = "none"
 ETCD_SCHEME = "etcd://"
 MACHINE_PREFIXES = {4: 24, 6: 64}
 """For each IP version, the prefix length of a machine's part of ``clusterCIDR``, as in kube-controller-manager."""
@@ -81,7 +82,7 @@ class ClusterConfig:
     """The IPv4 addresses at which other machines reach Services of type LoadBalancer.
 
     Give ranges such as ``192.168.1.240-192.168.1.250`` or networks, separated by commas. By default, a LoadBalancer
-    Service uses its ClusterIP.
+    Service uses its ClusterIP. ``none`` leaves all Services to a load balancer that you install.
     """
     cluster_domain: str = "cluster.local"
     """The domain of cluster DNS."""
@@ -246,7 +247,7 @@ class ClusterConfig:
 
     @property
     def balancer_pool(self) -> tuple[ipaddress.IPv4Network, ...]:
-        return parse_address_pool(self.load_balancer_addresses) if self.load_balancer_addresses else ()
+        return () if (text := self.load_balancer_addresses) in ("", NO_ADDRESSES) else parse_address_pool(text)
 
     @property
     def service_ipv6(self) -> ipaddress.IPv6Network | None:

@@ -180,7 +180,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "load-balancer",
         "services.load_balancer:LoadBalancerController",
         "service-controller",
-        ("pool", "on_loopback", "first_port"),
+        ("pool", "on_loopback", "first_port", "assigns_addresses"),
     ),
     ControllerEntry("endpoints", "services.endpoints:EndpointsController", "endpoint-controller"),
     ControllerEntry(

@@ -14,6 +14,7 @@ from orchestrator.api.ingress import (
     list_warnings,
     read_options,
 )
+from orchestrator.api.load_balancers import DEFERRED_REASON
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
@@ -81,6 +82,11 @@ def _explain_missing_address(name: str, service: Object) -> Search[RootCause | N
     if ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return None
     prefix = f"{name} has no external address"
+    if event := (yield from find_latest_event(service, DEFERRED_REASON)):
+        return RootCause(
+            f"{prefix}: Podium leaves the Service to another load balancer, because {event['message']}",
+            "Check that the other load balancer runs and has free addresses, such as an IPAddressPool of MetalLB.",
+        )
     if not spec.get("loadBalancerClass") and (yield from find_latest_event(service, "NoAddress", optional=False)):
         if spec.get("loadBalancerIP"):
             cause = f"{spec['loadBalancerIP']} (spec.loadBalancerIP) is not a free one of the setting"

@@ -2,8 +2,11 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.addresses import parse_address_pool
-from orchestrator.client.kinds import SERVICES
+from orchestrator.client.kinds import DEPLOYMENTS, INGRESSCLASSES, SERVICES
+from orchestrator.network.proxy.service_ports import list_own_balancer_addresses
 from tests.controllers.control_plane import start_control_plane
 
 
@@ -110,3 +113,68 @@ async def test_ports_at_other_addresses_are_not_replaced() -> None:
         await harness.settle()
         [ingress] = (await harness.client.get(SERVICES, "web", "default"))["status"]["loadBalancer"]["ingress"]
         assert "ports" not in ingress
+
+
+async def read_addresses(harness, name="web"):
+    await harness.settle()
+    status = (await harness.client.get(SERVICES, name, "default"))["status"]
+    return [entry["ip"] for entry in status["loadBalancer"].get("ingress") or ()]
+
+
+def build_balancer(labels, **container):
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "main", "image": "own"} | container]}}
+    spec = {"selector": {"matchLabels": labels}, "template": template}
+    return {"metadata": {"name": "balancer", "namespace": "default"}, "spec": spec}
+
+
+@pytest.mark.parametrize("is_assigned_first", [True, False])
+async def test_the_address_of_another_manager_stays_and_frees_the_address_of_the_pool(is_assigned_first):
+    async with start_control_plane("load-balancer", pool=parse_address_pool("192.0.2.9/32")) as harness:
+        await harness.client.create(SERVICES, service("web", type="LoadBalancer"))
+        if is_assigned_first:
+            assert await read_addresses(harness) == ["192.0.2.9"]
+        change = {"status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.200"}]}}}
+        written = await harness.client.patch(SERVICES, "web", "default", change, subresource="status")
+        assert await read_addresses(harness) == ["192.0.2.200"]
+        assert list_own_balancer_addresses(written) == []
+        await harness.client.create(SERVICES, service("next", type="LoadBalancer"))
+        assert await read_addresses(harness, "next") == ["192.0.2.9"]
+        assert list_own_balancer_addresses(await harness.client.get(SERVICES, "next", "default")) == ["192.0.2.9"]
+
+
+METALLB = {"app": "metallb", "component": "controller"}
+KUBE_VIP_CLASS = [{"name": "KUBEVIP_ENABLE_LOADBALANCERCLASS", "value": "true"}]
+
+
+@pytest.mark.parametrize(
+    ("kind", "balancer", "waits"),
+    [
+        (DEPLOYMENTS, build_balancer(METALLB), True),
+        (DEPLOYMENTS, build_balancer({"a": "b"}, image="quay.io/metallb/controller:v1", args=["--lb-class="]), True),
+        (DEPLOYMENTS, build_balancer(METALLB, args=["--lb-class=example.com/lb"]), False),
+        (DEPLOYMENTS, build_balancer({"app": "metallb-demo"}), False),
+        (DEPLOYMENTS, build_balancer({"a": "b"}, name="kube-vip-cloud-provider"), True),
+        (DEPLOYMENTS, build_balancer({"a": "b"}, name="kube-vip-cloud-provider", env=KUBE_VIP_CLASS), False),
+        (INGRESSCLASSES, {"metadata": {"name": "cloud-provider-kind"}, "spec": {"controller": "a.example/b"}}, True),
+    ],
+)
+async def test_a_new_service_waits_while_a_balancer_without_a_class_is_installed(kind, balancer, waits):
+    async with start_control_plane("load-balancer") as harness:
+        await harness.client.create(SERVICES, service("old", type="LoadBalancer"))
+        [address] = await read_addresses(harness, "old")
+        await harness.client.create(kind, balancer)
+        await harness.client.patch(SERVICES, "old", "default", {"metadata": {"labels": {"changed": "yes"}}})
+        assert await read_addresses(harness, "old") == [address]
+        await harness.client.create(SERVICES, service("web", type="LoadBalancer"))
+        assert (await read_addresses(harness) == []) is waits
+        await harness.client.delete(kind, **balancer["metadata"])
+        await harness.system.clock.sleep(31)
+        assert await read_addresses(harness)
+
+
+@pytest.mark.cluster(load_balancer_addresses="none")
+async def test_the_setting_none_assigns_no_address_and_why_says_so(cluster):
+    await cluster.client.create(DEPLOYMENTS, build_balancer({"app": "web"}))
+    await cluster.client.create(SERVICES, service("web", type="LoadBalancer", selector={"app": "web"}))
+    await cluster.advance(seconds=60)
+    assert "because the setting loadBalancerAddresses is none" in await cluster.why("service/web")

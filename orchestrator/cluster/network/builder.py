@@ -120,6 +120,7 @@ class NetworkBuilder:
             nodes=tuple(nodes),
             pod_ranges=self._pods.ranges,
             dns_listener=(self._network.dns_address, TRANSLATED_DNS_PORT if self._translates_dns else DNS_PORT),
+            resolver_address=self._network.resolver_address,
         )
         create_installer = partial(_create_dnat_installer, describe_pod_origin(self._pods.runtime, place.pod_ranges))
 
@@ -326,6 +327,7 @@ class NetworkBuilder:
             informers,
             domain=self._config.cluster_domain,
             host=self._network.dns_address,
+            resolver_host=self._network.resolver_address if self._network.nameservers else "",
             port=TRANSLATED_DNS_PORT if self._translates_dns else port,
             upstream=upstream,
             sockets=self._sockets,

@@ -43,7 +43,13 @@ from orchestrator.cluster.network.nftables_rules import (
 )
 from orchestrator.cluster.network.service_range import reserve_range, uses_network_container
 from orchestrator.cluster.nodes.engines import find_cluster_engine
-from orchestrator.network.proxy.addresses import DNS_HOST_NUMBER, LoopbackAddresses, RoutedAddresses, ServiceAddresses
+from orchestrator.network.proxy.addresses import (
+    API_HOST_NUMBER,
+    DNS_HOST_NUMBER,
+    LoopbackAddresses,
+    RoutedAddresses,
+    ServiceAddresses,
+)
 from orchestrator.network.restorer import RestoreStep
 
 if TYPE_CHECKING:
@@ -91,6 +97,8 @@ class ClusterNetwork:
         self._has_real_nodes = config.runtime != "simulated"
         first = parse_networks(config.service_cidr)[0]
         self.dns_address = str(first[DNS_HOST_NUMBER])
+        self.resolver_address = str(first[API_HOST_NUMBER])
+        """The address of the node resolver. Port 53 of the API server's ClusterIP can belong to no other Service."""
         loopback = first[0].is_loopback
         routed = config.kernel and self._has_real_nodes and not loopback
         if self._has_real_nodes:
@@ -101,7 +109,7 @@ class ClusterNetwork:
                 raise ConfigError("listen", text)
             if config.node_address and not config.node_name:
                 _check_node_ip(config.node_address, config.nodes)
-            if config.load_balancer_addresses and not routed:
+            if config.balancer_pool and not routed:
                 raise ConfigError("loadBalancerAddresses", "expected a daemon that runs as root and may change routes")
         self.contained = _create_container_addresses(config) if self._has_real_nodes and not config.kernel else None
         """The network container, if the cluster has one."""

@@ -60,6 +60,7 @@ class NodeFactory:
         shared_config = NodeConfig(
             "",
             cluster_dns=network.nameservers,
+            node_dns=(network.resolver_address,),
             cluster_domain=config.cluster_domain,
             heartbeat_slots=count_heartbeat_slots(config.nodes),
             settings=load_node_settings(config),

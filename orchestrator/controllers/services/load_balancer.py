@@ -2,7 +2,8 @@
 
 The address comes from ``pool``, and other machines of the network reach the Service at it. Without a pool it is the
 cluster address, which programs on this machine and pods reach: two Services may both use port 80, and the address
-survives restarts. A Service with a ``loadBalancerClass`` belongs to another controller.
+survives restarts. A Service belongs to another controller if it has a ``loadBalancerClass``, or if that controller has
+written its status. Scripts read the first address that appears, so a new Service also waits for an installed balancer.
 
 Without privileges the address can be in 127.0.0.0/8, where the lowest ports are reserved for root. Higher ports then
 replace the reserved ones, and the status lists all ports in the order of the spec.
@@ -10,18 +11,25 @@ replace the reserved ones, and the status lists all ports in the order of the sp
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from heapq import heappop, heappush
 from ipaddress import IPv4Address, IPv4Network
 from typing import Any
 
+from orchestrator.api.load_balancers import DEFERRED_REASON, has_foreign_balancer
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import SERVICES
+from orchestrator.client.cache import Index
+from orchestrator.client.kinds import DEPLOYMENTS, INGRESSCLASSES, SERVICES, Kind
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.actions import Action, Emit, RequeueAfter, SetStatus
-from orchestrator.controllers.framework.controller import Controller
+from orchestrator.controllers.framework.controller import Controller, KnownStatus
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
+from orchestrator.controllers.services.installed_balancers import (
+    CLASSLESS_BALANCERS,
+    KIND_PROVIDER,
+    index_classless_balancers,
+)
 
 RETRY_INTERVAL = timedelta(seconds=30)
 """How often a Service without an address looks for a free one."""
@@ -62,6 +70,7 @@ class LoadBalancerController(Controller, kind=SERVICES):
         pool: Sequence[IPv4Network] = (),
         on_loopback: bool = False,
         first_port: Callable[[], int] = lambda: 0,
+        assigns_addresses: bool = True,
         **options: Any,
     ) -> None:
         """Set ``on_loopback`` if this machine cannot reach cluster IPs: 127 then replaces their first octet.
@@ -69,6 +78,7 @@ class LoadBalancerController(Controller, kind=SERVICES):
         ``first_port`` returns the lowest port that the proxy may bind on loopback addresses.
         """
         super().__init__(*args, **options)
+        self._assigns_addresses = assigns_addresses
         self._on_loopback = on_loopback
         self._first_port = first_port
         self._pool = pool
@@ -82,6 +92,9 @@ class LoadBalancerController(Controller, kind=SERVICES):
             return super().watches()
         return [WatchedKind(SERVICES, self._keys_for_service, {BY_INGRESS_IP: list_ingress_ips})]
 
+    def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
+        return {DEPLOYMENTS: {CLASSLESS_BALANCERS: index_classless_balancers}, INGRESSCLASSES: {}}
+
     def _keys_for_service(self, old: View | None, new: View | None) -> Iterable[str]:
         if old is not None:
             for address in list_ingress_ips(old):
@@ -92,10 +105,29 @@ class LoadBalancerController(Controller, kind=SERVICES):
         return own_keys(old, new)
 
     def plan(self, obj: View, observed: Any, now: datetime) -> tuple[Action, ...] | None:
-        if obj.spec.get("loadBalancerClass"):
-            return None
         self._release_address(obj.uid)
-        desired = cluster_ips = list_balancer_cluster_ips(obj.spec)
+        if cluster_ips := list_balancer_cluster_ips(obj.spec):
+            if has_foreign_balancer(obj.metadata, obj.spec):
+                return None
+            if not self._assigns_addresses:
+                text = "the setting loadBalancerAddresses is none"
+                return SetStatus({"loadBalancer": {"ingress": None}}), Emit(DEFERRED_REASON, text)
+            if not list_ingress_ips(obj) and (balancer := self._find_installed_balancer()):
+                return Emit(DEFERRED_REASON, f"{balancer} is installed"), RequeueAfter(RETRY_INTERVAL)
+        return self._plan_addresses(obj, cluster_ips)
+
+    def _find_installed_balancer(self) -> str:
+        for view in self.cache(DEPLOYMENTS).by_index(CLASSLESS_BALANCERS, CLASSLESS_BALANCERS):
+            return f"deployment/{view.name} in {view.namespace}"
+        return f"ingressclass/{KIND_PROVIDER}" if KIND_PROVIDER in self.cache(INGRESSCLASSES) else ""
+
+    async def _send_status_patch(self, key: str, view: View, change: Object) -> KnownStatus:
+        """Another balancer may have written an address that the cache does not show yet."""
+        precondition = {"metadata": {"resourceVersion": str(view.revision)}}
+        return await super()._send_status_patch(key, view, change | precondition)
+
+    def _plan_addresses(self, obj: View, cluster_ips: list[str]) -> tuple[Action, ...]:
+        desired = cluster_ips
         if self._pool:
             desired = [
                 assigned

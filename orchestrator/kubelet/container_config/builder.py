@@ -104,7 +104,7 @@ class ConfigBuilder:
         handler = await self._sources.get_runtime_handler(obj["spec"].get("runtimeClassName") or "")
         node_resolver = await asyncio.to_thread(_read_node_resolver)
         domain = self._config.cluster_domain
-        resolver = pod_resolver_config(pod, self._config.cluster_dns, domain, node_resolver)
+        resolver = pod_resolver_config(pod, self._config.cluster_dns, domain, node_resolver, self._config.node_dns)
         config = self._config
         # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
         # IPv4.

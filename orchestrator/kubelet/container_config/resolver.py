@@ -24,7 +24,11 @@ class ResolverConfig:
 
 
 def pod_resolver_config(
-    pod: Pod, cluster_dns: tuple[str, ...], domain: str, node_config: ResolverConfig = ResolverConfig()
+    pod: Pod,
+    cluster_dns: tuple[str, ...],
+    domain: str,
+    node_config: ResolverConfig = ResolverConfig(),
+    node_dns: tuple[str, ...] = (),
 ) -> ResolverConfig:
     """The DNS configuration of a pod. If ``cluster_dns`` is empty, the pod uses the node's configuration,
     ``node_config``.
@@ -43,9 +47,11 @@ def pod_resolver_config(
         )
         base = ResolverConfig(cluster_dns, searches[:MAX_SEARCHES], ("ndots:5",))
     elif spec.dns_policy == "Default" and not spec.host_network and cluster_dns and node_config.servers:
-        # The pod cannot reach a resolver on the node's loopback interface, but cluster DNS forwards to that resolver.
-        servers = tuple(server for server in node_config.servers if not _is_loopback(server))
-        base = replace(node_config, servers=(servers or cluster_dns)[:MAX_SERVERS])
+        # The pod cannot reach a resolver on the node's loopback interface, but ``node_dns`` forwards to that resolver.
+        servers = tuple(
+            server for server in node_config.servers if not _is_loopback(server) and server not in cluster_dns
+        )
+        base = replace(node_config, servers=(servers or node_dns or cluster_dns)[:MAX_SERVERS])
     return _merge_dns_config(base, spec.dns_config) if spec.dns_config else base
 
 

@@ -58,6 +58,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
     kubelet_port: int = KUBELET_PORT
     register: bool = True
     cluster_dns: tuple[str, ...] = ()
+    node_dns: tuple[str, ...] = ()
+    """The name servers that lead pods with ``dnsPolicy: Default`` to a resolver on the node's loopback interface."""
     cluster_domain: str = "cluster.local"
     first: bool = True
     """Whether host ports also listen on 127.0.0.1.

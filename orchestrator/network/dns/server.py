@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, assert_never, cast
 import msgspec
 from dns.rcode import Rcode
 
-from actors import Actor, Ask, Exit, Tell
+from actors import Actor, Ask, Exit, Tell, child
 from orchestrator.client.informers import Informers
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import EventRecorder
@@ -37,7 +37,7 @@ from orchestrator.network.dns.messages import (
 )
 from orchestrator.network.dns.resolver import resolve_question
 from orchestrator.network.dns.upstream import UpstreamResolver
-from orchestrator.network.dns.zone import Zone
+from orchestrator.network.dns.zone import Zone, find_custom_host
 from orchestrator.network.dns.zone_feed import ZoneFeed
 
 if TYPE_CHECKING:
@@ -87,7 +87,10 @@ class DnsServer(Actor):
     ``host`` is an address of the network container. ``hosts`` and ``servers_by_zone`` are those of the setting ``dns``.
     The servers of the zone "." replace ``upstream``.
     While a Service at ``host`` has ready endpoints, such as CoreDNS, all queries are forwarded to them.
+    A ``NodeResolver`` listens at ``resolver_host``, if that is given.
     """
+
+    _listener_name = ""
 
     def __init__(
         self,
@@ -101,7 +104,9 @@ class DnsServer(Actor):
         hosts: Mapping[str, Sequence[str]] | None = None,
         servers_by_zone: Mapping[str, Sequence[str]] | None = None,
         recorder: EventRecorder | None = None,
+        resolver_host: str = "",
     ) -> None:
+        self._resolver_host = resolver_host
         self._recorder = recorder or EventRecorder(None)
         self._feed: ZoneFeed | None = None
         self._sockets = sockets
@@ -123,6 +128,11 @@ class DnsServer(Actor):
     async def start(self) -> None:
         self._feed = ZoneFeed(self._zone, self.context, self._recorder)
         await self._feed.subscribe(self._informers)
+        await self._start_listening()
+        if self._resolver_host:
+            await self.context.spawn(child(lambda: NodeResolver(self), name="node-resolver"))
+
+    async def _start_listening(self) -> None:
         if self._sockets is None:
             await self._open_sockets()
         else:
@@ -158,11 +168,13 @@ class DnsServer(Actor):
             if not self._listen_failed:
                 self.context.log.warning("DNS cannot listen", address=f"{self._host}:{self._port}", reason=str(error))
             self._listen_failed = True
-            DNS_LISTENER.report_failure(f"port {self._port} of {self._host}: {error.strerror or error}")
+            DNS_LISTENER.report_failure(
+                f"port {self._port} of {self._host}: {error.strerror or error}", subject=self._listener_name
+            )
             self.context.send_after(RETRY_SECONDS, Listen())
         else:
             self._listen_failed = False
-            DNS_LISTENER.report_success()
+            DNS_LISTENER.report_success(subject=self._listener_name)
 
     async def _container_socket_option(self, kind: socket.SocketKind) -> dict[str, Any]:
         """The ``sock`` keyword argument with a socket in the network container; empty if there is no such container."""
@@ -205,12 +217,17 @@ class DnsServer(Actor):
             self._failed += 1
             return None
         try:
-            reply = None if self._replacement_servers else resolve_question(query.question, self._zone, self._domain)
+            reply = (
+                resolve_question(query.question, self._zone, self._domain) if self._answers(query.question) else None
+            )
         except Exception as error:
             return query, self._report_exception(query.question, error)
         if reply is not None and reply.code == Rcode.NXDOMAIN and self._feed and not self._feed.is_complete:
             return query, Reply(query.question, Rcode.SERVFAIL)
         return query, reply
+
+    def _answers(self, question: Question) -> bool:
+        return not self._replacement_servers
 
     def _report_exception(self, question: Question, error: Exception) -> Reply:
         """Contain an exception within its query. Returns the reply."""
@@ -303,6 +320,27 @@ class DnsServer(Actor):
             async with asyncio.timeout(TCP_IDLE_SECONDS):
                 await writer.drain()
             await asyncio.sleep(0)  # Thousands of buffered queries would otherwise hold the event loop.
+
+
+class NodeResolver(DnsServer):
+    """Adds the setting ``dns`` to the machine's name servers, for pods with ``dnsPolicy: Default``.
+
+    CoreDNS is such a pod, so no query goes to the Service kube-dns. The zone is that of the parent actor.
+    """
+
+    _listener_name = "node resolver"
+
+    def __init__(self, parent: DnsServer) -> None:
+        host, port = parent._resolver_host, parent._port
+        super().__init__(parent._informers, domain=parent._domain, host=host, port=port, sockets=parent._sockets)
+        self._zone, self._upstream, self._upstreams_by_zone = parent._zone, parent._upstream, parent._upstreams_by_zone
+
+    async def start(self) -> None:
+        await self._start_listening()
+
+    def _answers(self, question: Question) -> bool:
+        zones = (self._domain, *self._zone.forwarded_zones)
+        return find_custom_host(self._zone.hosts, question.name.lower(), zones) is not None
 
 
 class _UdpServerProtocol(asyncio.DatagramProtocol):

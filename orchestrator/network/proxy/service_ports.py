@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from types import MappingProxyType
 
+from orchestrator.api.load_balancers import has_foreign_balancer
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.network.proxy.candidates import (
     PORT_NUMBERS,
@@ -169,14 +170,19 @@ def build_dns_ports(location: ProxyLocation) -> dict[Frontend, ServicePort]:
     """The service ports that lead from port 53 to cluster DNS; none if cluster DNS listens at that port itself."""
     if location.dns_listener is None or location.dns_listener[1] == DNS_PORT:
         return {}
-    server = Endpoint(*location.dns_listener)
-    frontends = (Frontend(protocol, server.address, DNS_PORT) for protocol in FORWARDED_PROTOCOLS)
-    return {frontend: ServicePort(frontend, DNS_SERVICE, (server,), uses_dnat=True) for frontend in frontends}
+    dns_address, port = location.dns_listener
+    addresses = filter(None, (dns_address, location.resolver_address))
+    frontends = (Frontend(protocol, address, DNS_PORT) for address in addresses for protocol in FORWARDED_PROTOCOLS)
+    return {
+        frontend: ServicePort(frontend, DNS_SERVICE, (Endpoint(frontend.address, port),), uses_dnat=True)
+        for frontend in frontends
+    }
 
 
 def list_own_balancer_addresses(service: Object) -> list[str]:
     """The addresses that Podium's load balancer has given to a Service, except ClusterIPs."""
-    return [] if service["spec"].get("loadBalancerClass") else load_balancer_addresses(service)
+    addresses = load_balancer_addresses(service)
+    return [] if addresses and has_foreign_balancer(service["metadata"], service["spec"]) else addresses
 
 
 def _is_foreign(metadata: Object) -> bool:
@@ -200,7 +206,7 @@ def _iter_external_addresses(service: Object, port: Object, location: ProxyLocat
 def _find_remapped_ports(service: Object, port: Object) -> dict[str, int]:
     """For each loopback address of Podium's load balancer, the port that the status gives instead of ``port``."""
     spec = service["spec"]
-    if spec.get("loadBalancerClass"):
+    if has_foreign_balancer(service["metadata"], spec):
         return {}
     port_by_address = {}
     for ingress in ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ():

@@ -24,6 +24,8 @@ class ProxyLocation:
     dns_listener: tuple[str, int] | None = None
     """Where cluster DNS listens. At port 53, it forwards to the endpoints of a Service at its address itself. If it has
     another port, the proxy leads port 53 to cluster DNS, unless such a Service has endpoints."""
+    resolver_address: str = ""
+    """The address at which the node resolver listens, at the port of ``dns_listener``."""
 
     def is_address_of_one_node(self, address: str) -> bool:
         """Whether the machine has several nodes, and ``address`` is not that of all of them."""

@@ -82,3 +82,9 @@ def test_a_dns_config_extends_the_configuration_of_the_node() -> None:
         pod(dnsPolicy="Default", dnsConfig=config), CLUSTER_DNS_SERVERS, "cluster.local", node_config
     )
     assert resolver == ResolverConfig(("192.0.2.9",), ("a", "b"), ("ndots:3", "rotate"))
+
+
+def test_the_policy_default_uses_the_node_resolver_instead_of_cluster_dns() -> None:
+    node_config = ResolverConfig(("127.0.0.11", *CLUSTER_DNS_SERVERS))
+    resolver = pod_resolver_config(pod(dnsPolicy="Default"), CLUSTER_DNS_SERVERS, "local", node_config, ("10.96.0.1",))
+    assert resolver.servers == ("10.96.0.1",)

@@ -6,8 +6,11 @@ from contextlib import asynccontextmanager
 from functools import partial
 
 import pytest
+from dns import asyncquery
 from dns.message import from_wire, make_query
+from dns.rcode import Rcode
 
+from orchestrator.client.kinds import ENDPOINTSLICES, SERVICES
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.network.dns.messages import (
     MAX_QUERY_BYTES,
@@ -25,8 +28,10 @@ from orchestrator.network.dns.server import (
     DnsStatus,
 )
 from tests.http.limits.clients import ManualTime, RawClients, require_descriptors, run_until, settle
+from tests.network.dns.upstream import serve_response_code
 from tests.network.dns.wire import ask_server, list_answers
-from tests.support.harness import InformerHarness
+from tests.support.harness import FakeApiHarness, InformerHarness
+from tests.support.polling import wait_until
 
 pytestmark = pytest.mark.real_loop
 QUESTION = make_query("absent.default.svc.cluster.local", "A").to_wire()
@@ -117,3 +122,38 @@ def test_a_damaged_query_is_dropped_or_gets_a_reply_to_its_question():
             reply = from_wire(encode_reply(query, Reply(query.question), MAX_UDP_BYTES))
             assert (reply.id, reply.question) == (7, from_wire(bytes(data), question_only=True).question[:1])
     assert outcomes == {True, False}
+
+
+async def test_the_node_resolver_has_the_custom_names_and_never_asks_the_service_of_cluster_dns():
+    async with (
+        FakeApiHarness.start() as harness,
+        serve_response_code("NXDOMAIN") as machine,
+        serve_response_code("REFUSED") as coredns,
+    ):
+        spec = {"clusterIP": "127.0.0.2", "clusterIPs": ["127.0.0.2"], "ports": [{"port": 53, "protocol": "UDP"}]}
+        await harness.client.create(SERVICES, {"metadata": {"name": "dns"}, "spec": spec}, "default")
+        endpoints = {
+            "metadata": {"name": "dns", "labels": {"kubernetes.io/service-name": "dns"}},
+            "addressType": "IPv4",
+            "endpoints": [{"addresses": ["127.0.0.1"]}],
+            "ports": [{"port": int(coredns.partition(":")[2]), "protocol": "UDP"}],
+        }
+        await harness.client.create(ENDPOINTSLICES, endpoints, "default")
+        options = {"upstream": [machine], "hosts": {"alias.test": ["dns.default.svc.cluster.local"]}, "port": 0}
+        options |= {"domain": "cluster.local", "host": "127.0.0.2", "resolver_host": "127.0.0.77"}
+        port = (
+            await (await harness.system.spawn(partial(DnsServer, harness.create_informers(), **options))).ask(
+                DnsStatus()
+            )
+        ).port
+
+        async def ask(name, host="127.0.0.77"):
+            return await asyncquery.udp(make_query(name, "A"), host, timeout=30, port=port)
+
+        async def is_replaced():
+            return (await ask("outside.test", "127.0.0.2")).rcode() == Rcode.REFUSED
+
+        await wait_until(is_replaced)
+        assert (await ask("outside.test")).rcode() == Rcode.NXDOMAIN
+        assert (await ask("dns.default.svc.cluster.local")).rcode() == Rcode.NXDOMAIN
+        assert str((await ask("alias.test")).answer[-1][0]) == "127.0.0.2"

@@ -126,7 +126,7 @@ def _needs_own_network(config: ClusterConfig) -> bool:
     """Whether other machines can join the cluster or reach its Services, or pods have two addresses or kind's range."""
     if config.pod_cidr and config.data_dir is not None and (config.data_dir / KIND_NAME_FILE).exists():
         return True
-    is_exposed = _is_externally_reachable(config) or bool(config.load_balancer_addresses)
+    is_exposed = _is_externally_reachable(config) or bool(config.balancer_pool)
     return bool(config.node_name or config.machine_address) or is_exposed or config.service_ipv6 is not None
 
 
