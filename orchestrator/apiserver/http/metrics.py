@@ -10,12 +10,12 @@ import orjson
 from actors import Node
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerIdentity, ServerKeys
-from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily
 from orchestrator.apiserver.flowcontrol.levels import FlowSample
 from orchestrator.apiserver.frontend_messages import Authorize
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.client.metrics.components import ComponentMetrics, Histogram, Metric, Sample
+from orchestrator.client.metrics.exposition import HistogramFamily, MetricFamily
 
 COMPONENT_CPU = Metric("podium_component_cpu_seconds_total", "CPU time of a controller or the scheduler.", ("name",))
 BACKLOG_AGE = Metric("podium_component_backlog_age_seconds", "Age of the oldest waiting key or pod.", ("name",))

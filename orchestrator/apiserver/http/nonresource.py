@@ -13,7 +13,6 @@ from orchestrator.api.releases import sends_status_for_unknown_paths
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
-from orchestrator.apiserver.exposition import encode_metrics, list_process_families
 from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
@@ -47,6 +46,7 @@ from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.routing import Exchange, ServerState
 from orchestrator.client.metrics.components import ComponentMetrics, collect_local_metrics
+from orchestrator.client.metrics.exposition import encode_metrics, list_process_families
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.aggregation.openapi import OpenApiAggregator

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
-from orchestrator.apiserver.exposition import INODES, NANO, MetricFamily, encode_metrics
+from orchestrator.client.metrics.exposition import INODES, NANO, MetricFamily, encode_metrics
 from orchestrator.client.nodes.usage import (
     CgroupStats,
     ContainerUsage,

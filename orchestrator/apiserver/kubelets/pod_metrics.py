@@ -6,8 +6,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apiserver.exposition import NANO, MetricFamily, encode_metrics
 from orchestrator.apiserver.http.metrics import group_samples
+from orchestrator.client.metrics.exposition import NANO, MetricFamily, encode_metrics
 from orchestrator.client.nodes.usage import FilesystemStats, NodeUsage
 
 CONTAINER = ("container", "pod", "namespace")

@@ -14,12 +14,12 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from actors import System
 from orchestrator import Cluster
-from orchestrator.apiserver.exposition import encode_metrics
 from orchestrator.apiserver.http.metrics import group_samples, list_component_samples
 from orchestrator.apiserver.http.request_metrics import MAX_SERIES, RequestLabels, RequestMetrics
 from orchestrator.client.credentials import create_tls_context
 from orchestrator.client.kubeconfig import parse_kubeconfig
 from orchestrator.client.metrics.components import collect_local_metrics
+from orchestrator.client.metrics.exposition import encode_metrics
 from orchestrator.health import report_missed_events
 from tests.apiserver.http.harness import open_http_session
 

@@ -16,9 +16,9 @@ from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.openapi import protobuf
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
-from orchestrator.apiserver.exposition import MetricFamily, encode_metrics
 from orchestrator.apiserver.http.encoding.negotiation import parse_accept
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
+from orchestrator.client.metrics.exposition import MetricFamily, encode_metrics
 from orchestrator.version import OLDEST_MINOR
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"

@@ -11,9 +11,9 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate, pairwise
 
 from orchestrator.api.codec.wire import encode_delimited_field, encode_string_field, encode_varint
-from orchestrator.apiserver.exposition import HistogramFamily, MetricFamily, is_counter
 from orchestrator.apiserver.http.encoding.negotiation import parse_accept
 from orchestrator.client.metrics.components import NATIVE_SCHEMA, ZERO_THRESHOLD, Histogram
+from orchestrator.client.metrics.exposition import HistogramFamily, MetricFamily, is_counter
 
 MEDIA_TYPE = "application/vnd.google.protobuf"
 PARAMETERS = {"proto": "io.prometheus.client.MetricFamily", "encoding": "delimited"}

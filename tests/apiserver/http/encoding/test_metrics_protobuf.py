@@ -11,7 +11,6 @@ import pytest
 from google.protobuf import empty_pb2, proto
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from orchestrator.apiserver.exposition import HistogramFamily
 from orchestrator.apiserver.http.encoding.metrics_protobuf import (
     MAX_NATIVE_BUCKETS,
     METRICS_PROTOBUF,
@@ -19,6 +18,7 @@ from orchestrator.apiserver.http.encoding.metrics_protobuf import (
     prefers_protobuf,
 )
 from orchestrator.client.metrics.components import Histogram
+from orchestrator.client.metrics.exposition import HistogramFamily
 from tests.apiserver.http.harness import open_http_session
 
 
