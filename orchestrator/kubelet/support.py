@@ -7,7 +7,8 @@ in a ``RuntimeSupport``.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import re
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 import msgspec
@@ -50,6 +51,8 @@ HARMLESS_VALUES: Mapping[str, tuple[Any, ...]] = {
 }
 """Values that ask for nothing, in addition to false, 0 and empty ones."""
 
+CLAIM_FIELDS = ("resourceClaims", "resources.claims", "containers.resources.claims")
+"""The fields that need a runtime with the Container Device Interface (CDI)."""
 INVERTED_FIELDS = ("hostUsers",)
 """Fields for which the value false requests a feature."""
 TOKEN_VOLUME = "kube-api-access-"
@@ -69,6 +72,15 @@ class RuntimeSupport(msgspec.Struct, frozen=True):
     unenforced: Mapping[str, str] = {}
     kernel_forwards_ports: bool = False
     """Whether the kernel forwards host ports to pods. It cannot forward between IP families, or from ::1."""
+
+    def lift_refusals(self, paths: Collection[str]) -> RuntimeSupport:
+        refused = {path: reason for path, reason in self.refused.items() if path not in paths}
+        return msgspec.structs.replace(self, supported=tuple({*self.supported, *paths}), refused=refused)
+
+
+def parse_engine_version(text: str) -> tuple[int, ...]:
+    """The first three numbers of a version such as ``v1.7.24~ds1``."""
+    return tuple(map(int, re.findall(r"\d+", text)[:3]))
 
 
 def unsupported_fields(spec: Object, support: RuntimeSupport) -> list[str]:

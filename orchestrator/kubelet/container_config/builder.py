@@ -186,6 +186,7 @@ class ConfigBuilder:
             termination_message_path=message_path,
             termination_message_policy=container.get("terminationMessagePolicy") or "File",
             log_rotation=self._config.settings.log_rotation,
+            cdi_devices=tuple(dict.fromkeys(device for grant in grants for device in grant.cdi_devices)),
         )
 
     async def _allocate_devices(self, pod: Pod, name: str, limits: Object) -> list[DeviceAllocation]:
@@ -260,8 +261,11 @@ class ConfigBuilder:
             read_only = read_only or await self._volumes.is_read_only(pod, volumes[mount["name"]])
             target = mount["mountPath"] if mount["mountPath"].startswith("/") else f"/{mount['mountPath']}"
             relabel = await self._volumes.choose_relabel(pod, volumes[mount["name"]], source)
+            recursive = mount.get("recursiveReadOnly") or "Disabled"
             mounts.append(
-                Mount(str(source), target, read_only, propagation, bool(relative_path), is_generated, relabel)
+                Mount(
+                    str(source), target, read_only, propagation, bool(relative_path), is_generated, relabel, recursive
+                )
             )
         return tuple(mounts)
 

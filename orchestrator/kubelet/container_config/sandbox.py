@@ -60,6 +60,7 @@ def build_sandbox_config(
         sysctls={normalize_sysctl_name(sysctl["name"]): sysctl["value"] for sysctl in security.get("sysctls") or ()},
         privileged=any(_is_privileged(container) for kind in CONTAINER_GROUPS for container in spec.get(kind) or ()),
         selinux=read_selinux_options(security),
+        host_users=spec.get("hostUsers") is not False,
     )
 
 

@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n&orchestrator/kubelet/devices/api.proto\x12\x0epodium.devices\"\x07\n\x05\x45mpty\"Q\n\x07Options\x12\x1a\n\x12pre_start_required\x18\x01 \x01(\x08\x12*\n\"get_preferred_allocation_available\x18\x02 \x01(\x08\"u\n\x0fRegisterRequest\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x10\n\x08\x65ndpoint\x18\x02 \x01(\t\x12\x15\n\rresource_name\x18\x03 \x01(\t\x12(\n\x07options\x18\x04 \x01(\x0b\x32\x17.podium.devices.Options\"$\n\x06\x44\x65vice\x12\n\n\x02ID\x18\x01 \x01(\t\x12\x0e\n\x06health\x18\x02 \x01(\t\"5\n\nDeviceList\x12\'\n\x07\x64\x65vices\x18\x01 \x03(\x0b\x32\x16.podium.devices.Device\"\x1a\n\x03Ids\x12\x13\n\x0b\x64\x65vices_ids\x18\x01 \x03(\t\"I\n\x10PreferredRequest\x12\x35\n\x12\x63ontainer_requests\x18\x01 \x03(\x0b\x32\x19.podium.devices.Preferred\"a\n\tPreferred\x12\x1b\n\x13\x61vailable_deviceIDs\x18\x01 \x03(\t\x12\x1e\n\x16must_include_deviceIDs\x18\x02 \x03(\t\x12\x17\n\x0f\x61llocation_size\x18\x03 \x01(\x05\"E\n\x11PreferredResponse\x12\x30\n\x13\x63ontainer_responses\x18\x01 \x03(\x0b\x32\x13.podium.devices.Ids\"B\n\x0f\x41llocateRequest\x12/\n\x12\x63ontainer_requests\x18\x01 \x03(\x0b\x32\x13.podium.devices.Ids\"J\n\x10\x41llocateResponse\x12\x36\n\x13\x63ontainer_responses\x18\x01 \x03(\x0b\x32\x19.podium.devices.Allocated\"\xbf\x01\n\tAllocated\x12\x31\n\x04\x65nvs\x18\x01 \x03(\x0b\x32#.podium.devices.Allocated.EnvsEntry\x12%\n\x06mounts\x18\x02 \x03(\x0b\x32\x15.podium.devices.Mount\x12+\n\x07\x64\x65vices\x18\x03 \x03(\x0b\x32\x1a.podium.devices.DeviceFile\x1a+\n\tEnvsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"E\n\x05Mount\x12\x16\n\x0e\x63ontainer_path\x18\x01 \x01(\t\x12\x11\n\thost_path\x18\x02 \x01(\t\x12\x11\n\tread_only\x18\x03 \x01(\x08\"L\n\nDeviceFile\x12\x16\n\x0e\x63ontainer_path\x18\x01 \x01(\t\x12\x11\n\thost_path\x18\x02 \x01(\t\x12\x13\n\x0bpermissions\x18\x03 \x01(\tb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n&orchestrator/kubelet/devices/api.proto\x12\x0epodium.devices\"\x07\n\x05\x45mpty\"Q\n\x07Options\x12\x1a\n\x12pre_start_required\x18\x01 \x01(\x08\x12*\n\"get_preferred_allocation_available\x18\x02 \x01(\x08\"u\n\x0fRegisterRequest\x12\x0f\n\x07version\x18\x01 \x01(\t\x12\x10\n\x08\x65ndpoint\x18\x02 \x01(\t\x12\x15\n\rresource_name\x18\x03 \x01(\t\x12(\n\x07options\x18\x04 \x01(\x0b\x32\x17.podium.devices.Options\"$\n\x06\x44\x65vice\x12\n\n\x02ID\x18\x01 \x01(\t\x12\x0e\n\x06health\x18\x02 \x01(\t\"5\n\nDeviceList\x12\'\n\x07\x64\x65vices\x18\x01 \x03(\x0b\x32\x16.podium.devices.Device\"\x1a\n\x03Ids\x12\x13\n\x0b\x64\x65vices_ids\x18\x01 \x03(\t\"I\n\x10PreferredRequest\x12\x35\n\x12\x63ontainer_requests\x18\x01 \x03(\x0b\x32\x19.podium.devices.Preferred\"a\n\tPreferred\x12\x1b\n\x13\x61vailable_deviceIDs\x18\x01 \x03(\t\x12\x1e\n\x16must_include_deviceIDs\x18\x02 \x03(\t\x12\x17\n\x0f\x61llocation_size\x18\x03 \x01(\x05\"E\n\x11PreferredResponse\x12\x30\n\x13\x63ontainer_responses\x18\x01 \x03(\x0b\x32\x13.podium.devices.Ids\"B\n\x0f\x41llocateRequest\x12/\n\x12\x63ontainer_requests\x18\x01 \x03(\x0b\x32\x13.podium.devices.Ids\"J\n\x10\x41llocateResponse\x12\x36\n\x13\x63ontainer_responses\x18\x01 \x03(\x0b\x32\x19.podium.devices.Allocated\"\xef\x01\n\tAllocated\x12\x31\n\x04\x65nvs\x18\x01 \x03(\x0b\x32#.podium.devices.Allocated.EnvsEntry\x12%\n\x06mounts\x18\x02 \x03(\x0b\x32\x15.podium.devices.Mount\x12+\n\x07\x64\x65vices\x18\x03 \x03(\x0b\x32\x1a.podium.devices.DeviceFile\x12.\n\x0b\x63\x64i_devices\x18\x05 \x03(\x0b\x32\x19.podium.devices.CdiDevice\x1a+\n\tEnvsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\r\n\x05value\x18\x02 \x01(\t:\x02\x38\x01\"\x19\n\tCdiDevice\x12\x0c\n\x04name\x18\x01 \x01(\t\"E\n\x05Mount\x12\x16\n\x0e\x63ontainer_path\x18\x01 \x01(\t\x12\x11\n\thost_path\x18\x02 \x01(\t\x12\x11\n\tread_only\x18\x03 \x01(\x08\"L\n\nDeviceFile\x12\x16\n\x0e\x63ontainer_path\x18\x01 \x01(\t\x12\x11\n\thost_path\x18\x02 \x01(\t\x12\x13\n\x0bpermissions\x18\x03 \x01(\tb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -56,11 +56,13 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_ALLOCATERESPONSE']._serialized_start=703
   _globals['_ALLOCATERESPONSE']._serialized_end=777
   _globals['_ALLOCATED']._serialized_start=780
-  _globals['_ALLOCATED']._serialized_end=971
-  _globals['_ALLOCATED_ENVSENTRY']._serialized_start=928
-  _globals['_ALLOCATED_ENVSENTRY']._serialized_end=971
-  _globals['_MOUNT']._serialized_start=973
-  _globals['_MOUNT']._serialized_end=1042
-  _globals['_DEVICEFILE']._serialized_start=1044
-  _globals['_DEVICEFILE']._serialized_end=1120
+  _globals['_ALLOCATED']._serialized_end=1019
+  _globals['_ALLOCATED_ENVSENTRY']._serialized_start=976
+  _globals['_ALLOCATED_ENVSENTRY']._serialized_end=1019
+  _globals['_CDIDEVICE']._serialized_start=1021
+  _globals['_CDIDEVICE']._serialized_end=1046
+  _globals['_MOUNT']._serialized_start=1048
+  _globals['_MOUNT']._serialized_end=1117
+  _globals['_DEVICEFILE']._serialized_start=1119
+  _globals['_DEVICEFILE']._serialized_end=1195
 # @@protoc_insertion_point(module_scope)

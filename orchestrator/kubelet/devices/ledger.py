@@ -16,6 +16,7 @@ class DeviceAllocation(msgspec.Struct, frozen=True):
     env: dict[str, str] = {}
     mounts: tuple[Mount, ...] = ()
     files: tuple[Device, ...] = ()
+    cdi_devices: tuple[str, ...] = ()
 
 
 class DeviceLedger(msgspec.Struct):

@@ -370,4 +370,5 @@ def parse_allocation(devices: list[str], response: Any) -> DeviceAllocation:
         dict(response.envs),
         tuple(Mount(mount.host_path, mount.container_path, mount.read_only) for mount in response.mounts),
         tuple(Device(device.host_path, device.container_path, device.permissions) for device in response.devices),
+        tuple(device.name for device in response.cdi_devices),
     )

@@ -12,7 +12,7 @@ from orchestrator.apimachinery.quantity import canonical_quantity
 from orchestrator.apimachinery.timestamps import rfc3339, rfc3339_micro
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.kubelet.runtime.runtime import MachineInfo, Sandbox
+from orchestrator.kubelet.runtime.runtime import MachineInfo, RuntimeHandler, Sandbox
 from orchestrator.kubelet.settings import (
     DEFAULT_SETTINGS,
     DISK_AVAILABLE,
@@ -215,7 +215,17 @@ def build_node_status(
             "systemUUID": machine.machine_id,
         },
     }
+    if machine.handlers:
+        status["runtimeHandlers"] = [_describe_handler(handler) for handler in machine.handlers]
     return _keep_adopted_fields(before, status) if config.adopted else status
+
+
+def _describe_handler(handler: RuntimeHandler) -> Object:
+    features = {
+        "recursiveReadOnlyMounts": handler.recursive_read_only_mounts,
+        "userNamespaces": handler.user_namespaces,
+    }
+    return {"name": handler.name, "features": features}
 
 
 def read_extended_capacity(status: Object) -> dict[str, str]:

@@ -349,6 +349,8 @@ class ActionExecutor:
         config = await self._volume_manager.build_container_config(
             pod, obj, action.name, attempt=action.attempt, image_id=image_id, sandbox=observed.sandbox
         )
+        if config.cdi_devices:
+            config = self._drop_unsupported_devices(pod_state, config)
         if is_checked:
             await check_container(pod, container, config, self._volume_manager)
             if (error := await find_start_error(pod, obj, container, config, self._volume_manager)) is not None:
@@ -376,6 +378,14 @@ class ActionExecutor:
         self._reporter.normal(pod_state, "Started", "Container started", action.name)
         if local_state is not None and local_state.post_start:
             self._start_post_start_hook(pod_state, container, container_id)
+
+    def _drop_unsupported_devices(self, pod_state: PodState, config: ContainerConfig) -> ContainerConfig:
+        """The container still starts, because many device plugins also pass their devices as files or variables."""
+        if not (reason := self._runtime.support.refused.get("resourceClaims")):
+            return config
+        text = f"The container does not get {', '.join(config.cdi_devices)}: {reason}"
+        self._reporter.warning(pod_state, "CDIDevicesIgnored", text, config.name)
+        return replace(config, cdi_devices=())
 
     async def _confirm_start(self, pod_state: PodState, action: ConfirmStart) -> None:
         container, current = pod_state.pod().container(action.name), pod_state.observed.containers[action.name]

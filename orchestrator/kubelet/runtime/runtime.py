@@ -71,6 +71,8 @@ class RuntimeContainer(msgspec.Struct, frozen=True, gc=False):
     """Whether the start of a ``CREATED`` container was requested."""
     repo_digest: str = ""
     """The image's name with its digest, if it has a digest. ``image_id`` identifies the image only on this node."""
+    has_recursive_mounts: bool = False
+    """Whether the mounts with ``recursiveReadOnly: IfPossible`` are recursively read-only."""
 
 
 class RuntimePod(msgspec.Struct, frozen=True, gc=False):
@@ -114,6 +116,7 @@ class Mount(msgspec.Struct, frozen=True):
     is_generated: bool = False
     """Whether the kubelet writes the volume's files, as for a ConfigMap."""
     relabel: Relabel = Relabel.NONE
+    recursive_read_only: str = "Disabled"
 
 
 class Device(msgspec.Struct, frozen=True):
@@ -188,6 +191,7 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     """Whether the process runtime must also keep the pod from the files and rights of the machine's users."""
     selinux: tuple[str, ...] = ()
     """The SELinux options of the pod, in the format of ``Confinement.selinux``."""
+    host_users: bool = True
 
     @property
     def kernel_hostname(self) -> str:
@@ -252,6 +256,8 @@ class ContainerConfig(msgspec.Struct, frozen=True):
     role: ContainerRole = ContainerRole.MAIN
     log_rotation: LogRotation = DEFAULT_LOG_ROTATION
     """For the runtimes in which the writer of a log rotates it. CRI leaves the rotation to the node."""
+    cdi_devices: tuple[str, ...] = ()
+    """Names of the Container Device Interface, such as ``example.com/gpu=0``, which the engine resolves."""
 
 
 class LogOptions(msgspec.Struct, frozen=True):
@@ -288,6 +294,14 @@ class PodMetrics(msgspec.Struct, frozen=True):
     containers: tuple[ContainerMetrics, ...]
 
 
+class RuntimeHandler(msgspec.Struct, frozen=True):
+    """The features that a CRI runtime reports for a handler. The default handler has an empty name."""
+
+    name: str = ""
+    recursive_read_only_mounts: bool = False
+    user_namespaces: bool = False
+
+
 class MachineInfo(msgspec.Struct, frozen=True):
     """The capacity and software of a node's machine."""
 
@@ -303,6 +317,7 @@ class MachineInfo(msgspec.Struct, frozen=True):
     boot_id: str = ""
     swap_bytes: int = 0
     in_user_namespace: bool = False
+    handlers: tuple[RuntimeHandler, ...] = ()
 
 
 Notify = Callable[[str], None]

@@ -96,21 +96,24 @@ def build_container_status(
     }
     if allocated is not None and allocated.requests:
         status["allocatedResources"] = allocated.requests
-    return _add_volume_mounts(status, container)
+    return _add_volume_mounts(status, container, current)
 
 
-def _add_volume_mounts(status: Object, container: Container) -> Object:
+def _add_volume_mounts(status: Object, container: Container, current: Seen | None = None) -> Object:
     if container.volume_mounts:
-        status["volumeMounts"] = [_build_mount_status(mount) for mount in container.volume_mounts]
+        status["volumeMounts"] = [_build_mount_status(mount, current) for mount in container.volume_mounts]
     return status
 
 
-def _build_mount_status(mount: VolumeMount) -> Object:
-    """A runtime that cannot make a mount recursively read-only refuses ``Enabled``, and none tries ``IfPossible``."""
+def _build_mount_status(mount: VolumeMount, current: Seen | None) -> Object:
+    """A runtime that cannot make a mount recursively read-only refuses ``Enabled``."""
     status: Object = {"name": mount.name, "mountPath": mount.mount_path}
     if mount.read_only:
         status["readOnly"] = True
-        status["recursiveReadOnly"] = "Enabled" if mount.recursive_read_only == "Enabled" else "Disabled"
+        mode = mount.recursive_read_only or "Disabled"
+        if mode == "IfPossible":
+            mode = "Enabled" if current is not None and current.has_recursive_mounts else "Disabled"
+        status["recursiveReadOnly"] = mode
     return status
 
 

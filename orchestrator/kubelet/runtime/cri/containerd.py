@@ -17,6 +17,7 @@ from orchestrator.kubelet.runtime.cri.oci import Blob, OciImage, single_layer_im
 from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.support import parse_engine_version
 
 SERVICES_PREFIX = "/containerd.services"
 NAMESPACE = "k8s.io"
@@ -109,6 +110,15 @@ def manages_cgroups(info: Mapping[str, str]) -> bool:
         return not any((runtime.get("options") or {}).get("SystemdCgroup") for runtime in runtimes.values())
     except (AttributeError, KeyError, TypeError, ValueError):
         return False
+
+
+def supports_cdi(version: str, info: Mapping[str, str]) -> bool:
+    """Whether containerd takes CDI devices, by its verbose status. Otherwise it ignores them silently."""
+    try:
+        is_disabled = json.loads(info["config"])["enableCDI"] is False
+    except (KeyError, TypeError, ValueError):
+        is_disabled = False
+    return parse_engine_version(version) >= (1, 7, 2) and not is_disabled
 
 
 def choose_cgroup_parent(info: Mapping[str, str], handler: str) -> str:

@@ -7,8 +7,14 @@ from collections.abc import Mapping
 
 from orchestrator.client.nodes.usage import CgroupStats
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
-from orchestrator.kubelet.runtime.cri.specification import CONTAINER_LABEL, IMAGE_ID, IMAGE_NAME, POD_UID
-from orchestrator.kubelet.runtime.runtime import ContainerMetrics, RunState, RuntimeContainer, Sandbox
+from orchestrator.kubelet.runtime.cri.specification import (
+    CONTAINER_LABEL,
+    IMAGE_ID,
+    IMAGE_NAME,
+    POD_UID,
+    RECURSIVE_MOUNTS,
+)
+from orchestrator.kubelet.runtime.runtime import ContainerMetrics, RunState, RuntimeContainer, RuntimeHandler, Sandbox
 
 NANOSECONDS = 1_000_000_000
 SIGNAL_EXIT_BASE = 128
@@ -58,6 +64,7 @@ def parse_container(status: api.ContainerStatus, message: str) -> RuntimeContain
         reason,
         status.message if reason == "StartError" else message,
         repo_digest=status.image_ref if "@" in status.image_ref else "",
+        has_recursive_mounts=RECURSIVE_MOUNTS in status.annotations,
     )
 
 
@@ -77,3 +84,10 @@ def parse_pid(info: Mapping[str, str]) -> int:
         return int(json.loads(info["info"])["pid"])
     except (KeyError, TypeError, ValueError):
         return 0
+
+
+def parse_handlers(status: api.Status) -> dict[str, RuntimeHandler]:
+    return {
+        each.name: RuntimeHandler(each.name, each.features.recursive_read_only_mounts, each.features.user_namespaces)
+        for each in sorted(status.runtime_handlers, key=lambda handler: handler.name)
+    }

@@ -14,6 +14,8 @@ from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any
 
+from msgspec.structs import replace
+
 from actors.log import Log
 from actors.patterns.tasks import BackgroundTasks, RequestTasks
 from orchestrator.client.nodes.images import NodeImage
@@ -48,6 +50,7 @@ from orchestrator.kubelet.runtime.cri.streaming import (
     program_stream_headers,
 )
 from orchestrator.kubelet.runtime.cri.support import SUPPORT, support_for_features
+from orchestrator.kubelet.runtime.cri.user_namespaces import allocate_user_namespace
 from orchestrator.kubelet.runtime.cri.view import RuntimeView
 from orchestrator.kubelet.runtime.cri.watcher import RuntimeWatcher
 from orchestrator.kubelet.runtime.deadlines import add_deadlines
@@ -69,6 +72,7 @@ from orchestrator.kubelet.runtime.runtime import (
     Notify,
     PodMetrics,
     RuntimeContainer,
+    RuntimeHandler,
     RuntimePod,
     Sandbox,
     SandboxConfig,
@@ -140,6 +144,8 @@ class CriRuntime:
         self._sandbox_image = ""
         self.image_folder = ""
         self._importing = asyncio.Lock()
+        self._allocating_ids = asyncio.Lock()
+        self._handlers: dict[str, RuntimeHandler] = {}
         self._limits_pods = False
         self._has_cgroup_v2 = False
         self._connection: tuple[CriClient, RuntimeView] | None = None
@@ -168,8 +174,13 @@ class CriRuntime:
         await self._prepare_network_and_image(status)
         self._limits_pods = containerd.manages_cgroups(status.info) and await asyncio.to_thread(pod_cgroup.is_available)
         self._has_cgroup_v2 = await asyncio.to_thread(pod_cgroup.is_unified)
-        policy = status.features.supplemental_groups_policy
-        self.support = support_for_features(groups_policy=policy, pod_limits=self._limits_pods)
+        self._handlers = parsing.parse_handlers(status)
+        self.support = support_for_features(
+            groups_policy=status.features.supplemental_groups_policy,
+            pod_limits=self._limits_pods,
+            cdi=self.name != "containerd" or containerd.supports_cdi(version.runtime_version, status.info),
+            handlers=self._handlers.values(),
+        )
         await self._remove_unstarted_containers()
         if self._watcher is None:
             self._watcher = RuntimeWatcher(self._connected_client, self._runtime_view, notify, self._check_health)
@@ -264,7 +275,8 @@ class CriRuntime:
             opened[0].close()
 
     async def machine(self) -> MachineInfo:
-        return await asyncio.to_thread(read_machine_info, self._root, self._version)
+        machine = await asyncio.to_thread(read_machine_info, self._root, self._version)
+        return replace(machine, handlers=tuple(self._handlers.values()))
 
     async def pods(self) -> list[RuntimePod]:
         return await self._runtime_view.list_pods()
@@ -288,7 +300,10 @@ class CriRuntime:
         else:
             group = containerd.choose_cgroup_parent((await self._fetch_runtime_status()).info, config.sharing.handler)
         sandbox = specification.build_sandbox_config(self._owner, config, str(folder), group)
-        await asyncio.to_thread(files.store_sandbox, folder, sandbox)
+        async with self._allocating_ids:
+            if not config.host_users:
+                await self._add_user_namespace(sandbox, config.sharing.handler)
+            await asyncio.to_thread(files.store_sandbox, folder, sandbox)
         request = api.RunSandbox(config=sandbox, runtime_handler=config.sharing.handler)
         try:
             created = await self._run_sandbox(request)
@@ -306,6 +321,12 @@ class CriRuntime:
         if pod is None or pod.sandbox is None:
             raise RuntimeFailure("SandboxFailed", f"the sandbox of pod {config.pod_uid} has disappeared")
         return pod.sandbox
+
+    async def _add_user_namespace(self, sandbox: api.SandboxConfig, handler: str) -> None:
+        if not self._handlers.get(handler, RuntimeHandler()).user_namespaces:
+            raise RuntimeFailure("SandboxFailed", f'RuntimeClass handler "{handler}" does not support user namespaces')
+        namespace = await asyncio.to_thread(allocate_user_namespace, self._root, sandbox.metadata.uid)
+        sandbox.linux.security_context.namespace_options.userns_options.CopyFrom(namespace)
 
     async def _run_sandbox(self, request: api.RunSandbox) -> api.SandboxId:
         try:
@@ -392,6 +413,7 @@ class CriRuntime:
             target=next(
                 (container.id for container in reversed(pod.containers) if container.name == config.target), ""
             ),
+            recursive_mounts=self._handlers.get(config.sharing.handler, RuntimeHandler()).recursive_read_only_mounts,
         )
         if self._has_cgroup_v2:
             # As with the kubelet, an OOM kill ends all processes of the container, which can then be restarted.

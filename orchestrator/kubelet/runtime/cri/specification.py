@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
 from orchestrator.kubelet.runtime.docker.resources import resource_settings
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
     HostPort,
@@ -29,6 +30,7 @@ MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 STOP_SIGNAL = "podium.dev/stop-signal"
 STDIN_ONCE = "podium.dev/stdin-once"
 TTY = "podium.dev/tty"
+RECURSIVE_MOUNTS = "podium.dev/recursive-read-only"
 UNCONFINED = "unconfined"
 
 MASKED_PATHS = (
@@ -90,12 +92,18 @@ def _namespace_options(sharing: PodSharedSettings, *, host_network: bool, target
 
 
 def build_container_config(
-    sandbox: api.SandboxConfig, config: ContainerConfig, *, message_file: str, seccomp_file: str, target: str
+    sandbox: api.SandboxConfig,
+    config: ContainerConfig,
+    *,
+    message_file: str,
+    seccomp_file: str,
+    target: str,
+    recursive_mounts: bool = False,
 ) -> api.ContainerConfig:
     """Build the CRI configuration of a container.
 
     ``seccomp_file`` has the seccomp profile, if there is one. ``target`` is the runtime's id of the container that an
-    ephemeral container targets.
+    ephemeral container targets. ``recursive_mounts`` says that the pod's handler has recursive read-only mounts.
     """
     identity_labels = {name: sandbox.labels[name] for name in (OWNER_LABEL, POD_UID, POD_NAME, POD_NAMESPACE)}
     annotations = {
@@ -105,9 +113,13 @@ def build_container_config(
         STOP_SIGNAL: config.stop_signal,
         STDIN_ONCE: "yes" if config.stdin_once else "",
         TTY: "yes" if config.tty else "",
+        RECURSIVE_MOUNTS: "yes" if recursive_mounts else "",
     }
     host_network = sandbox.linux.security_context.namespace_options.network == api.NODE
     namespaces = _namespace_options(config.sharing, host_network=host_network, target=target)
+    users = sandbox.linux.security_context.namespace_options.userns_options
+    if users.uids:
+        namespaces.userns_options.CopyFrom(users)
     mounts = (*config.mounts, Mount(message_file, config.termination_message_path, relabel=Relabel.PRIVATE))
     return api.ContainerConfig(
         metadata=api.ContainerMetadata(name=config.name, attempt=config.attempt),
@@ -116,7 +128,8 @@ def build_container_config(
         args=config.args,
         working_dir=config.working_dir,
         envs=[api.KeyValue(key=name, value=value) for name, value in config.env],
-        mounts=[_to_cri_mount(mount) for mount in mounts],
+        mounts=[_to_cri_mount(mount, users, may_recurse=recursive_mounts) for mount in mounts],
+        cdi_devices=[api.CdiDevice(name=name) for name in config.cdi_devices],
         devices=[
             api.Device(container_path=device.target, host_path=device.source, permissions=device.permissions)
             for device in config.devices
@@ -138,7 +151,10 @@ def log_name(container: str, attempt: int) -> str:
     return f"{container}.{attempt}.log"
 
 
-def _to_cri_mount(mount: Mount) -> api.Mount:
+def _to_cri_mount(mount: Mount, users: api.UserNamespace, *, may_recurse: bool) -> api.Mount:
+    if mount.recursive_read_only == "Enabled" and not may_recurse:
+        text = f"the mount at {mount.target} requested recursive read-only mode, but it is not supported by the runtime"
+        raise RuntimeFailure("CreateContainerConfigError", text)
     return api.Mount(
         container_path=mount.target,
         host_path=mount.source,
@@ -146,6 +162,9 @@ def _to_cri_mount(mount: Mount) -> api.Mount:
         # CRI has only private labels, which would take shared files away from other pods.
         selinux_relabel=mount.relabel is Relabel.PRIVATE,
         propagation=PROPAGATIONS[mount.propagation],
+        uid_mappings=users.uids,
+        gid_mappings=users.gids,
+        recursive_read_only=may_recurse and mount.recursive_read_only != "Disabled",
     )
 
 

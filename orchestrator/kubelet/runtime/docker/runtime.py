@@ -43,7 +43,7 @@ from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
 from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
-from orchestrator.kubelet.runtime.docker.support import SUPPORT, build_support
+from orchestrator.kubelet.runtime.docker.support import SUPPORT, build_support, supports_cdi
 from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
 from orchestrator.kubelet.runtime.docker.tool import is_local_container_process, remove_tree, set_owners
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
@@ -73,6 +73,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
     Session,
 )
+from orchestrator.kubelet.support import CLAIM_FIELDS
 
 if TYPE_CHECKING:
     import aiodocker
@@ -238,7 +239,7 @@ class DockerRuntime:
             limits_pods=self._limits_pods,
             is_rootless=limits.is_rootless(info),
             may_mount=os.geteuid() == 0,
-        )
+        ).lift_refusals(CLAIM_FIELDS if supports_cdi(info) else ())
         return parsing.parse_machine_info(info, (await asyncio.to_thread(shutil.disk_usage, "/")).total)
 
     async def pods(self) -> list[RuntimePod]:

@@ -182,6 +182,8 @@ def _host_config(config: ContainerConfig, joined: JoinedNamespaces, message_file
             {"PathOnHost": device.source, "PathInContainer": device.target, "CgroupPermissions": device.permissions}
             for device in config.devices
         ]
+    if config.cdi_devices:
+        host["DeviceRequests"] = [{"Driver": "cdi", "DeviceIDs": list(config.cdi_devices)}]
     if config.confinement.unmasked_proc:
         host["MaskedPaths"] = host["ReadonlyPaths"] = []
     if joined.group:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from typing import Any
 
 import msgspec
 
-from orchestrator.kubelet.support import RuntimeSupport
+from orchestrator.kubelet.support import CLAIM_FIELDS, RuntimeSupport, parse_engine_version
 
 SUPPORT = RuntimeSupport(
     supported=(
@@ -34,10 +35,8 @@ SUPPORT = RuntimeSupport(
     refused={
         "hostUsers": "Docker has no user namespaces for single pods",
         "os": "the node runs Linux",
-        "resourceClaims": "the node has no drivers for resource claims",
-        "resources.claims": "the node has no drivers for resource claims",
+        **dict.fromkeys(CLAIM_FIELDS, "CDI devices need Podman 5.4, Docker 28.2, or Docker 25 with the feature cdi"),
         "securityContext.windowsOptions": "the node runs Linux",
-        "containers.resources.claims": "the node has no drivers for resource claims",
         "containers.securityContext.windowsOptions": "the node runs Linux",
         "containers.volumeMounts.bindMountOptions": "Docker does not take them",
         "containers.volumeMounts.recursiveReadOnly": "Docker mounts below a read-only mount stay writable",
@@ -68,3 +67,10 @@ def build_support(
     if not may_mount:
         unenforced["volumes.emptyDir.medium"] = "without root, only the eviction of the pod enforces the volume's size"
     return msgspec.structs.replace(SUPPORT, unenforced=unenforced)
+
+
+def supports_cdi(info: Mapping[str, Any]) -> bool:
+    """Whether an engine with this response to ``/info`` takes CDI devices. An older Podman ignores them silently."""
+    if "BuildahVersion" in info:
+        return parse_engine_version(info.get("ServerVersion") or "") >= (5, 4)
+    return bool(info.get("CDISpecDirs"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from orchestrator.kubelet.support import RuntimeSupport
+from orchestrator.kubelet.support import CLAIM_FIELDS, RuntimeSupport
 
 LINUX = "the node runs Linux"
 SHARED_FILES = "containers are processes that see the files of the machine"
@@ -34,12 +34,10 @@ SUPPORT = RuntimeSupport(
     refused={
         "hostUsers": "a pod cannot choose its user namespace",
         "os": LINUX,
-        "resourceClaims": "the node has no drivers for resource claims",
-        "resources.claims": "the node has no drivers for resource claims",
+        **dict.fromkeys(CLAIM_FIELDS, "CDI devices need a container engine"),
         "runtimeClassName": "there are no other runtimes for processes",
         "securityContext.sysctls": "processes share the kernel's settings with the machine",
         "securityContext.windowsOptions": LINUX,
-        "containers.resources.claims": "the node has no drivers for resource claims",
         "containers.securityContext.windowsOptions": LINUX,
         "containers.volumeDevices": "block volumes are not mapped for processes",
         "containers.volumeMounts.bindMountOptions": PLAIN_VOLUMES,
