@@ -162,9 +162,9 @@ kubernetes: $(DEV)
 
 PROTOC := $(VENV)/protoc
 CRI := orchestrator/kubelet/runtime/cri/api.proto orchestrator/kubelet/devices/api.proto \
-	orchestrator/kubelet/csi/api.proto tests/csi/controller.proto
+	orchestrator/kubelet/csi/api.proto orchestrator/kubelet/dra/api.proto tests/csi/controller.proto
 
-cri: ## regenerate the messages for container runtimes, device plugins and CSI drivers
+cri: ## regenerate the messages for container runtimes, device plugins, and CSI and DRA drivers
 	@$(PYTHON) -m venv $(PROTOC)
 	@$(PROTOC)/bin/python -m pip install --quiet grpcio-tools==1.74.0 setuptools
 	@$(PROTOC)/bin/python -m grpc_tools.protoc -I . --python_out=. --pyi_out=. $(CRI)

@@ -55,7 +55,8 @@ PROCESS_REMEDY = (
 PULL_SECONDS = 300.0
 """How long the pull of an image may take before it counts as a problem."""
 PULL_OUTCOMES = ("Pulled", "Failed", "UsingLocalImage")
-SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume")
+CLAIM_EVENT = "FailedPrepareDynamicResources"
+SETUP_EVENTS = ("FailedMount", "FailedAttachVolume", "FailedCreatePodSandBox", "FailedMapVolume", CLAIM_EVENT)
 
 
 def pick_error_line(log: str) -> str:
@@ -165,6 +166,8 @@ def suggest_setup_remedy(reason: str, message: str) -> str:
     """What to do about one of ``SETUP_EVENTS``."""
     if "subordinate IDs" in message:
         return "Choose a runAsUser and an fsGroup below 65536, or widen your ranges in /etc/subuid and /etc/subgid."
+    if reason == CLAIM_EVENT:
+        return "Check the pod's ResourceClaims, and the pod of their DRA driver on the node."
     if reason != "FailedCreatePodSandBox":
         return "Create what is missing, or correct spec.volumes."
     if "does not support" in message:

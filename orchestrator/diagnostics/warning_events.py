@@ -32,7 +32,7 @@ JUDGED_REASONS = frozenset(
         *("BackoffLimitExceeded", "DeadlineExceeded", "NodeNotReady", "NoAddress", "FailedGetScale", "Rebooted"),
         *("FailedGetResourceMetric", "FailedComputeMetricsReplicas", "InvalidSchedule", "UnparseableSchedule"),
         *STATIC_POD_REASONS,
-        *("ListenFailed", "HostPortUnreachable", "BadCertificate", boundary.REASON),
+        *("ListenFailed", "HostPortUnreachable", "BadCertificate", "FailedPrepareDynamicResources", boundary.REASON),
     )
 )
 """The reasons for which a diagnosis checks whether the cause still exists. All other warnings are quoted."""

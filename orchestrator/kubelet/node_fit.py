@@ -6,7 +6,7 @@ and is rejected only if it would not fit after their eviction either.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 
 from actors import Clock
 from actors.log import Log
@@ -84,12 +84,13 @@ class NodeFitChecker:
         priority = pod_state.pod().spec.priority or 0
         if priority >= CRITICAL_PRIORITY:
             admitted = [other for other in admitted if (other.pod().spec.priority or 0) >= priority]
+        claimed = pod_state.pod().list_claimed_resources()
         node, is_fresh = await self._read_node()
-        verdict = None if node is None else check_fit(pod_state.pod().spec, node, admitted)
+        verdict = None if node is None else check_fit(pod_state.pod().spec, node, admitted, claimed)
         if verdict is not None and not is_fresh:
             self._node = None
             node, _ = await self._read_node()
-            verdict = None if node is None else check_fit(pod_state.pod().spec, node, admitted)
+            verdict = None if node is None else check_fit(pod_state.pod().spec, node, admitted, claimed)
         if verdict is not None and priority >= CRITICAL_PRIORITY and verdict.reason.startswith("OutOf"):
             message = f"{verdict.message}; preemption: no set of running pods found to reclaim resources"
             return TerminationVerdict("UnexpectedAdmissionError", message)
@@ -134,8 +135,13 @@ def _compute_request(pod_state: PodState, item: str) -> int:
     return amounts[item]
 
 
-def check_fit(spec: PodSpec, node: Object, others: Sequence[PodState]) -> TerminationVerdict | None:
-    """Why a pod does not fit a node beside others; None if it does. Unknown extended resources are not checked."""
+def check_fit(
+    spec: PodSpec, node: Object, others: Sequence[PodState], claimed: Container[str] = ()
+) -> TerminationVerdict | None:
+    """Why a pod does not fit a node beside others; None if it does.
+
+    Extended resources are not checked if they are unknown, or ``claimed`` through a ResourceClaim.
+    """
     allocatable = (node.get("status") or {}).get("allocatable") or {}
     count = len(others)
     if "pods" in allocatable and count + 1 > to_base_units("pods", allocatable["pods"]):
@@ -144,7 +150,7 @@ def check_fit(spec: PodSpec, node: Object, others: Sequence[PodState]) -> Termin
     for item, amount in wanted.items():
         taken = sum(_compute_request(other, item) for other in others)
         capacity = to_base_units(item, allocatable[item])
-        if taken + amount > capacity:
+        if taken + amount > capacity and item not in claimed:
             return _out_of_resource_verdict(item, amount, taken, capacity)
     labels = node["metadata"].get("labels") or {}
     selected = (spec.node_selector or {}).items() <= labels.items()

@@ -36,6 +36,7 @@ from orchestrator.kubelet.status.pod_status import HostInfo
 from orchestrator.kubelet.status.writer import StatusWriter
 
 if TYPE_CHECKING:
+    from orchestrator.kubelet.dra.claims import ClaimManager
     from orchestrator.kubelet.housekeeping import Housekeeping
     from orchestrator.kubelet.static.manifests import ManifestReader
     from orchestrator.kubelet.static.mirrors import MirrorPodManager
@@ -72,6 +73,9 @@ class PodManager:
         reporter = PodEventReporter(parts.recorder, normal=config.settings.normal_events)
         resizer = Resizer(parts.client, config.name, runtime, reporter, clock, boundary)
         self.intake = PodIntake(parts, clock, boundary, resizer, self._note_mirror_pod)
+        claims: ClaimManager | None = getattr(parts.volume_manager, "claims", None)
+        if claims is not None:
+            claims.notify = request_sync
         self._writer = StatusWriter(
             parts.client,
             self._host,
@@ -81,6 +85,7 @@ class PodManager:
             forget=self.intake.forget_pod,
             store_static=self._store_static_status,
             devices=parts.node.devices,
+            claims=claims,
         )
         executor = ActionExecutor(
             runtime,

@@ -11,6 +11,7 @@ import pytest
 from orchestrator.api.schema import Type, load_schema
 from orchestrator.kubelet.runtime.cri.support import SUPPORT as CRI
 from orchestrator.kubelet.runtime.docker.support import SUPPORT as DOCKER
+from orchestrator.kubelet.runtime.docker.support import supports_cdi
 from orchestrator.kubelet.runtime.process.support import SUPPORT as PROCESS
 from orchestrator.kubelet.runtime.process.support import SUPPORT_WITHOUT_NETWORK
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
@@ -126,3 +127,16 @@ def test_restrictions_that_processes_evade_are_reported() -> None:
 def test_the_token_that_every_pod_gets_is_not_reported() -> None:
     mounts = [{"name": "kube-api-access-x1y2z", "mountPath": "/var/run/secrets", "readOnly": True}]
     assert unenforced_fields({"containers": [{"name": "a", "volumeMounts": mounts}]}, PROCESS) == []
+
+
+@pytest.mark.parametrize(
+    ("info", "expected"),
+    [
+        ({"ServerVersion": "26.1.5", "CDISpecDirs": []}, False),
+        ({"ServerVersion": "26.1.5", "CDISpecDirs": ["/etc/cdi"]}, True),
+        ({"ServerVersion": "5.3.2", "BuildahVersion": "1.38.1"}, False),
+        ({"ServerVersion": "5.4.0", "BuildahVersion": "1.39.0"}, True),
+    ],
+)
+def test_cdi_depends_on_the_settings_of_docker_and_the_version_of_podman(info, expected):
+    assert supports_cdi(info) is expected

@@ -15,8 +15,7 @@ KUBELET = "kubelet"
 RESIZE = "resize"
 """The holder of a pod's fields in a request to the subresource ``resize``."""
 
-ENGINES = ("docker", "cri")
-REAL_RUNTIMES = (*ENGINES, "process")
+REAL_RUNTIMES = ("docker", "cri", "process")
 ALL_RUNTIMES = (*REAL_RUNTIMES, "simulated")
 
 
@@ -46,23 +45,26 @@ def _match_kubelet_folder(name: str) -> Callable[[str], bool]:
 
 GAPS = (
     Gap(
-        ("DynamicResourceAllocation", "ResourceHealthStatus", "ResourceHealthStatusMessage"),
+        ("DynamicResourceAllocation",),
         POD_SPEC,
         "resourceClaims",
-        "nodes do not call the drivers of ResourceClaims, so the pod will not start",
+        "processes cannot get the devices of ResourceClaims, so the pod will not start",
+        runtimes=("process",),
     ),
     Gap(
         ("DRAExtendedResource",),
         "DeviceClass",
         "spec.extendedResourceName",
-        "nodes do not prepare the devices that are allocated for this resource",
+        "processes do not get the devices that are allocated for this resource",
+        runtimes=("process",),
     ),
     Gap(
         ("DRAExtendedResource",),
         POD_SPEC,
         f"{CONTAINERS}.resources.limits",
-        "nodes do not prepare the devices of a DeviceClass",
+        "processes do not get the devices of a DeviceClass",
         lambda limits: any(name.startswith("deviceclass.resource.kubernetes.io/") for name in limits),
+        ("process",),
     ),
     Gap(
         ("DRANodeAllocatableResources",),
@@ -72,17 +74,12 @@ GAPS = (
         runtimes=ALL_RUNTIMES,
     ),
     Gap(
-        ("DRAOptionalNodeOperations",),
-        "ResourceSlice",
-        "spec.skipNodeOperations",
-        "nodes do not start pods with ResourceClaims, even if no driver has to be called",
-    ),
-    Gap(
         ("UserNamespacesSupport",),
         POD_SPEC,
         "hostUsers",
         "nodes create no user namespaces, so the pod will not start",
         lambda uses_host: not uses_host,
+        ("docker", "process"),
     ),
     Gap(
         ("ProcMountType",),
@@ -90,6 +87,7 @@ GAPS = (
         f"{CONTAINERS}.securityContext.procMount",
         "Unmasked needs a user namespace, which nodes do not create",
         lambda kind: kind == "Unmasked",
+        ("docker", "process"),
     ),
     Gap(
         ("RecursiveReadOnlyMounts",),
@@ -97,7 +95,7 @@ GAPS = (
         f"{CONTAINERS}.volumeMounts.*.recursiveReadOnly",
         "nodes cannot make the mounts below a mount read-only, so the pod will not start",
         lambda mode: mode == "Enabled",
-        ENGINES,
+        ("docker",),
     ),
     Gap(
         ("SELinuxChangePolicy", "SELinuxMount"),
@@ -111,12 +109,6 @@ GAPS = (
         "CSIDriver",
         "spec.seLinuxMount",
         "nodes do not mount volumes with an SELinux context",
-    ),
-    Gap(
-        ("MutableCSINodeAllocatableCount",),
-        "CSIDriver",
-        "spec.nodeAllocatableUpdatePeriodSeconds",
-        "nodes refresh the volume limit in this period, but not after a failed attachment",
     ),
     Gap(
         ("VolumeAttributesClass",),

@@ -11,6 +11,7 @@ import msgspec
 
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
+from orchestrator.extras import format_install_command
 from orchestrator.kubelet.container_config.confinement import read_confinement
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.container_config.env_file import EnvFiles, read_volume_file
@@ -30,10 +31,11 @@ from orchestrator.kubelet.container_config.sandbox import build_sandbox_config, 
 from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
 from orchestrator.kubelet.devices.ledger import DeviceAllocation
 from orchestrator.kubelet.devices.plugins import DevicePlugins
+from orchestrator.kubelet.dra.claims import ClaimManager
 from orchestrator.kubelet.node.objects import NodeConfig, pod_placement
 from orchestrator.kubelet.pods.pod import CONFIG_HASH, Container, Pod
 from orchestrator.kubelet.pods.resize import container_size
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ClaimFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.image_user import check_user
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
@@ -82,7 +84,9 @@ class ConfigBuilder:
         devices: DevicePlugins | None = None,
         strictness: StrictnessPolicy | None = None,
         api_address: tuple[str, int] | None = None,
+        claims: ClaimManager | None = None,
     ) -> None:
+        self.claims = claims
         self._api_address = api_address
         self.devices = devices
         self.declared_features = config.declared_features
@@ -101,6 +105,10 @@ class ConfigBuilder:
         return self._strictness is not None and await self._strictness.applies_to(pod, self._sources)
 
     async def build_sandbox_config(self, pod: Pod, obj: Object, *, attempt: int) -> SandboxConfig:
+        if self.claims is not None:
+            await self.claims.prepare(pod, obj["spec"])
+        elif obj["spec"].get("resourceClaims") or pod.list_claimed_resources():
+            raise ClaimFailure("prepare", f"DRA drivers need more libraries: {format_install_command('cri')}")
         handler = await self._sources.get_runtime_handler(obj["spec"].get("runtimeClassName") or "")
         node_resolver = await asyncio.to_thread(_read_node_resolver)
         domain = self._config.cluster_domain
@@ -186,12 +194,18 @@ class ConfigBuilder:
             termination_message_path=message_path,
             termination_message_policy=container.get("terminationMessagePolicy") or "File",
             log_rotation=self._config.settings.log_rotation,
-            cdi_devices=tuple(dict.fromkeys(device for grant in grants for device in grant.cdi_devices)),
+            cdi_devices=self._list_cdi_devices(pod, name, grants),
         )
+
+    def _list_cdi_devices(self, pod: Pod, name: str, grants: list[DeviceAllocation]) -> tuple[str, ...]:
+        claimed = self.claims.list_cdi_devices(pod.uid, name) if self.claims is not None else ()
+        return tuple(dict.fromkeys((*claimed, *(device for grant in grants for device in grant.cdi_devices))))
 
     async def _allocate_devices(self, pod: Pod, name: str, limits: Object) -> list[DeviceAllocation]:
         """The devices of a container. Resources with a slash in their name may come from a plugin."""
         extended = {item: int(Quantity.parse(str(amount)).value()) for item, amount in limits.items() if "/" in item}
+        for item in pod.list_claimed_resources():
+            extended.pop(item, None)
         return (
             await self.devices.allocate_for_container(pod.uid, name, extended)
             if extended and self.devices is not None

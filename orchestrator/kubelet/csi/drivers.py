@@ -1,6 +1,6 @@
 """Finds the CSI drivers of a node by the sockets that they put into ``plugins_registry``, as Kubernetes does.
 
-Nothing runs until a pod or an earlier start has created that directory.
+Nothing runs until a pod or an earlier start has created that directory. DRA drivers register there too.
 """
 
 from __future__ import annotations
@@ -26,17 +26,18 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.csi import api_pb2
+    from orchestrator.kubelet.dra.drivers import DraDriverRegistry
 
 SCAN_SECONDS = 1.0
 LIMIT_CHECK_SECONDS = 60
 """The longest time until a change of a driver's ``nodeAllocatableUpdatePeriodSeconds`` is noticed."""
-PLUGIN_TYPE = "CSIPlugin"
+PLUGIN_TYPE, DRA_PLUGIN_TYPE = "CSIPlugin", "DRAPlugin"
 REGISTRATION_SERVICE = "/pluginregistration.Registration"
 
 REGISTRATION = BackgroundWork(
     "csi-registration",
-    "a CSI driver cannot register",
-    "check the pods of the CSI driver and their logs, or delete the socket of a driver that was removed",
+    "a CSI or DRA driver cannot register",
+    "check the pods of the driver and their logs, or delete the socket of a driver that was removed",
     expiry_seconds=60,
 )
 
@@ -63,13 +64,16 @@ SocketIdentity = tuple[int, int]
 class CsiDriverRegistry:
     """The registered CSI drivers of one node."""
 
-    def __init__(self, root: KubeletRoot, node_writer: CsiNodeWriter, clock: Clock) -> None:
+    def __init__(
+        self, root: KubeletRoot, node_writer: CsiNodeWriter, clock: Clock, dra: DraDriverRegistry | None = None
+    ) -> None:
+        self._dra = dra
         self._root = root
         self._node_writer = node_writer
         self._clock = clock
         self._drivers: dict[str, CsiDriver] = {}
         self._sockets: dict[Path, tuple[SocketIdentity, str]] = {}
-        """The registered sockets, with the names of their drivers."""
+        """The registered sockets, with the names of their CSI drivers. A DRA driver has no name here."""
         self._tasks = BackgroundTasks()
         self._is_open = False
         self._registering: set[Path] = set()
@@ -122,7 +126,9 @@ class CsiDriverRegistry:
         for path, (identity, name) in list(self._sockets.items()):
             if sockets.get(path) != identity:
                 del self._sockets[path]
-                if all(name != other for _, other in self._sockets.values()):
+                if not name and self._dra is not None:
+                    self._dra.unregister(path)
+                elif all(name != other for _, other in self._sockets.values()):
                     self._unregister_driver(name)
         for name in sorted(self._departed):
             await self._remove_from_csi_node(name)
@@ -160,11 +166,11 @@ class CsiDriverRegistry:
     async def _try_register(self, path: Path, identity: SocketIdentity) -> None:
         """Register the plugin behind a socket. The next scan tries a failed one again."""
         try:
-            name = await self._register_plugin(path)
-            if name:
-                self._sockets[path] = (identity, name)
+            self._sockets[path] = (identity, await self._register_plugin(path))
             REGISTRATION.report_success(subject=str(path))
         except (RuntimeFailure, StatusError, TransportError, OSError) as failure:
+            if self._dra is not None:
+                self._dra.unregister(path)
             log.warning("a plugin could not register", socket=path.name, reason=str(failure))
             REGISTRATION.report_failure(failure, subject=str(path))
             await self._clock.sleep(SCAN_SECONDS)
@@ -177,26 +183,28 @@ class CsiDriverRegistry:
         socket = GrpcSocket(path)
         try:
             info = await socket.call(f"{REGISTRATION_SERVICE}/GetInfo", api.Empty(), api.PluginInfo, QUICK_CALL_SECONDS)
-            error = validate_plugin_info(info)
-            if not error:
-                try:
-                    await self._install_driver(info, path)
-                except RuntimeFailure as failure:
-                    error = failure.message
+            endpoint = (self._root.real_path(info.endpoint) or Path(info.endpoint)) if info.endpoint else path
+            error = ""
+            try:
+                if info.type == DRA_PLUGIN_TYPE and self._dra is not None:
+                    self._dra.register(path, info.name, endpoint, info.supported_versions)
+                elif not (error := validate_plugin_info(info)):
+                    await self._install_driver(info, endpoint)
+            except RuntimeFailure as failure:
+                error = failure.message
             status = api.RegistrationStatus(plugin_registered=not error, error=error)
             await socket.call(f"{REGISTRATION_SERVICE}/NotifyRegistrationStatus", status, api.Empty, QUICK_CALL_SECONDS)
         finally:
             socket.close()
         if error:
             raise RuntimeFailure("FailedRegistration", error)
-        log.info("a CSI driver registered", driver=info.name)
-        return str(info.name)
+        log.info("a driver registered", driver=info.name, type=info.type)
+        return str(info.name) if info.type == PLUGIN_TYPE else ""
 
-    async def _install_driver(self, info: api_pb2.PluginInfo, path: Path) -> None:
+    async def _install_driver(self, info: api_pb2.PluginInfo, endpoint: Path) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api
 
-        endpoint = info.endpoint and (self._root.real_path(info.endpoint) or Path(info.endpoint))
-        socket = GrpcSocket(endpoint or path)
+        socket = GrpcSocket(endpoint)
         try:
             reply: Any = await CsiDriver(info.name, socket).call_node_service(
                 "NodeGetCapabilities", api.Empty(), api.Capabilities, QUICK_CALL_SECONDS
@@ -249,7 +257,7 @@ def _find_sockets(folder: Path) -> dict[Path, SocketIdentity]:
 def validate_plugin_info(info: Any) -> str:
     """Why a plugin may not register; "" if it may."""
     if info.type != PLUGIN_TYPE:
-        return f"expected a plugin of type {PLUGIN_TYPE}, found {info.type!r}"
+        return f"expected a plugin of type {PLUGIN_TYPE} or {DRA_PLUGIN_TYPE}, found {info.type!r}"
     if not info.name:
         return "expected the name of a CSI driver, found none"
     if not any(version.removeprefix("v").partition(".")[0] == "1" for version in info.supported_versions):

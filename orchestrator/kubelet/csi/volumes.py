@@ -44,6 +44,7 @@ from orchestrator.kubelet.csi.volume_spec import (
     build_volume_capability,
     should_apply_fs_group,
 )
+from orchestrator.kubelet.dra.drivers import DraDriverRegistry
 from orchestrator.kubelet.mountinfo import is_mounted
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
@@ -87,7 +88,14 @@ class CsiVolumes:
     """The CSI volumes of one node. ``file`` stores the ledger, which records what is mounted for which pod."""
 
     def __init__(
-        self, client: Client, node: str, root: KubeletRoot, sources: VolumeSources, clock: Clock, file: Path
+        self,
+        client: Client,
+        node: str,
+        root: KubeletRoot,
+        sources: VolumeSources,
+        clock: Clock,
+        file: Path,
+        dra: DraDriverRegistry | None = None,
     ) -> None:
         self._client = client
         self._node = node
@@ -97,7 +105,7 @@ class CsiVolumes:
         self._file = file
         self._ledger = load_state(MountLedger, file)
         self._csi_node = CsiNodeWriter(client, node)
-        self.drivers = CsiDriverRegistry(root, self._csi_node, clock)
+        self.drivers = CsiDriverRegistry(root, self._csi_node, clock, dra)
         self._expander = VolumeExpander(client, sources, root)
         self._ready: set[PodVolumeKey] = set()
         self._staged: set[tuple[str, str]] = set()

@@ -56,7 +56,7 @@ from orchestrator.kubelet.refusals.earlier_runs import has_container_run, has_po
 from orchestrator.kubelet.refusals.sandbox import check_sandbox
 from orchestrator.kubelet.refusals.start import StartError, build_refused_attempt, find_start_error
 from orchestrator.kubelet.refusals.volumes import check_volumes
-from orchestrator.kubelet.runtime.errors import ImageFailure, RuntimeFailure
+from orchestrator.kubelet.runtime.errors import ClaimFailure, ImageFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.image_name import validate_image_name
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
@@ -198,6 +198,8 @@ class ActionExecutor:
             self._record_container_failure(pod_state, action, failure, now)
             return
         reason, observed = FAILURE_REASONS.get(type(action), failure.reason), pod_state.observed
+        if isinstance(failure, ClaimFailure):
+            reason = failure.reason
         if isinstance(action, START_ACTIONS):
             if not self._is_pod_ending(pod_state):  # A deleted pod gets no token for its volume.
                 log_occurrence("pod cannot start", warning=True, pod=pod_state.title, reason=reason)

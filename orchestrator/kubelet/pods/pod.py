@@ -305,6 +305,11 @@ class Pod(msgspec.Struct, frozen=True, gc=False):
                     return status
         return {}
 
+    def list_claimed_resources(self) -> set[str]:
+        """The extended resources that the pod gets from a ResourceClaim instead of a device plugin."""
+        mappings = (self.status.get("extendedResourceClaimStatus") or {}).get("requestMappings") or ()
+        return {mapping["resourceName"] for mapping in mappings}
+
     def grace_seconds(self) -> float:
         """The grace period for stopping: that of the deletion, otherwise that of the pod."""
         if self.deleting and self.metadata.deletion_grace_period_seconds is not None:

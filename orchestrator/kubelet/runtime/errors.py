@@ -12,6 +12,14 @@ class RuntimeFailure(Exception):
         self.message = message
 
 
+class ClaimFailure(RuntimeFailure):
+    """The ResourceClaims of a pod were not prepared or not unprepared."""
+
+    def __init__(self, verb: str, cause: Exception | str) -> None:
+        text = cause.message if isinstance(cause, RuntimeFailure) else cause
+        super().__init__(f"Failed{verb.title()}DynamicResources", f"Failed to {verb} dynamic resources: {text}")
+
+
 class ImageFailure(RuntimeFailure):
     """The image is not available: ErrImagePull, ErrImageNeverPull or InvalidImageName."""
 

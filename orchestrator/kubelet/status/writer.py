@@ -20,6 +20,7 @@ from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 
 if TYPE_CHECKING:
     from orchestrator.kubelet.devices.plugins import DevicePlugins
+    from orchestrator.kubelet.dra.claims import ClaimManager
 
 RETRY_SECONDS = 0.5
 """The delay before a batch that got no response is sent again."""
@@ -56,6 +57,7 @@ class StatusWriter:
 
     __slots__ = (
         "_boundary",
+        "_claims",
         "_client",
         "_clock",
         "_devices",
@@ -80,12 +82,14 @@ class StatusWriter:
         forget: Callable[[PodState], None],
         store_static: Callable[[PodState], None],
         devices: DevicePlugins | None = None,
+        claims: ClaimManager | None = None,
     ) -> None:
         """Create the writer. ``store_static`` stores the status of a static pod locally, because that must not wait for
         the API server."""
         self._boundary = boundary
         self._store_static = store_static
         self._devices = devices
+        self._claims = claims
         self._client = client
         self._host = host
         self._clock = clock
@@ -188,6 +192,8 @@ class StatusWriter:
         status: Object = decode_part(final_status) if final_status else build_pod_status(pod, observed, self._host, now)
         if self._devices is not None:
             self._devices.add_health_to_status(pod_state.uid, status)
+        if self._claims is not None:
+            self._claims.update_status(pod, status, is_running=observed.has_running_container())
         update = pod_state.build_status_update(status)
         if update is not None:
             pod_state.status_in_flight = update.status

@@ -36,6 +36,7 @@ class HostVolumeManager:
 
     def __init__(self, volumes: PodVolumes, sources: VolumeSources, builder: ConfigBuilder) -> None:
         self.devices = builder.devices
+        self.claims = builder.claims
         self._volumes = volumes
         self._sources = sources
         self._builder = builder
@@ -73,6 +74,8 @@ class HostVolumeManager:
         return await self._volumes.local.handle_request(request)
 
     async def open(self) -> None:
+        if self.claims is not None:
+            self.claims.drivers.open()
         if self._volumes.mounts is not None and self._volumes.mounts.csi is not None:
             await self._volumes.mounts.csi.open()
         if self._volumes.logs is not None:
@@ -81,6 +84,8 @@ class HostVolumeManager:
     async def close(self) -> None:
         if self._volumes.mounts is not None and self._volumes.mounts.csi is not None:
             await self._volumes.mounts.csi.close()
+        if self.claims is not None:
+            await self.claims.close()
         if self._volumes.logs is not None:
             await self._volumes.logs.close()
 
@@ -129,7 +134,8 @@ class HostVolumeManager:
         return usages
 
     async def list_pod_uids(self) -> list[str]:
-        return await self._volumes.list_pod_uids()
+        claimants = self.claims.list_pod_uids() if self.claims is not None else ()
+        return sorted({*await self._volumes.list_pod_uids(), *claimants})
 
     async def remove_secrets(self, pod_state: PodState) -> None:
         if pod_state.uid not in self._ended_pods:
@@ -147,4 +153,6 @@ class HostVolumeManager:
     async def remove_volumes(self, pod_uid: str) -> None:
         self._ended_pods.discard(pod_uid)
         await self.release(pod_uid)
+        if self.claims is not None:
+            await self.claims.release(pod_uid)
         await self._volumes.remove_pod_volumes(pod_uid)

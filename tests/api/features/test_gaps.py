@@ -44,18 +44,13 @@ def mount_host_path(path):
         (build_pod(hostUsers=True), []),
         (build_pod(hostUsers=False), ["spec.hostUsers"]),
         (build_pod(resourceClaims=[]), []),
-        (build_pod(resourceClaims=[{"name": "gpu"}]), ["spec.resourceClaims"]),
+        (build_pod(resourceClaims=[{"name": "gpu"}]), []),
         (build_pod({"securityContext": {"procMount": "Default"}}), []),
         (build_pod({"securityContext": {"procMount": "Unmasked"}}), ["spec.containers[1].securityContext.procMount"]),
         (build_pod({"volumeMounts": [{"recursiveReadOnly": "IfPossible"}]}), []),
         (
             build_pod({"volumeMounts": [{"recursiveReadOnly": "Enabled"}] * 2}),
             ["spec.containers[1].volumeMounts[0].recursiveReadOnly"],
-        ),
-        (build_pod({"resources": {"limits": {"example.com/gpu": "1"}}}), []),
-        (
-            build_pod({"resources": {"limits": {"deviceclass.resource.kubernetes.io/gpu": "1"}}}),
-            ["spec.containers[1].resources.limits"],
         ),
         (build_pod(securityContext={"seLinuxChangePolicy": "Recursive"}), []),
         (
@@ -72,10 +67,16 @@ def test_only_the_values_that_rely_on_a_gate_cause_a_warning(pod, fields):
     assert [warning.partition(": ")[0] for warning in warnings] == fields
 
 
-@pytest.mark.parametrize(("runtime", "count"), [("docker", 2), ("cri", 2), ("process", 1), ("simulated", 0), ("", 0)])
+@pytest.mark.parametrize(("runtime", "count"), [("docker", 2), ("cri", 0), ("process", 1), ("simulated", 0), ("", 0)])
 def test_only_the_runtimes_that_have_a_gap_warn(runtime, count):
     pod = build_pod({"volumeMounts": [{"recursiveReadOnly": "Enabled"}]}, hostUsers=False)
     assert len(FieldGaps(list_default_gates(), runtime).list_warnings("Pod", pod)) == count
+
+
+@pytest.mark.parametrize(("resource", "count"), [("example.com/gpu", 1), ("deviceclass.resource.kubernetes.io/gpu", 2)])
+def test_the_process_runtime_warns_of_devices_from_claims(resource, count):
+    pod = build_pod({"resources": {"limits": {resource: "1"}}}, resourceClaims=[{"name": "gpu"}])
+    assert len(FieldGaps(list_default_gates(), "process").list_warnings("Pod", pod)) == count
 
 
 def test_a_gate_that_is_off_causes_no_warning():

@@ -95,11 +95,9 @@ UNFINISHED_DEFAULT_GATES = {
     "ContainerCheckpoint",
     "KubeletSeparateDiskGC",
     "PodsAPI",
-    "ResourceHealthStatusMessage",
     "SELinuxChangePolicy",
     "SELinuxMount",
     "SELinuxMountReadWriteOncePod",
-    "UserNamespacesSupport",
 }
 """The gates that are on by default and could apply to Podium, but on which no component acts."""
 

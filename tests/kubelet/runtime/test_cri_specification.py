@@ -17,17 +17,21 @@ from orchestrator.kubelet.runtime.runtime import (
     PidNamespaceMode,
     PodSharedSettings,
     Relabel,
+    RuntimeHandler,
     SandboxConfig,
 )
 
 pytest.importorskip("google.protobuf")
 
 from orchestrator.kubelet.runtime.cri import api_pb2 as api
+from orchestrator.kubelet.runtime.cri import user_namespaces
 from orchestrator.kubelet.runtime.cri.containerd import (
     choose_cgroup_parent,
     find_missing_sandbox_image,
     manages_cgroups,
+    supports_cdi,
 )
+from orchestrator.kubelet.runtime.cri.files import store_sandbox
 from orchestrator.kubelet.runtime.cri.network import read_cni_folders
 from orchestrator.kubelet.runtime.cri.runtime import describe_unready_conditions
 from orchestrator.kubelet.runtime.cri.specification import (
@@ -164,3 +168,46 @@ def test_selinux_options_reach_the_sandbox_and_private_volumes_are_relabelled() 
         "/private",
         "/dev/termination-log",
     ]
+
+
+@pytest.mark.parametrize(
+    ("version", "enabled", "expected"),
+    [("1.6.20~ds1", None, False), ("v1.7.24", False, False), ("v1.7.24", True, True), ("2.2.0", None, True)],
+)
+def test_cdi_needs_a_containerd_that_has_it_enabled(version, enabled, expected):
+    assert supports_cdi(version, {"config": json.dumps({"enableCDI": enabled})}) is expected
+
+
+def test_only_the_features_that_the_runtime_lacks_are_refused():
+    handlers = [RuntimeHandler(recursive_read_only_mounts=True)]
+    refused = support_for_features(groups_policy=True, pod_limits=True, cdi=True, handlers=handlers).refused
+    assert refused.keys().isdisjoint({"resourceClaims", "containers.volumeMounts.recursiveReadOnly"})
+    assert "containerd 2" in refused["hostUsers"]
+
+
+@pytest.mark.parametrize("is_possible", [False, True])
+def test_a_mount_is_recursively_read_only_if_possible(is_possible):
+    config = ContainerConfig("app", 0, "i", "i", mounts=(Mount("/a", "/a", True, recursive_read_only="IfPossible"),))
+    request = build_container_config(
+        sandbox(), config, message_file="/m", seccomp_file="", target="", recursive_mounts=is_possible
+    )
+    assert [mount.recursive_read_only for mount in request.mounts] == [is_possible, False]
+
+
+def test_a_handler_without_recursive_mounts_refuses_a_mount_that_needs_them():
+    with pytest.raises(RuntimeFailure, match="not supported by the runtime"):
+        container(sandbox(), mounts=(Mount("/a", "/a", True, recursive_read_only="Enabled"),))
+
+
+def test_each_pod_keeps_its_own_user_ids_for_its_containers_and_mounts(tmp_path, monkeypatch):
+    monkeypatch.setattr(user_namespaces, "FIRST_IDS", user_namespaces.FIRST_IDS[:2])
+    first_ids = []
+    for uid in ("a", "b", "a"):
+        users, config = user_namespaces.allocate_user_namespace(tmp_path, uid), sandbox()
+        config.linux.security_context.namespace_options.userns_options.CopyFrom(users)
+        store_sandbox(tmp_path / uid, config)
+        assert container(config).linux.security_context.namespace_options.userns_options == users
+        first_ids.append(container(config).mounts[0].uid_mappings[0].host_id)
+    assert first_ids[0] == first_ids[2] != first_ids[1]
+    with pytest.raises(RuntimeFailure, match="empty slot"):
+        user_namespaces.allocate_user_namespace(tmp_path, "c")

@@ -34,6 +34,7 @@ from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volumes import CsiVolumes
 from orchestrator.kubelet.devices.plugins import DevicePlugins
+from orchestrator.kubelet.dra.claims import ClaimManager
 from orchestrator.kubelet.garbage.collector import ImageCollector, PullingImageStore, create_image_provider
 from orchestrator.kubelet.garbage.pulled import PulledImages
 from orchestrator.kubelet.kubelet import Kubelet
@@ -198,7 +199,10 @@ class HostNodeFactory(ABC):
         sources = VolumeSources(client, self._clock)
         plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
         root = KubeletRoot(folder)
-        csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json") if plugins else None
+        claims = ClaimManager(client, config.name, self._clock, folder) if plugins else None
+        csi = claims and CsiVolumes(
+            client, config.name, root, sources, self._clock, folder / "csi.json", claims.drivers
+        )
         local = LocalVolumeDirectories(
             data_dir.absolute() / CLAIMS_DIRECTORY,
             list_node_names(self.config),
@@ -224,7 +228,7 @@ class HostNodeFactory(ABC):
         )
         machine, profiles = read_machine_info(folder, ""), data_dir / "seccomp"
         builder = ConfigBuilder(
-            config, machine, volumes, sources, profiles, isolate, plugins, node.strictness, node.api_address
+            config, machine, volumes, sources, profiles, isolate, plugins, node.strictness, node.api_address, claims
         )
         return partial(
             Kubelet,
