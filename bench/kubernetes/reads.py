@@ -18,7 +18,7 @@ import yaml
 from bench.api.servers import ApiServerUnderLoad
 from bench.kubernetes.objects import build_pod, build_route
 from bench.kubernetes.watches import JSON, PROTOBUF, open_session
-from bench.kubernetes.workloads import CONNECTIONS, ROOT, SETTLE_SECONDS
+from bench.kubernetes.workloads import CONNECTIONS, ROOT, SETTLE_SECONDS, build_go_client
 from orchestrator.bench.failure import BenchmarkError
 
 OBJECTS = 2000
@@ -71,17 +71,6 @@ def _require_count(found: int, expected: int) -> None:
         raise BenchmarkError(f"a client saw {found} of {expected} pods")
 
 
-def build_informer() -> Path:
-    """Build ``informer.go`` with the client-go of the tests."""
-    program = ROOT / ".cache" / "bench-informer"
-    command = ["go", "build", "-o", str(program), str(Path(__file__).with_name("informer.go"))]
-    try:
-        subprocess.run(command, cwd=ROOT / "tests/clients/go", check=True)
-    except (OSError, subprocess.CalledProcessError) as error:
-        raise BenchmarkError(f"the workload reads needs Go to build its informer: {error}") from error
-    return program
-
-
 def list_reads(folder: Path, count: int) -> dict[str, list[Read]]:
     """The reads of each collection."""
     reads: dict[str, list[Read]] = {}
@@ -95,7 +84,7 @@ def list_reads(folder: Path, count: int) -> dict[str, list[Read]]:
     reads[PODS] += [
         partial(time_request, "pods in protobuf", PODS, PROTOBUF),
         partial(time_kubectl, folder, count),
-        partial(time_informer, build_informer(), folder, count),
+        partial(time_informer, build_go_client("informer"), folder, count),
     ]
     return reads
 

@@ -1,9 +1,10 @@
-"""The rows of the comparison: job files of ``examples/bench``, and requests that ``wrk`` sends."""
+"""The rows of the comparison: job files of ``examples/bench``, and requests that ``wrk`` and client-go send."""
 
 from __future__ import annotations
 
 import asyncio
 import json
+import subprocess
 import time
 from dataclasses import dataclass
 from pathlib import Path
@@ -23,6 +24,7 @@ CONNECTIONS = 16
 WARM_UP_COUNT = 5
 SETTLE_SECONDS = 2.0
 WRK_SECONDS = 8
+GO_REQUESTS = 2000
 WATCHED_PODS = 500
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
 
@@ -100,6 +102,33 @@ class RequestWorkload:
         return samples
 
 
+def build_go_client(name: str) -> Path:
+    """Build a program of this folder with the client-go of the tests."""
+    program = ROOT / ".cache" / f"bench-{name}"
+    command = ["go", "build", "-o", str(program), str(Path(__file__).with_name(f"{name}.go"))]
+    try:
+        subprocess.run(command, cwd=ROOT / "tests/clients/go", check=True)
+    except (OSError, subprocess.CalledProcessError) as error:
+        raise BenchmarkError(f"this workload needs Go to build {name}.go: {error}") from error
+    return program
+
+
+class ClientGoWorkload:
+    """POST and GET of different ConfigMaps with client-go's defaults: protobuf, and HTTP/2 where it is offered."""
+
+    def measure(self, server: ApiServerUnderLoad, folder: Path, scale: float) -> dict[str, Sample]:
+        program, count, samples = build_go_client("requests"), max(100, round(GO_REQUESTS * scale)), {}
+        for burst, manner in ((1, "one at a time"), (100, "bursts of 100")):
+            for method in ("POST", "GET"):
+                time.sleep(SETTLE_SECONDS)
+                command, cpu_before = [program, folder / "admin.json", method, count, burst], server.cpu_seconds()
+                seconds = float(subprocess.check_output(list(map(str, command))))
+                cpu_ms = (server.cpu_seconds() - cpu_before) * 1000
+                title = f"client-go's {method}, {manner}"
+                samples[title] = Sample(count / seconds, cpu_ms / count, _count_processes(server))
+        return samples
+
+
 class WatchWorkload:
     def measure(self, server: ApiServerUnderLoad, folder: Path, scale: float) -> dict[str, Sample]:
         pods = max(1, round(WATCHED_PODS * scale))
@@ -113,7 +142,7 @@ def _count_processes(server: ApiServerUnderLoad) -> int:
     return sum(len(read_process_tree(pid)) for pid in server.pids)
 
 
-WORKLOADS: dict[str, JobWorkload | RequestWorkload | WatchWorkload] = {
+WORKLOADS: dict[str, JobWorkload | RequestWorkload | ClientGoWorkload | WatchWorkload] = {
     "identical-pods": JobWorkload(
         "identical-pods.yaml",
         1000,
@@ -134,5 +163,6 @@ WORKLOADS: dict[str, JobWorkload | RequestWorkload | WatchWorkload] = {
         ("jobs.1.jobIterations", "jobs.2.jobIterations"),
     ),
     "requests": RequestWorkload(),
+    "client-go": ClientGoWorkload(),
     "watches": WatchWorkload(),
 }

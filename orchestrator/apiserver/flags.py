@@ -53,6 +53,7 @@ FLAGS = {
     "authorization-webhook-cache-unauthorized-ttl": Flag(str),
     "authorization-webhook-config-file": Flag(str, path=True),
     "disable-admission-plugins": Flag(str),
+    "disable-http2-serving": Flag(bool),
     "emulated-version": Flag(str),
     "enable-admission-plugins": Flag(str),
     "enable-bootstrap-token-auth": Flag(bool),
@@ -66,6 +67,11 @@ FLAGS = {
 }
 NODE_PORT_FLAG = "service-node-port-range"
 FEATURE_FLAGS = ("emulated-version", "feature-gates", "runtime-config")
+
+
+def list_alpn_protocols(flags: Mapping[str, Any]) -> list[str]:
+    """The protocols that the API server offers in a TLS handshake."""
+    return ["http/1.1"] if flags.get("disable-http2-serving") else ["h2", "http/1.1"]
 
 
 def resolve_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:

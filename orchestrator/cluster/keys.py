@@ -18,6 +18,7 @@ from actors.remoting.reloading import ReloadingContext
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontProxy
 from orchestrator.apiserver.authentication.tokens import TokenSigner
+from orchestrator.apiserver.flags import list_alpn_protocols
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.early_listener import ADMIN, ADMIN_GROUPS
 from orchestrator.cluster.host import addresses
@@ -151,6 +152,7 @@ def renew_keys(config: ClusterConfig, now: float, loaded: KeySnapshot | None = N
                 log_occurrence("certificates are renewed")  # After the start, ``KeyRenewer`` logs this.
         keyring = directory.read_keyring()
         tls = certificates.create_server_context(keyring.format_authorities())
+        tls.set_alpn_protocols(list_alpn_protocols(config.apiserver))
         tls.load_cert_chain(directory.path / f"{specs[0].name}.crt", directory.path / f"{specs[0].name}.key")
         admin, client = (CertKeyPair.load(directory.path, spec.name) for spec in (ADMIN_SPEC, FRONT_PROXY_SPEC))
     assert admin is not None

@@ -29,13 +29,14 @@ from orchestrator.client.protocol import ApiRequest, Identity, Request, Response
 from orchestrator.embedding.faults import Outage
 from orchestrator.embedding.injection.active_faults import ClientCall
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
-from orchestrator.embedding.injection.http_streams import SESSION_SUBRESOURCES, HttpStream, abort_connection
+from orchestrator.embedding.injection.http_streams import SESSION_SUBRESOURCES, HttpStream, drop_request
 from orchestrator.embedding.injection.links import SimulatedLinks
 from orchestrator.embedding.request_log import RequestLog
 from orchestrator.embedding.virtual_time.clock import VirtualClock
 from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
 from orchestrator.embedding.virtual_time.pace import ADVANCE_PATH, TimePacer
+from orchestrator.http.server import get_http2_stream
 from orchestrator.store.protocol import Changes, WatchFrame
 
 STREAMING_SUBRESOURCES = (*SESSION_SUBRESOURCES, "proxy")
@@ -46,9 +47,6 @@ IS_GUEST_REQUEST: ContextVar[bool] = ContextVar("of_guest", default=False)
 """Whether the client of the current request runs on the cluster's clock."""
 CURRENT_CALL: ContextVar[ClientCall] = ContextVar("call")
 """The call that the current task answers."""
-TORN_RESPONSE = b"HTTP/1.1"
-"""What a client gets in an outage before its connection breaks. The port cannot refuse connections, because it takes
-``heal`` too; and if a connection breaks before the first byte, client-go hides the outage by ten seconds of retries."""
 REQUEST_SECONDS = 1.0
 """Virtual time stands still for this long while a request is performed. A longer request may itself wait for virtual
 time to pass."""
@@ -183,8 +181,9 @@ class EmbeddedServer(HttpServer):
         if self.switches is not None and request.path in self.switches.paths:  # these routes may advance virtual time
             return await call_next(exchange)
         read = request.path_qs if request.method == "GET" else ""
+        stream = get_http2_stream(request)
         polls = self.pace is not None and self.pace.record_request(
-            request.protocol, read, asyncio.get_running_loop().time()
+            request.protocol if stream is None else stream.connection, read, asyncio.get_running_loop().time()
         )
         self._in_flight += 1
         try:
@@ -232,9 +231,7 @@ class EmbeddedServer(HttpServer):
                 return await self._links.call_with_faults(call, lambda: call_next(exchange))
             return await call_next(exchange)
         except TransportError as lost:
-            if request.transport is not None and self._links.faults.find_matching(Outage, call):
-                request.transport.write(TORN_RESPONSE)
-            abort_connection(request)
+            drop_request(request, is_outage=bool(self._links.faults.find_matching(Outage, call)))
             raise ConnectionResetError(str(lost)) from lost
         except StatusError as error:
             if is_watch and error.code in SENT_AS_EVENT:

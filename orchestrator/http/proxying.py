@@ -47,6 +47,8 @@ def make_proxy_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSes
 
 async def send_100_continue(request: web.BaseRequest) -> None:
     """Send ``100 Continue`` if the client waits for it before sending the request body."""
+    if request.version.major > 1:  # The HTTP/2 server has sent it already.
+        return
     if request.headers.get("Expect", "").lower() == "100-continue" and request.transport is not None:
         request.transport.write(b"HTTP/1.1 100 Continue\r\n\r\n")
 

@@ -11,6 +11,7 @@ from weakref import WeakValueDictionary
 from aiohttp import web
 
 from orchestrator.http.grpc import error_response
+from orchestrator.http.http2.request_head import HTTP2
 from orchestrator.http.http2.usage import AddressUsage
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, Deadline
 from orchestrator.http.limits.web_server import LimitedWebServer
@@ -18,6 +19,7 @@ from orchestrator.http.proxying import RequestHandler, ignore_disconnects
 
 if TYPE_CHECKING:
     from orchestrator.http.http2.server import ServerConnection
+    from orchestrator.http.http2.server_stream import StreamProtocolAdapter
 
 HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 """The first bytes of a connection that speaks HTTP/2 without TLS (RFC 9113, section 3.4)."""
@@ -25,13 +27,26 @@ ALPN_PROTOCOLS = ["h2", "http/1.1"]
 """The ALPN protocol names, for ``SSLContext.set_alpn_protocols``."""
 
 
-class DualProtocolServer(LimitedWebServer):
-    """Calls ``handle`` with each request, whatever protocol it came by. Its callers are the clients' addresses."""
+def get_http2_stream(request: web.BaseRequest) -> StreamProtocolAdapter | None:
+    """None on an HTTP/1.1 connection, even if the request line names HTTP/2.0."""
+    return cast("StreamProtocolAdapter", request.protocol) if request.version is HTTP2 else None
 
-    def __init__(self, handle: RequestHandler) -> None:
-        super().__init__(ignore_disconnects(self._admit_request), cuts_stalled_readers=True)
-        self._handle = handle
-        self._http2_usage: WeakValueDictionary[str, AddressUsage] = WeakValueDictionary()
+
+def close_after_response(request: web.BaseRequest) -> None:
+    """Make the client use a new connection for its next requests. Its other open streams continue."""
+    if (stream := get_http2_stream(request)) is None:
+        request.protocol.close()
+    else:
+        stream.is_last = True
+
+
+class Http2WebServer(LimitedWebServer):
+    """Adds HTTP/2. Once ``handle`` knows the user, it must also call ``identify`` of the request's stream."""
+
+    def __init__(self, handle: RequestHandler, *, cuts_stalled_readers: bool = False) -> None:
+        super().__init__(ignore_disconnects(handle), cuts_stalled_readers=cuts_stalled_readers)
+        self.handle_stream = handle
+        self._http2_usage: WeakValueDictionary[str | None, AddressUsage] = WeakValueDictionary()
         self._undetected: set[ProtocolDetector] = set()
         """Connections that have sent nothing yet."""
         self._http2_connections: set[ServerConnection] = set()
@@ -39,21 +54,25 @@ class DualProtocolServer(LimitedWebServer):
     def __call__(self) -> Any:
         return ProtocolDetector(self, self._undetected)
 
-    async def _admit_request(self, request: web.BaseRequest) -> web.StreamResponse:
-        if request.transport is None or self.connection_table.identify(request.transport):
-            return await self._handle(request)
-        response = error_response(request, 429, "There are too many open connections.")
-        response.force_close()
-        return response
+    @property
+    def connections(self) -> list[Any]:
+        """The connections of both protocols. Each has a ``transport``."""
+        return [*super().connections, *self._http2_connections]
+
+    def get_usage(self, caller: str | None) -> AddressUsage:
+        return self._http2_usage.setdefault(caller, AddressUsage())
+
+    def _identify_address(self, address: str) -> str | None:
+        """The caller of a new connection; None if only its requests can tell."""
+        return None
 
     def create_protocol(self, address: str, *, http2: bool) -> asyncio.Protocol:
         if not http2:
             http1_connection: asyncio.Protocol = super().__call__()
             return http1_connection
-        from orchestrator.http.http2.server import ServerConnection  # most clients speak HTTP/1.1
+        from orchestrator.http.http2.server import ServerConnection  # imported late: many servers never need h2
 
-        usage = self._http2_usage.setdefault(address, AddressUsage())
-        return ServerConnection(self._admit_request, self._http2_connections, usage)
+        return ServerConnection(self, self._http2_connections, self._identify_address(address))
 
     def drain_stale_tls_connections(self, contexts: Collection[ssl.SSLContext]) -> None:
         """Ask HTTP/2 clients to reconnect if the TLS context of their connection is no longer in ``contexts``."""
@@ -76,10 +95,28 @@ class DualProtocolServer(LimitedWebServer):
         )
 
 
+class DualProtocolServer(Http2WebServer):
+    """The server of a router, whose callers are the clients' addresses."""
+
+    def __init__(self, handle: RequestHandler) -> None:
+        super().__init__(self._admit_request, cuts_stalled_readers=True)
+        self._handle = handle
+
+    def _identify_address(self, address: str) -> str:
+        return address
+
+    async def _admit_request(self, request: web.BaseRequest) -> web.StreamResponse:
+        if request.transport is None or self.connection_table.identify(request.transport):
+            return await self._handle(request)
+        response = error_response(request, 429, "There are too many open connections.")
+        response.force_close()
+        return response
+
+
 class ProtocolDetector(asyncio.Protocol):
     """Detects whether a new connection speaks HTTP/1.1 or HTTP/2, and hands it to the matching asyncio protocol."""
 
-    def __init__(self, server: DualProtocolServer, undetected: set[ProtocolDetector]) -> None:
+    def __init__(self, server: Http2WebServer, undetected: set[ProtocolDetector]) -> None:
         self._server = server
         self._undetected = undetected
         self._first_bytes = b""

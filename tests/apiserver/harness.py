@@ -153,7 +153,7 @@ class ApiServerHarness(Harness):
     @asynccontextmanager
     async def serve_http(self, config: ServerConfig, name: str = "door", **options: Any) -> AsyncIterator[int]:
         """Serve the API over plain HTTP on the loopback address, and yield the port. ``options`` go to the server."""
-        server = HttpServer(self.api, config, **{"local_reads": self.local_reads, **options})
+        server = self.http_server = HttpServer(self.api, config, **{"local_reads": self.local_reads, **options})
         actor = await self.system.spawn(lambda: server, name=name)
         yield server.port
         await self.system.stop_actor(actor)

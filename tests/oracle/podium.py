@@ -49,7 +49,7 @@ def serve_podium(
     """A server on a thread of its own, and a client that is its administrator."""
     port = find_free_port()
     url = f"https://127.0.0.1:{port}"
-    config = ClusterConfig(data_dir=directory, listen=("127.0.0.1", port), runtime="simulated")
+    config = ClusterConfig(data_dir=directory, listen=("127.0.0.1", port), runtime="simulated", apiserver=flags or {})
     pki = load_or_create_pki(config, url, time.time())
     loop, ready, stop = asyncio.new_event_loop(), threading.Event(), asyncio.Event()
     log = SqliteLog(directory / "log.sqlite") if on_disk else MemoryLog()

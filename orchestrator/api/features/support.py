@@ -32,6 +32,7 @@ SWITCHED_GATES = frozenset(
         "NativeHistograms",  # read by ``apiserver.http.nonresource``
         "PodLevelResourcesFixInitContainerLimits",  # read by ``api.releases``
         "ShardedListAndWatch",  # read by ``apiserver.http.server``
+        "UnauthenticatedHTTP2DOSMitigation",  # read by ``apiserver.http.identity``
         "WatchListCompression",  # read by ``apiserver.http.watch_stream``
     )
 )

@@ -26,6 +26,7 @@ from orchestrator.apiserver.http.routing import Exchange
 from orchestrator.apiserver.http.verbs import derive_attributes
 from orchestrator.client.protocol import Identity
 from orchestrator.http.limits.web_server import log_refused_login
+from orchestrator.http.server import close_after_response, get_http2_stream
 
 MAX_TOKENS = 4096
 """The most verified tokens that are cached; a full cache is cleared."""
@@ -49,6 +50,7 @@ class CallerAuthenticator:
             if self._has_retired_certificate(request):
                 subject = describe_certificate(request.get_extra_info("peercert"))
                 log_refused_login(request, f"{subject} is from a retired certificate authority")
+                _limit_unauthenticated_http2(exchange)
                 raise errors.unauthorized()
             credential = read_credential(request)
             if credential.as_user:
@@ -57,6 +59,8 @@ class CallerAuthenticator:
                 exchange.session_token = credential.token
             reply = await self._api.ask(credential, seconds)
             identity, impersonator, status = reply.identity, reply.impersonator, reply.status
+            if (caller := impersonator or identity) is None or "system:unauthenticated" in caller.groups:
+                _limit_unauthenticated_http2(exchange)
             if reply.seconds and identity is not None:
                 self._cache_identity(credential.token, identity, reply.seconds)
             if identity is None and status is None:
@@ -110,6 +114,13 @@ class CallerAuthenticator:
         )
 
 
+def _limit_unauthenticated_http2(exchange: Exchange) -> None:
+    """A client without valid credentials may not keep a connection on which requests cost it almost nothing."""
+    stream = get_http2_stream(exchange.request)
+    if stream is not None and "UnauthenticatedHTTP2DOSMitigation" in exchange.server.config.features.gates:
+        stream.is_last = True
+
+
 def read_credential(request: web.BaseRequest) -> Authenticate:
     """The message that authenticates the caller of ``request``. Raises Unauthorized for an expired certificate."""
     headers = request.headers
@@ -141,7 +152,7 @@ def _read_certificate_or_token(
 ) -> tuple[Identity | None, str]:
     if certificate and get_certificate_seconds_left(certificate) < 0:
         log_refused_login(request, f"{describe_certificate(certificate)} expired at {certificate['notAfter']}")
-        request.protocol.close()  # The client's next connection may present a renewed certificate.
+        close_after_response(request)  # The client's next connection may present a renewed certificate.
         raise errors.unauthorized()
     identity = read_certificate_identity(certificate) if certificate else None
     return identity, "" if identity is not None else _read_bearer_token(request.headers)

@@ -20,8 +20,8 @@ from orchestrator.apiserver.http.encoding.negotiation import JSON, MediaType
 from orchestrator.apiserver.http.encoding.responses import FLOW_HEADERS, ResponseFormat, build_status_response
 from orchestrator.apiserver.http.identity import CallerAuthenticator
 from orchestrator.apiserver.http.routing import Exchange, Handler
-from orchestrator.client.protocol import Identity
 from orchestrator.http.limits.connections import ConnectionTable
+from orchestrator.http.server import get_http2_stream
 
 CACHE_CONTROL = "no-cache, private"
 DEFAULT_VIEW = ResponseFormat(MediaType(JSON))
@@ -72,24 +72,21 @@ async def authenticate_caller(
 
 
 async def limit_connections(connections: ConnectionTable, call_next: Handler, exchange: Exchange) -> web.StreamResponse:
-    """Refuse the request and close its connection if the user has too many connections."""
-    if _count_connection(connections, exchange.request, exchange.user):
-        return await call_next(exchange)
-    refusal = errors.too_many_requests("too many open connections, please try again later")
-    response = build_status_response(refusal.status, DEFAULT_VIEW)
-    response.force_close()
-    return response
+    """Refuse the request if the user has too many connections or HTTP/2 streams.
 
-
-def _count_connection(connections: ConnectionTable, request: web.BaseRequest, identity: Identity) -> bool:
-    """Count the connection for its user. Returns False if the user has too many connections.
-
-    Anonymous callers remain under the limit of unidentified connections.
+    Anonymous callers remain under the limits of unidentified connections.
     """
-    transport = request.transport
-    if transport is None or "system:unauthenticated" in identity.groups:
-        return True
-    return connections.identify(transport, identity.user, exempt=SUPERUSERS in identity.groups)
+    transport, identity = exchange.request.transport, exchange.user
+    if transport is not None and "system:unauthenticated" not in identity.groups:
+        exempt, stream = SUPERUSERS in identity.groups, get_http2_stream(exchange.request)
+        if not connections.identify(transport, identity.user, exempt=exempt):
+            refusal = errors.too_many_requests("too many open connections, please try again later")
+            response = build_status_response(refusal.status, DEFAULT_VIEW)
+            response.force_close()
+            return response
+        if stream is not None and not stream.identify(identity.user, exempt=exempt):
+            raise errors.too_many_requests("too many open requests, please try again later")
+    return await call_next(exchange)
 
 
 async def authorize_path(call_next: Handler, exchange: Exchange) -> web.StreamResponse:

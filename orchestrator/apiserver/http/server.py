@@ -108,8 +108,7 @@ from orchestrator.client.metrics.components import ComponentMetrics
 from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 from orchestrator.client.protocol import ApiRequest, ItemSlice, Options, PatchType, Request, Response, Verb
 from orchestrator.http.limits.listener import bind_sockets
-from orchestrator.http.limits.web_server import LimitedWebServer
-from orchestrator.http.proxying import ignore_disconnects
+from orchestrator.http.server import Http2WebServer
 from orchestrator.store.local_access import LocalAccess
 
 OPENID_PATH = "/.well-known/openid-configuration"
@@ -189,7 +188,7 @@ class HttpServer(Actor):
         self._items = ItemCollector(self.context)
         self._bodies = BodyGate(self._api, self.context.random)
         self._slow_readers = SlowReaderMonitor()
-        self._server = LimitedWebServer(ignore_disconnects(self._handle_request))
+        self._server = Http2WebServer(self._handle_request)
         self._server.blocking_observer = self._slow_readers
         self._router = Router(self.list_routes(), self.list_middleware())
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port

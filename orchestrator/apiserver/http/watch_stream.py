@@ -123,7 +123,6 @@ async def open_event_stream(
         stream.headers.update(zip(FLOW_HEADERS, flow, strict=True))
     if gzip:
         stream.headers.update(GZIP_HEADERS)
-    stream.enable_chunked_encoding()
     await stream.prepare(request)
     return stream
 

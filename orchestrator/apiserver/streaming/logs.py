@@ -82,7 +82,6 @@ async def stream_log(actor: Actor, request: web.BaseRequest, located: PodLocatio
             return await serve_websocket_log(request, copy_output)
         response = web.StreamResponse(headers={"Cache-Control": "no-cache, private"})
         response.content_type = "text/plain"
-        response.enable_chunked_encoding()
         await response.prepare(request)
         await copy_output(response)
         await response.write_eof()

@@ -8,10 +8,16 @@ from collections.abc import Callable
 from aiohttp import web
 
 from orchestrator.apimachinery import errors
+from orchestrator.client.protocol import Verb
 from orchestrator.cluster.identities import build_node_identity
 from orchestrator.embedding.injection.active_faults import ClientCall
+from orchestrator.http.http2.errors import REFUSED_STREAM
+from orchestrator.http.server import get_http2_stream
 
 SESSION_SUBRESOURCES = ("log", "exec", "attach", "portforward")
+TORN_RESPONSE = b"HTTP/1.1"
+"""What a client gets in an outage before its connection breaks. The port cannot refuse connections, because it takes
+``heal`` too; and if a connection breaks before the first byte, client-go hides the outage by ten seconds of retries."""
 
 
 class HttpStream:
@@ -47,11 +53,22 @@ class HttpStream:
 
     def end(self) -> None:
         self.is_silent = True
-        abort_connection(self._request)
+        stream = get_http2_stream(self._request)
+        if stream is not None and self.call.requests[0].verb == Verb.WATCH and self._request.writer.output_size:
+            stream.truncate()  # client-go resumes the watch, as after a broken connection. A reset would make it list.
+        else:
+            drop_request(self._request)
         self.serving.cancel()
 
 
-def abort_connection(request: web.BaseRequest) -> None:
-    """End the connection without a response."""
-    if request.transport is not None:
+def drop_request(request: web.BaseRequest, *, is_outage: bool = False) -> None:
+    """Break the request's HTTP/1.1 connection or HTTP/2 stream. client-go repeats a GET, except in an outage."""
+    if (stream := get_http2_stream(request)) is not None:
+        if request.method == "GET" and not is_outage and not stream.has_responded:
+            stream.abort(REFUSED_STREAM)
+        else:
+            stream.abort()
+    elif request.transport is not None:
+        if is_outage:
+            request.transport.write(TORN_RESPONSE)
         request.transport.abort()

@@ -49,14 +49,30 @@ class StreamBody:
 
     def take_buffered(self) -> bytes:
         """Remove and return the data that is buffered."""
+        if not self._chunks:
+            return b""
         data = self._chunks.popleft() if len(self._chunks) == 1 else b"".join(self._chunks)
         self._chunks.clear()
         self._on_consumed(len(data))
         return data
 
+    def detach(self) -> None:
+        """Drop the references to a finished stream, which is then freed without the garbage collector."""
+        del self._on_consumed, self._wait_for_peer
+
+    # The methods of aiohttp's ``StreamReader`` that handlers use
+
     def iter_any(self) -> Self:
-        """Provided for compatibility with aiohttp's ``StreamReader``."""
         return self
+
+    def is_eof(self) -> bool:
+        return self.ended
+
+    def at_eof(self) -> bool:
+        return self.ended and not self._chunks
+
+    async def readany(self) -> bytes:
+        return await anext(self, b"")
 
     def __aiter__(self) -> Self:
         return self

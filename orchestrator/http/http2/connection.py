@@ -4,10 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, ClassVar, cast
+from contextlib import suppress
+from typing import ClassVar, cast
 
-from h2.config import H2Configuration
-from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.events import (
     ConnectionTerminated,
@@ -19,14 +18,14 @@ from h2.events import (
     TrailersReceived,
     WindowUpdated,
 )
-from h2.exceptions import ProtocolError
+from h2.exceptions import NoSuchStreamError, ProtocolError
 from h2.settings import SettingCodes, Settings
-from hyperframe.frame import GoAwayFrame
 from multidict import CIMultiDict
 
 from orchestrator.http.headers import HOP_BY_HOP
 from orchestrator.http.http2.body import StreamBody
 from orchestrator.http.http2.errors import StreamClosed
+from orchestrator.http.http2.frames import FrameMachine
 
 STREAM_WINDOW = 256 * 1024
 """The most unread bytes that a peer may send in one stream (its flow control window)."""
@@ -47,18 +46,6 @@ Headers = Sequence[tuple[bytes, bytes]]
 _FORBIDDEN_HEADERS = frozenset(name.lower() for name in (*HOP_BY_HOP, "Host"))
 
 
-class GracefulH2Connection(H2Connection):
-    """The h2 state machine, changed so that accepted streams continue after the peer's GOAWAY (RFC 9113, section 6.8).
-
-    Unchanged, h2 would end the connection.
-    """
-
-    def _receive_goaway_frame(self, frame: GoAwayFrame) -> tuple[list[Any], list[Event]]:
-        event = ConnectionTerminated()
-        event.error_code, event.last_stream_id = frame.error_code, frame.last_stream_id
-        return [], [event]
-
-
 class Http2Stream:
     """One request with its response. ``body`` is what the peer sends."""
 
@@ -68,6 +55,10 @@ class Http2Stream:
         self.body = StreamBody(self.acknowledge_read, self._wait_for_peer)
         self.stall_seconds: float | None = None
         """How long the stream waits for the peer's data or flow control window before it is reset; None: forever."""
+        self.may_pause_reading = False
+        """Whether ``stall_seconds`` applies only to the peer's data."""
+        self.on_blocking: Callable[[bool], None] | None = None
+        """Called with True when ``send`` has to wait for the peer, and with False when that wait ends."""
         self.error: StreamClosed | None = None
         self.sent = False
         """Whether this side has sent everything."""
@@ -116,8 +107,9 @@ class Http2Stream:
     def fail(self, code: int) -> None:
         """Record that the peer has ended the stream early, or that the connection has ended."""
         self._set_error(code)
-        if self.on_fail is not None:
-            self.on_fail()
+        on_fail, self.on_fail = self.on_fail, None
+        if on_fail is not None:
+            on_fail()
 
     def _set_error(self, code: int) -> None:
         self.error = self.error or StreamClosed(code)
@@ -128,13 +120,8 @@ class Http2Stream:
         """Send as fast as the peer reads. Raises ``StreamClosed``."""
         frames, rest = self.connection.frames, memoryview(data)
         while rest or end:
-            while (room := self.sendable_bytes(len(rest))) < min(1, len(rest)) or not self.connection.writable:
-                self._needs_window = bool(rest)
-                self._waiter = asyncio.get_running_loop().create_future()
-                try:
-                    await self._wait_for_peer(self._waiter)
-                finally:
-                    self._waiter = None
+            if (room := self._measure_room(len(rest))) is None:
+                room = await self._wait_for_room(len(rest))
             chunk, rest = rest[:room], rest[room:]
             last = end and not rest
             frames.send_data(self.number, chunk, end_stream=last)
@@ -143,14 +130,33 @@ class Http2Stream:
                 self.mark_send_complete()
                 return
 
-    def sendable_bytes(self, size: int) -> int:
-        """How many of ``size`` bytes fit into the next frame; less than 1 if the peer has to read first."""
+    async def _wait_for_room(self, size: int) -> int:
+        self._needs_window = bool(size)
+        self.connection.blocked_streams[self] = None
+        if (on_blocking := self.on_blocking) is not None:
+            on_blocking(True)
+        try:
+            while (room := self._measure_room(size)) is None:
+                self._waiter = asyncio.get_running_loop().create_future()
+                await (self._waiter if self.may_pause_reading else self._wait_for_peer(self._waiter))
+            return room
+        finally:
+            self._waiter = None
+            del self.connection.blocked_streams[self]
+            if on_blocking is not None:
+                on_blocking(False)
+
+    def _measure_room(self, size: int) -> int | None:
+        """How many of ``size`` bytes fit into the next frame; None if the peer has to read first."""
         if self.error is not None:
             raise self.error
+        if not self.connection.writable:
+            return None
         if not size:
             return 0
         frames = self.connection.frames
-        return min(size, frames.local_flow_control_window(self.number), frames.max_outbound_frame_size)
+        room = min(size, frames.local_flow_control_window(self.number), frames.max_outbound_frame_size, FLUSH_BYTES)
+        return room if room > 0 else None
 
     def send_headers(self, headers: Headers, *, end: bool = False) -> None:
         if self.error is not None:
@@ -169,7 +175,8 @@ class Http2Stream:
     def close(self, code: int) -> None:
         """Release the stream. If it has not ended, the peer is notified that this side gives it up."""
         if self.error is None and not (self.sent and self.body.ended):
-            self.connection.frames.reset_stream(self.number, code)
+            with suppress(NoSuchStreamError):  # h2 has read the peer's reset, whose event is still to be handled.
+                self.connection.frames.reset_stream(self.number, code)
             self.connection.flush_soon(0)
             self._set_error(code)
         self.body.take_buffered()
@@ -182,13 +189,7 @@ class Http2Connection(asyncio.Protocol):
     client: ClassVar[bool]
 
     def __init__(self) -> None:
-        config = H2Configuration(
-            client_side=self.client,
-            header_encoding=None,
-            normalize_outbound_headers=False,
-            validate_outbound_headers=False,
-        )
-        self.frames = GracefulH2Connection(config)
+        self.frames = FrameMachine(client=self.client)
         values = {
             SettingCodes.INITIAL_WINDOW_SIZE: STREAM_WINDOW,
             SettingCodes.MAX_HEADER_LIST_SIZE: MAX_HEADER_BYTES,
@@ -198,7 +199,10 @@ class Http2Connection(asyncio.Protocol):
             values[SettingCodes.ENABLE_PUSH] = 0
         self.frames.local_settings = Settings(client=self.client, initial_values=values)
         self.streams: dict[int, Http2Stream] = {}
+        self.blocked_streams: dict[Http2Stream, None] = {}
+        """The streams that wait to send, in the order in which they take turns."""
         self.writable = True
+        self._max_unread: float = MAX_UNREAD
         self.draining = False
         self._unread = 0
         self._unacknowledged = 0
@@ -216,6 +220,9 @@ class Http2Connection(asyncio.Protocol):
         self.flush()
 
     def connection_lost(self, exc: Exception | None) -> None:
+        self._fail_streams()
+
+    def _fail_streams(self) -> None:
         self.draining = True
         if self._flushing is not None:
             self._flushing.cancel()
@@ -231,7 +238,7 @@ class Http2Connection(asyncio.Protocol):
         self._wake_senders()
 
     def _wake_senders(self) -> None:
-        for stream in self.streams.values():
+        for stream in self.blocked_streams:
             stream.wake_sender()
 
     def flush_soon(self, size: int) -> None:
@@ -276,7 +283,7 @@ class Http2Connection(asyncio.Protocol):
         self._unread -= size
         if (
             self._unacknowledged >= CONNECTION_WINDOW // 2
-            and self._unread < MAX_UNREAD
+            and self._unread < self._max_unread
             and not self.transport.is_closing()
         ):
             owed, self._unacknowledged = self._unacknowledged, 0
@@ -292,6 +299,7 @@ class Http2Connection(asyncio.Protocol):
         except ProtocolError:  # h2 has prepared a GOAWAY with the reason
             self.flush()
             self.transport.close()
+            self._fail_streams()
             return
         self._unfinished = 0 if events else self._unfinished + len(data)
         if self._unfinished > MAX_UNFINISHED:  # h2 checks the size of a frame only after buffering all of it.
@@ -357,9 +365,8 @@ def decode_headers(headers: Iterable[tuple[bytes, bytes]]) -> CIMultiDict[str]:
 
 def encode_headers(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
     """The headers for HTTP/2, without ``Host`` and others that HTTP/2 does not allow."""
-    lower = ((name.lower(), value) for name, value in headers.items())
     return [
-        (name.encode(), value.encode("utf-8", "surrogateescape"))
-        for name, value in lower
-        if name not in _FORBIDDEN_HEADERS
+        (lower_name.encode(), value.encode("utf-8", "surrogateescape"))
+        for name, value in headers.items()
+        if (lower_name := name.lower()) not in _FORBIDDEN_HEADERS
     ]

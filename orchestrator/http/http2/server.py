@@ -3,38 +3,30 @@
 from __future__ import annotations
 
 import asyncio
-import re
-import ssl
-from collections.abc import Awaitable, Callable
+import math
 from functools import partial
-from typing import Any, ClassVar, cast
+from typing import TYPE_CHECKING, Any, ClassVar, cast
 
-from aiohttp import EMPTY_PAYLOAD, HttpVersion, web
-from aiohttp.abc import AbstractStreamWriter
+from aiohttp import EMPTY_PAYLOAD, web
 from aiohttp.http_parser import RawRequestMessage
 from h2.errors import ErrorCodes
 from h2.events import DataReceived, Event, PingAckReceived, RequestReceived
+from h2.settings import SettingCodes
 from hyperframe.frame import GoAwayFrame
-from multidict import CIMultiDict, CIMultiDictProxy
-from yarl import URL
 
 from actors.log import Log
 from orchestrator.http.grpc import is_grpc
-from orchestrator.http.http2.connection import (
-    MAX_STREAMS,
-    Headers,
-    Http2Connection,
-    Http2Stream,
-    decode_headers,
-    encode_headers,
-)
+from orchestrator.http.http2.connection import MAX_STREAMS, STREAM_WINDOW, Http2Connection
 from orchestrator.http.http2.errors import StreamClosed
-from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, AddressUsage
+from orchestrator.http.http2.request_head import parse_request_head
+from orchestrator.http.http2.server_stream import Http2ResponseWriter, StreamProtocolAdapter
+from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, RESERVED_STREAMS, AddressUsage
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
+from orchestrator.http.limits.web_server import LARGE_HEAD_BYTES, MAX_HEAD_BYTES, MAX_LARGE_HEADS
 
-RequestHandler = Callable[[web.BaseRequest], Awaitable[web.StreamResponse]]
+if TYPE_CHECKING:
+    from orchestrator.http.server import Http2WebServer
 
-HTTP2 = HttpVersion(2, 0)
 MAX_STREAM_ID = 2**31 - 1
 DRAIN_PING = b"leaving."
 """The content of the PING whose acknowledgement shows that the client has seen a GOAWAY."""
@@ -43,86 +35,26 @@ DRAIN_PING_SECONDS = 5.0
 request."""
 MAX_TASKS = 2 * MAX_STREAMS
 """The maximum number of running handlers per connection, including those whose requests the client has cancelled."""
-_match_target = re.compile(r"/[!-~\x80-\U0010ffff]*|\*").fullmatch
-_match_token = re.compile(r"[!#$%&'*+.^_`|~0-9A-Za-z-]+").fullmatch
+SLICE_BYTES = 4096
+FRAMES_PER_ITERATION = 256
+"""After the slice of input that reaches this many frames, a connection waits for the event loop's next iteration."""
 
 log = Log(name="orchestrator.http2")
-
-
-class StreamProtocolAdapter:
-    """Presents one HTTP/2 stream to aiohttp as if it were a connection. Closing it ends only that stream."""
-
-    def __init__(self, stream: Http2Stream, transport: asyncio.Transport) -> None:
-        self.stream = stream
-        self.ssl_context: ssl.SSLContext | None = transport.get_extra_info("sslcontext")
-        self.peername = transport.get_extra_info("peername")
-        self.sockname = transport.get_extra_info("sockname")
-        self.transport = self
-        self.trailers: CIMultiDict[str] | None = None
-        """The trailers of the response."""
-
-    def get_extra_info(self, name: str, default: Any = None) -> Any:
-        return self.stream.connection.transport.get_extra_info(name, default)
-
-    def close(self) -> None:
-        self.stream.close(ErrorCodes.INTERNAL_ERROR)
-
-
-class Http2ResponseWriter(AbstractStreamWriter):
-    """Sends a response.
-
-    The headers are held until the end of the event loop iteration, so that a response without a body is a single frame.
-    gRPC clients require that for errors.
-    """
-
-    def __init__(self, exchange: StreamProtocolAdapter) -> None:
-        self._exchange = exchange
-        self._stream = exchange.stream
-        self._headers: list[tuple[bytes, bytes]] | None = None
-
-    async def write_headers(self, status_line: str, headers: CIMultiDict[str]) -> None:
-        self._headers = [(b":status", status_line.split(" ")[1].encode()), *encode_headers(headers)]
-        asyncio.get_running_loop().call_soon(self._send_headers)
-
-    def _send_headers(self, *, end: bool = False) -> None:
-        headers, self._headers = self._headers, None
-        if headers is not None and (end or self._stream.error is None):
-            self._stream.send_headers(headers, end=end)
-
-    async def write(self, chunk: bytes | bytearray | memoryview) -> None:
-        self._send_headers()
-        await self._stream.send(bytes(chunk))
-
-    async def write_eof(self, chunk: bytes = b"") -> None:
-        trailers = self._exchange.trailers
-        if self._headers is not None and not chunk and not trailers:
-            self._send_headers(end=True)
-            return
-        self._send_headers()
-        await self._stream.send(chunk, end=not trailers)
-        if trailers:
-            self._stream.send_headers(encode_headers(trailers), end=True)
-
-    async def drain(self) -> None:
-        """Do nothing, because ``write`` itself waits for the peer."""
-
-    def enable_compression(self, encoding: str = "deflate", strategy: int | None = None) -> None:
-        raise NotImplementedError("responses are passed on as they are")
-
-    def enable_chunking(self) -> None:
-        """Does nothing: HTTP/2 frames carry their length, so chunked encoding is not needed."""
 
 
 class ServerConnection(Http2Connection):
     client: ClassVar[bool] = False
 
-    def __init__(self, handle: RequestHandler, connections: set[ServerConnection], usage: AddressUsage) -> None:
-        """The connection adds itself to ``connections`` for as long as it is open. It shares ``usage`` with the other
-        connections of its client's address."""
+    def __init__(self, server: Http2WebServer, connections: set[ServerConnection], caller: str | None) -> None:
+        """The connection adds itself to ``connections`` for as long as it is open. If ``caller`` is None, the server's
+        handler identifies each stream."""
         super().__init__()
-        self._usage = usage
+        self.server = server
+        self._caller = caller
+        self._usage = self._initial_usage = server.get_usage(caller)
+        self._has_user = False
         self._idle_deadline = Deadline(self._close_idle_connection)
-        self._handle = handle
+        self._backlog = b""
         self._connections = connections
         self._tasks: set[asyncio.Task[None]] = set()
         self._drain_timer: asyncio.TimerHandle | None = None
@@ -130,26 +62,70 @@ class ServerConnection(Http2Connection):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
+        self.socket_info = [transport.get_extra_info(name) for name in ("sslcontext", "peername", "sockname")]
         self._connections.add(self)
         self._idle_deadline.set(HEAD_SECONDS)
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._connections.discard(self)
+        self.server.large_heads.discard(self)
         self._idle_deadline.cancel()
         if self._drain_timer is not None:
             self._drain_timer.cancel()
         super().connection_lost(exc)
+
+    def data_received(self, data: bytes) -> None:
+        if self._backlog:
+            self._backlog += data
+            return
+        self.frames.received_frames = 0
+        for start in range(0, len(data), SLICE_BYTES):
+            if self.transport.is_closing():
+                return
+            if self.frames.received_frames >= FRAMES_PER_ITERATION:
+                self._backlog = data[start:]
+                self.transport.pause_reading()
+                asyncio.get_running_loop().call_soon(self._receive_backlog)
+                return
+            super().data_received(data[start : start + SLICE_BYTES])
+        large_heads = self.server.large_heads
+        if self._unfinished <= LARGE_HEAD_BYTES:
+            large_heads.discard(self)
+        elif self in large_heads or len(large_heads) < MAX_LARGE_HEADS:
+            large_heads.add(self)
+        else:
+            self.transport.abort()
+
+    def _receive_backlog(self) -> None:
+        backlog, self._backlog = self._backlog, b""
+        self.data_received(backlog)
+        if not self._backlog and not self.transport.is_closing():
+            self.transport.resume_reading()
+
+    def identify(self, user: str) -> AddressUsage:
+        """Count the connection's unread bytes for the user of its latest request, and return that user's usage."""
+        if not self._has_user:
+            self._has_user = True
+            self._max_unread = math.inf  # Bodies that wait for their turns must not block the bodies that are read.
+            self.acknowledge_read(0)
+            self.frames.update_settings({SettingCodes.MAX_HEADER_LIST_SIZE: MAX_HEAD_BYTES})
+        if user != self._caller:
+            self._usage.unread_bytes -= self._unread
+            self._caller, self._usage = user, self.server.get_usage(user)
+            self._usage.unread_bytes += self._unread
+        return self._usage
 
     def handle_event(self, event: Event) -> None:
         match event:
             case RequestReceived():
                 self._start_request(event)
             case PingAckReceived() if event.ping_data == DRAIN_PING:
-                self._refuse_new_streams()
+                self.refuse_new_streams()
             case DataReceived() if event.stream_id in self.streams:
                 self._usage.unread_bytes += event.flow_controlled_length
                 super().handle_event(event)
-                if self._usage.unread_bytes > MAX_ADDRESS_UNREAD_BYTES:
+                is_reserved = self._caller is None and self._unread <= STREAM_WINDOW
+                if self._usage.unread_bytes > MAX_ADDRESS_UNREAD_BYTES and not is_reserved:
                     self.streams[event.stream_id].abort(ErrorCodes.ENHANCE_YOUR_CALM)
             case _:
                 super().handle_event(event)
@@ -159,7 +135,7 @@ class ServerConnection(Http2Connection):
         super().acknowledge_read(size)
 
     def _close_idle_connection(self) -> None:
-        self._refuse_new_streams()
+        self.refuse_new_streams()
         self.transport.abort()
 
     def start_draining(self) -> None:
@@ -168,9 +144,9 @@ class ServerConnection(Http2Connection):
             self._send_goaway(MAX_STREAM_ID)
             self.frames.ping(DRAIN_PING)
             self.flush()
-            self._drain_timer = asyncio.get_running_loop().call_later(DRAIN_PING_SECONDS, self._refuse_new_streams)
+            self._drain_timer = asyncio.get_running_loop().call_later(DRAIN_PING_SECONDS, self.refuse_new_streams)
 
-    def _refuse_new_streams(self) -> None:
+    def refuse_new_streams(self) -> None:
         """Accept no more streams. The client knows which ones were accepted, and can repeat the others."""
         if not self.draining:
             self.draining = True
@@ -188,38 +164,52 @@ class ServerConnection(Http2Connection):
         self.start_draining()
         if self._tasks:
             await asyncio.wait(self._tasks, timeout=seconds)
-        self._refuse_new_streams()
+        self.refuse_new_streams()
         if self.streams:
             self.transport.abort()
 
+    def _has_room(self) -> bool:
+        if self.draining or len(self._tasks) >= MAX_TASKS:
+            return False
+        is_reserved = self._caller is None and len(self._tasks) < RESERVED_STREAMS
+        return self._has_user or is_reserved or self._usage.streams < MAX_ADDRESS_STREAMS
+
     def _start_request(self, event: RequestReceived) -> None:
         stream = self.open_stream(event.stream_id)
-        if self.draining or len(self._tasks) >= MAX_TASKS or self._usage.streams >= MAX_ADDRESS_STREAMS:
+        if not self._has_room():
             stream.close(ErrorCodes.REFUSED_STREAM)
             return
-        message = _to_http1_message(event.headers)
+        message = parse_request_head(event.headers)
         if message is None:
             stream.close(ErrorCodes.PROTOCOL_ERROR)
             return
-        if not is_grpc(message.headers):  # A gRPC stream may be silent for hours.
+        stream.may_pause_reading = not self.server.cuts_stalled_readers
+        if stream.may_pause_reading or not is_grpc(message.headers):  # A routed gRPC stream may be silent for hours.
             stream.stall_seconds = STALL_SECONDS
         self._idle_deadline.suspend()
-        self._usage.streams += 1
+        exchange = StreamProtocolAdapter(stream, self, self._initial_usage)
+        exchange.usage.streams += 1
         has_body = event.stream_ended is None
         task = asyncio.get_running_loop().create_task(
-            self._serve_request(stream, message, has_body), name="http2-request"
+            self._serve_request(exchange, message, has_body), name="http2-request"
         )
         self._tasks.add(task)
-        task.add_done_callback(partial(self._on_request_done, stream))
-        stream.on_fail = task.cancel
+        task.add_done_callback(partial(self._on_request_done, exchange))
+        stream.on_fail, stream.on_blocking = task.cancel, exchange.report_blocking
 
-    async def _serve_request(self, stream: Http2Stream, message: RawRequestMessage, has_body: bool) -> None:
-        code = int(ErrorCodes.INTERNAL_ERROR)
+    async def _serve_request(self, exchange: StreamProtocolAdapter, message: RawRequestMessage, has_body: bool) -> None:
+        stream, code = exchange.stream, int(ErrorCodes.INTERNAL_ERROR)
         try:
             if message.headers.get("Expect", "").lower() == "100-continue":
                 stream.send_headers([(b":status", b"100")])
-            response = await self._handle(request := self._build_request(stream, message, has_body))
-            await response.prepare(request)
+            response = await self.server.handle_stream(request := _build_request(exchange, message, has_body))
+            stream.may_pause_reading = False
+            if not response.prepared:
+                if exchange.has_responded:  # The handler has failed in the middle of another response.
+                    return
+                exchange.response_bytes = response.content_length
+                exchange.is_last |= response.keep_alive is False
+                await response.prepare(request)
             await response.write_eof()
             code = ErrorCodes.NO_ERROR
         except StreamClosed as closed:
@@ -227,17 +217,15 @@ class ServerConnection(Http2Connection):
         finally:
             stream.close(code)
 
-    def _build_request(self, stream: Http2Stream, message: RawRequestMessage, has_body: bool) -> web.BaseRequest:
-        exchange = StreamProtocolAdapter(stream, self.transport)
-        # The casts are safe: these objects have the attributes that aiohttp uses of its own classes.
-        body, protocol = cast(Any, stream.body if has_body else EMPTY_PAYLOAD), cast(Any, exchange)
-        task = cast("asyncio.Task[None]", asyncio.current_task())
-        return web.BaseRequest(message, body, protocol, Http2ResponseWriter(exchange), task, asyncio.get_running_loop())
-
-    def _on_request_done(self, stream: Http2Stream, task: asyncio.Task[None]) -> None:
+    def _on_request_done(self, exchange: StreamProtocolAdapter, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
-        self._usage.streams -= 1
+        exchange.usage.streams -= 1
+        if exchange.is_last:
+            self.refuse_new_streams()
+        stream = exchange.stream
+        stream.on_fail = stream.on_blocking = None
         stream.body.take_buffered()  # A task that was cancelled before it started has not closed its stream.
+        stream.body.detach()
         if not self._tasks and not self.transport.is_closing():
             self._idle_deadline.set(IDLE_SECONDS)
         error = None if task.cancelled() else task.exception()
@@ -245,17 +233,8 @@ class ServerConnection(Http2Connection):
             log.error("a request failed", exc_info=error)
 
 
-def _to_http1_message(headers: Headers) -> RawRequestMessage | None:
-    """The request as an HTTP/1.1 message; None if HTTP/1.1 cannot express it."""
-    pseudo_headers = {
-        name: value.decode("utf-8", "surrogateescape") for name, value in headers if name.startswith(b":")
-    }
-    method, target = pseudo_headers.get(b":method", ""), pseudo_headers.get(b":path", "")
-    if not _match_token(method) or not _match_target(target):
-        return None
-    plain_headers = decode_headers(headers)
-    if b":authority" in pseudo_headers:
-        plain_headers["Host"] = pseudo_headers[b":authority"]
-    path, _, query = target.partition("?")
-    url = URL.build(path=path, query_string=query, encoded=True)
-    return RawRequestMessage(method, target, HTTP2, CIMultiDictProxy(plain_headers), (), False, None, False, False, url)
+def _build_request(exchange: StreamProtocolAdapter, message: RawRequestMessage, has_body: bool) -> web.BaseRequest:
+    # The casts are safe: these objects have the attributes that aiohttp uses of its own classes.
+    body, protocol = cast(Any, exchange.stream.body if has_body else EMPTY_PAYLOAD), cast(Any, exchange)
+    task = cast("asyncio.Task[None]", asyncio.current_task())
+    return web.BaseRequest(message, body, protocol, Http2ResponseWriter(exchange), task, task.get_loop())

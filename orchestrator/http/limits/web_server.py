@@ -34,12 +34,18 @@ MAX_LARGE_HEADS = 32
 """The most connections of one server that may buffer more than ``LARGE_HEAD_BYTES`` of a head at the same time."""
 
 
+class Sender(Protocol):
+    """An HTTP/1.1 connection or an HTTP/2 stream."""
+
+    caller: str | None
+
+
 class BlockingObserver(Protocol):
     """Learns when a connection has to wait for its client to read, and when that wait or the connection ends."""
 
-    def add_blocked(self, connection: AcceptedSocket, transport: asyncio.Transport) -> None: ...
+    def add_blocked(self, connection: Sender, transport: asyncio.Transport) -> None: ...
 
-    def remove_blocked(self, connection: AcceptedSocket) -> None: ...
+    def remove_blocked(self, connection: Sender) -> None: ...
 
 
 class LimitedWebServer(web.Server):
@@ -55,7 +61,7 @@ class LimitedWebServer(web.Server):
         self.cuts_stalled_readers = cuts_stalled_readers
         self.connection_table = ConnectionTable()
         self.refusals = RefusalLog()
-        self.large_heads: set[LimitedConnection] = set()
+        self.large_heads: set[asyncio.Protocol] = set()
         self.blocking_observer: BlockingObserver | None = None
         self._listeners: list[Listener] = []
 
@@ -119,7 +125,7 @@ class LimitedWebServer(web.Server):
 def log_refused_login(request: web.BaseRequest, reason: str) -> None:
     """Log why the credentials of a request to a ``LimitedWebServer`` were refused."""
     port = (request.get_extra_info("sockname") or ("", 0))[1]
-    cast(LimitedConnection, request.protocol)._server.refusals.add_refusal(request.remote or "", port, reason)
+    cast(LimitedConnection, request.protocol).server.refusals.add_refusal(request.remote or "", port, reason)
 
 
 def _is_server_error(record: logging.LogRecord) -> bool:
@@ -145,7 +151,7 @@ class LimitedConnection(web.RequestHandler):
             max_line_size=MAX_HEAD_BYTES,
             max_field_size=MAX_HEADER_BYTES,
         )
-        self._server = server
+        self.server = server
         self._read_deadline = Deadline(self._expire_read)
         self._write_deadline = Deadline(self._abort)
         self._body: StreamReader = EMPTY_PAYLOAD
@@ -160,7 +166,7 @@ class LimitedConnection(web.RequestHandler):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         super().connection_made(transport)
         cast(asyncio.Transport, transport).set_write_buffer_limits(BUFFER_BYTES)
-        self._accepted = self._server.connection_table.find_connection(transport)
+        self._accepted = self.server.connection_table.find_connection(transport)
         self._read_deadline.set(HEAD_SECONDS)
 
     def connection_lost(self, exc: BaseException | None) -> None:
@@ -195,9 +201,9 @@ class LimitedConnection(web.RequestHandler):
 
     def pause_writing(self) -> None:
         super().pause_writing()
-        if self._server.blocking_observer and self._accepted and self.transport:
-            self._server.blocking_observer.add_blocked(self._accepted, self.transport)
-        if (self._server.cuts_stalled_readers or self._has_handler_returned) and not self._is_switched:
+        if self.server.blocking_observer and self._accepted and self.transport:
+            self.server.blocking_observer.add_blocked(self._accepted, self.transport)
+        if (self.server.cuts_stalled_readers or self._has_handler_returned) and not self._is_switched:
             self._write_deadline.set(STALL_SECONDS)
 
     def resume_writing(self) -> None:
@@ -206,15 +212,15 @@ class LimitedConnection(web.RequestHandler):
         self._report_unblocked()
 
     def _report_unblocked(self) -> None:
-        if self._server.blocking_observer and self._accepted:
-            self._server.blocking_observer.remove_blocked(self._accepted)
+        if self.server.blocking_observer and self._accepted:
+            self.server.blocking_observer.remove_blocked(self._accepted)
 
     def begin_request(self, body: StreamReader) -> None:
         self._body, self._is_serving, self._is_idle = body, True, False
         self._has_handler_returned = False
         if self._head_bytes and not self._get_waiting_requests():
             self._head_bytes = 0
-            self._server.large_heads.discard(self)
+            self.server.large_heads.discard(self)
         if body.is_eof():
             self._read_deadline.suspend()
         else:
@@ -235,7 +241,7 @@ class LimitedConnection(web.RequestHandler):
             self._is_idle = False
             self._read_deadline.set(HEAD_SECONDS)
         self._head_bytes += size
-        large_heads = self._server.large_heads
+        large_heads = self.server.large_heads
         if self._head_bytes > MAX_HEAD_BYTES:
             self._refuse(b"431 Request Header Fields Too Large", f"the request head exceeds {MAX_HEAD_BYTES} bytes")
         elif self._head_bytes > LARGE_HEAD_BYTES and self not in large_heads:
@@ -278,4 +284,4 @@ class LimitedConnection(web.RequestHandler):
         self._is_switched = True
         self._read_deadline.cancel()
         self._write_deadline.cancel()
-        self._server.large_heads.discard(self)
+        self.server.large_heads.discard(self)

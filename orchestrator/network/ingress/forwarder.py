@@ -27,7 +27,7 @@ from orchestrator.pki.client_context import create_client_context
 
 if TYPE_CHECKING:
     from orchestrator.http.http2.client import Http2Client, Http2Response
-    from orchestrator.http.http2.server import StreamProtocolAdapter
+    from orchestrator.http.http2.server_stream import StreamProtocolAdapter
 
 CONNECT_SECONDS = 5.0
 KEEPALIVE_SECONDS = 10.0

@@ -23,7 +23,7 @@ from actors import Supervisor, one_for_one
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.plugins import Plugin
 from orchestrator.apiserver.authentication.tokens import TokenSigner
-from orchestrator.apiserver.flags import FlagError
+from orchestrator.apiserver.flags import FlagError, list_alpn_protocols
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.apiserver.writes.write import Operation, Write
 from orchestrator.cluster.config import ClusterConfig
@@ -139,7 +139,7 @@ def load_pki(flags: ApiServerFlags) -> Pki:
     """The keys that the flags name. Raises ``FlagError``."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.num_tickets = 0  # as in ``pki.certificates.server_context``
-    context.set_alpn_protocols(["http/1.1"])
+    context.set_alpn_protocols(list_alpn_protocols(flags.cluster.apiserver))
     client_ca, signing = "", b""
     with _flag_errors("tls-cert-file"):
         if flags.creates_keys and not flags.certificate.exists():

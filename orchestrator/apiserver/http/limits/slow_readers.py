@@ -1,7 +1,7 @@
 """Disconnects clients that leave responses or watch events unread, so that the server can release the memory.
 
 A connection is stalled if it is still blocked after ``CHECK_SECONDS``. Clients that keep reading are never affected. A
-client whose watch was cut continues from the last event that it received.
+client whose watch was cut continues from the last event that it received. Each HTTP/2 stream counts as a connection.
 
 Until a stall is detected, each large response holds a copy of its objects. Lists, starting watches and large watch
 events of one user therefore take turns, and a turn lasts until the data is sent or the client counts as stalled.
@@ -22,8 +22,8 @@ from aiohttp import web
 
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.http.limits.turns import WAIT_SECONDS, TimedTurn, TurnQueue
-from orchestrator.http.limits.connections import AcceptedSocket
 from orchestrator.http.limits.timeouts import STALL_SECONDS
+from orchestrator.http.limits.web_server import Sender
 
 WRITE_BYTES = 256 * 1024
 """The size of one write of a large response or of watch events."""
@@ -117,7 +117,7 @@ class SlowReaderMonitor:
         self._turns = TurnQueue(MAX_USER_TURNS, MAX_WAITING_TURNS)
         self._lagging_turns = TurnQueue(MAX_USER_TURNS, MAX_WAITING_TURNS)
         self.writing_streams: dict[asyncio.Transport | None, MonitoredStream] = {}
-        self._blocked: dict[AcceptedSocket, BlockedConnection] = {}
+        self._blocked: dict[Sender, BlockedConnection] = {}
         """Oldest first."""
         self._timer: asyncio.TimerHandle | None = None
 
@@ -128,9 +128,9 @@ class SlowReaderMonitor:
 
     async def take_event_turn(self, user: str, transport: asyncio.Transport | None) -> TimedTurn:
         """Wait until a watch may write a large event. Raises TooManyRequests or ``TimeoutError``."""
-        queued_bytes, seconds = _count_kernel_bytes(transport), FIRST_LAG_CHECK_SECONDS
+        queued_bytes, seconds = _count_queued_bytes(transport), FIRST_LAG_CHECK_SECONDS
         give_up_at = self._loop.time() + WAIT_SECONDS
-        while LAG_BYTES < queued_bytes <= _count_kernel_bytes(transport):
+        while LAG_BYTES < queued_bytes <= _count_queued_bytes(transport):
             if self._loop.time() >= give_up_at:
                 raise TimeoutError
             with suppress(TimeoutError):
@@ -140,12 +140,12 @@ class SlowReaderMonitor:
             seconds = min(2 * seconds, SEND_TURN_SECONDS)
         return await self.take_turn(user, SEND_TURN_SECONDS)
 
-    def add_blocked(self, connection: AcceptedSocket, transport: asyncio.Transport) -> None:
+    def add_blocked(self, connection: Sender, transport: asyncio.Transport) -> None:
         self._blocked[connection] = BlockedConnection(transport)
         if self._timer is None:
             self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections)
 
-    def remove_blocked(self, connection: AcceptedSocket) -> None:
+    def remove_blocked(self, connection: Sender) -> None:
         self._blocked.pop(connection, None)
 
     async def send_large_response(
@@ -173,11 +173,15 @@ class SlowReaderMonitor:
             elif stream is not None and now - blocked.since >= STALL_SECONDS:  # A pager may pause a log for longer.
                 self._disconnect(connection)
             else:
-                waiting_bytes = RELAY_BYTES if stream is None else stream.count_unread_bytes()
+                waiting_bytes = (
+                    blocked.transport.get_extra_info("response_bytes", RELAY_BYTES)
+                    if stream is None
+                    else stream.count_unread_bytes()
+                )
                 stalled_bytes[connection] = CONNECTION_BYTES + blocked.transport.get_write_buffer_size() + waiting_bytes
         self._enforce_budgets(stalled_bytes)
 
-    def _enforce_budgets(self, stalled_bytes: dict[AcceptedSocket, int]) -> None:
+    def _enforce_budgets(self, stalled_bytes: dict[Sender, int]) -> None:
         """Keep the most recently stalled connections that fit the budgets, and disconnect the others."""
         user_bytes: Counter[str | None] = Counter()
         total_bytes = 0
@@ -190,14 +194,16 @@ class SlowReaderMonitor:
                 user_bytes[user] += size
                 total_bytes += size
 
-    def _disconnect(self, connection: AcceptedSocket) -> None:
+    def _disconnect(self, connection: Sender) -> None:
         self._blocked.pop(connection).transport.abort()
 
 
-def _count_kernel_bytes(transport: asyncio.Transport | None) -> int:
-    """The bytes in the send queue of the socket; 0 on systems other than Linux."""
-    if sys.platform != "linux" or transport is None or transport.is_closing():
+def _count_queued_bytes(transport: asyncio.Transport | None) -> int:
+    """The bytes that an HTTP/2 stream has in flight, or on Linux the bytes in the send queue of the socket."""
+    if transport is None or transport.is_closing():
         return 0
+    if (unconfirmed_bytes := transport.get_extra_info("unconfirmed_bytes")) is not None or sys.platform != "linux":
+        return unconfirmed_bytes or 0
     try:
         import fcntl
         import termios
