@@ -139,6 +139,8 @@ class ServerConfig:
     """The settings of the audit log; None if nothing is recorded."""
     node_runtime: str = ""
     """The runtime of the cluster's nodes, for warnings about what they lack. Empty if the server runs alone."""
+    find_policy_gap: Callable[[], str] | None = None
+    """Returns why the cluster's real nodes do not enforce NetworkPolicies, or ""."""
 
     @property
     def git_version(self) -> str:

@@ -66,6 +66,7 @@ FLAGS = {
     "token-auth-file": Flag(str, path=True),
 }
 NODE_PORT_FLAG = "service-node-port-range"
+DEFAULT_NODE_PORTS = "30000-32767"
 FEATURE_FLAGS = ("emulated-version", "feature-gates", "runtime-config")
 
 

@@ -145,6 +145,7 @@ class ComponentFactory:
             identity=ServerIdentity(socket.gethostname(), config.member) if config.listen else None,
             flags=config.apiserver,
             node_runtime=self.nodes.runtime,
+            find_policy_gap=None if self.nodes.runtime == "simulated" else self._find_policy_gap,
             front_proxy=pki.front_proxy if pki else None,
             **build_server_settings(config.apiserver),
         )
@@ -161,6 +162,8 @@ class ComponentFactory:
         """Prepare the network, the container runtime and the kubelets' ports. A member passes its ``ranges``."""
         if ranges is not None:
             self.config = replace(self.config, pod_cidr=",".join(ranges.pod_ranges))
+        if self.network.contained is not None:
+            self.network.contained.setup.ends_with_process = not self.is_daemon
         network = await self.network.prepare(self.system, ranges.node_ranges if ranges else ())
         pods = await self.nodes.prepare(self.config.pod_cidr)
         self.network.check_pod_access(pods.runtime, is_embedded=not self.is_daemon)
@@ -170,6 +173,8 @@ class ComponentFactory:
             get_address = NetworkBuilder(self.config, self.network, MachineLayout(network, pods)).get_node_address
             self.ports = KubeletPorts()
             self.ports.prepare({name: get_address(name) for name in list_node_names(self.config)}, self.system)
+            if network.has_node_alias:
+                self.ports.add_address("127.0.0.1")
         self._layout = MachineLayout(network, pods, self.ports.ports_by_node if self.ports else {})
 
     def list_release_steps(self) -> Iterator[StopStep]:
@@ -187,6 +192,9 @@ class ComponentFactory:
     @cached_property
     def network_builder(self) -> NetworkBuilder:
         return NetworkBuilder(self.config, self.network, self.layout)
+
+    def _find_policy_gap(self) -> str:
+        return "" if self._layout is None else self.network_builder.find_policy_gap()
 
     def list_degradations(self, *, is_starting: bool = False) -> list[Degradation]:
         """The features of this machine's network and nodes that do not work, and the work that keeps failing."""
@@ -288,6 +296,7 @@ class ComponentFactory:
             isolate=self._wait_for_pod_isolation if self.get_factory("policies") is not None else None,
             address=self.network_builder.get_node_address(name),
             ipv6=self.network_builder.get_node_ipv6(name),
+            has_alias=self.layout.network.has_node_alias,
             port=self.layout.kubelet_ports.get(name, KUBELET_PORT),
             client=self.client_for(build_node_identity(name)),
             recorder=self.get_recorder("kubelets"),
@@ -352,7 +361,7 @@ class ComponentFactory:
             "assigns_addresses": self.config.load_balancer_addresses != NO_ADDRESSES,
             "on_loopback": self.network.balancers_on_loopback,
             "first_port": self.network.read_lowest_bindable_port,
-            "enforced": lambda: self.get_factory("policies") is not None,
+            "enforced": lambda: self.get_factory("policies") is not None and not self._find_policy_gap(),
         }
         return {name: available_options[name] for name in entry.options}
 

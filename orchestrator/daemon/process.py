@@ -236,7 +236,9 @@ async def serve_cluster(
     cluster.node_factory.keep_containers = True  # A start that fails must not end the adopted pods.
     try:
         await _start_daemon_actors(cluster, directory, control)
-        note = "; ".join(filter(None, (runtime_note, cluster.node_factory.note, await describe_surplus_nodes(cluster))))
+        notes = [runtime_note, cluster.node_factory.note, await describe_surplus_nodes(cluster)]
+        notes.append(await cluster.network.describe_new_enforcement(cluster.components.client))
+        note = "; ".join(filter(None, notes))
         record = _build_record(config, cluster.node_factory.runtime, note, time.monotonic() - start_time)
         collect = cluster.components.collect_degradations
         degradations = await start_health_publisher(cluster.system, directory, collect, kubeconfigs)

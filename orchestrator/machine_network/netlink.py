@@ -136,13 +136,24 @@ def dump_entries(
 def send_change(request: int, payload: bytes) -> None:
     """Send one message, and wait until the kernel has executed it."""
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, NETLINK_ROUTE) as netlink:
-        netlink.send(MESSAGE_HEADER.pack(MESSAGE_HEADER.size + len(payload), request, CHANGE_FLAGS, 0, 0) + payload)
+        netlink.send(pack_message(request, CHANGE_FLAGS, payload))
         _raise_error_code(netlink.recv(RECEIVE_BYTES)[MESSAGE_HEADER.size :])
 
 
 def _raise_error_code(payload: bytes) -> None:
     if code := -int.from_bytes(payload[:4], sys.byteorder, signed=True):
         raise OSError(code, os.strerror(code))
+
+
+def pack_message(message_type: int, flags: int, payload: bytes) -> bytes:
+    return MESSAGE_HEADER.pack(MESSAGE_HEADER.size + len(payload), message_type, flags, 0, 0) + payload
+
+
+def split_replies(data: bytes) -> list[bytes]:
+    """The payloads in the kernel's whole reply to one request."""
+    *payloads, outcome = (payload for _, payload in _split_records(data, MESSAGE_HEADER))
+    _raise_error_code(outcome)
+    return payloads
 
 
 def pack_attribute(attribute_type: int, value: bytes) -> bytes:

@@ -40,6 +40,8 @@ class OrdinaryUser:
         [code] = {self._ensure_readable(folder, home / "code" / folder.name).parent for folder in folders}
         packages = self._ensure_readable(Path(sysconfig.get_path("platlib")).resolve(), home / "packages")
         self.environment = {"HOME": str(home), "PATH": "/usr/bin:/bin", "PYTHONPATH": f"{code}:{packages}"}
+        if docker and "DOCKER_HOST" in os.environ:
+            self.environment["DOCKER_HOST"] = os.environ["DOCKER_HOST"]
 
     def _can_run(self, *command: str) -> bool:
         return subprocess.run([*self.switch, *command], capture_output=True, cwd="/").returncode == 0

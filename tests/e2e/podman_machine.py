@@ -8,7 +8,7 @@ import sys
 from contextlib import contextmanager
 
 from tests.e2e.binaries import skip_unavailable
-from tests.e2e.daemon import CommandFailed, run_command
+from tests.e2e.daemon import CommandFailed, Daemon, run_command
 from tests.e2e.ordinary import ROOT, UID, ordinary_user
 from tests.support.polling import block_until
 
@@ -43,6 +43,10 @@ with serve_registry() as address:
 exit
 """
 """The shell stays process 1, which reaps orphaned processes. Everything ends when its input is closed."""
+USE_OVERLAY = r"""
+mkdir -p .config/containers
+printf '[storage]\ndriver = "overlay"\n' >.config/containers/storage.conf
+"""
 
 
 class PodmanMachine:
@@ -50,14 +54,15 @@ class PodmanMachine:
         self.user, self.registry = user, registry
         self.data_dir = user.home / ".podium"
         namespaces = {"net": "net", "mount": "mnt", "pid": "pid_for_children"}
-        self._enter = ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for option, name in namespaces.items())]
+        self.enter = ["nsenter", *(f"--{option}=/proc/{pid}/ns/{name}" for option, name in namespaces.items())]
+        """Runs the command that follows on the machine, as root."""
 
-    def run(self, script, stdin=None):
+    def run(self, script, stdin=None, timeout=240):
         """Run a shell script as the user, and return its output."""
         user = self.user
         podium = f'podium() {{ {shlex.quote(user.python)} -m orchestrator.cli.main "$@"; }}; cd\n'
         environment = user.environment | {"XDG_RUNTIME_DIR": f"/run/user/{UID}"}
-        return run_command([*self._enter, *user.switch, "sh", "-ec", podium + script], environment, 240, stdin)
+        return run_command([*self.enter, *user.switch, "sh", "-ec", podium + script], environment, timeout, stdin)
 
     def apply(self, *objects):
         self.run("podium apply -f -", json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
@@ -66,6 +71,23 @@ class PodmanMachine:
         """Repeat a script until it succeeds with some output."""
         options = {"timeout_seconds": 120, "interval_seconds": 1, "retry_on": (CommandFailed,)}
         return block_until(lambda: self.run(script), description=script, **options)
+
+
+class PodmanDaemon(Daemon):
+    """The daemon of the machine's user."""
+
+    def __init__(self, machine, kubectl, nodes=1):
+        super().__init__(machine.data_dir, "docker", kubectl, nodes=nodes)
+        self.machine = machine
+
+    def podium(self, *arguments, timeout=240):
+        return self.machine.run(shlex.join(["podium", *arguments]), timeout=timeout)
+
+    def kubectl(self, *arguments, stdin=None, timeout=120):
+        return run_command([*self.machine.enter, str(self.binary), *arguments], self.environment(), timeout, stdin)
+
+    def environment(self):
+        return {**super().environment(), "HOME": str(self.machine.user.home / "kubectl")}
 
 
 @contextmanager

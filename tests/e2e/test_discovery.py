@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 
 from tests.e2e import workloads
+from tests.e2e.owners import daemon_of_each_owner  # noqa: F401
 from tests.e2e.space import NamespaceClient, fetch
 from tests.network.dns.wire import query_server
 

@@ -20,6 +20,7 @@ pytestmark = [pytest.mark.e2e, *map(needs_program, ("dockerd", "containerd", "bu
 SAMPLES = {
     "docker": "SIG.* #1 before|create #1 after",
     "cri": "SIG.* #1 before|RunPodSandbox #1 after",
+    "router": "replace: router P #1 before|start: router L #1 before",
     "services": "reload: (nftables|conntrack del|hairpin) #1 outage",
     "iptables": "join: .*-C POSTROUTING .*MASQUERADE #1 before|leave: .*-D FORWARD .*#1 before",
     "nft": "reload: conntrack del #1 before",

@@ -16,6 +16,8 @@ from tests.e2e import workloads
 from tests.e2e.conftest import RUNTIMES
 from tests.e2e.daemon import Daemon
 from tests.e2e.images import require_docker
+from tests.e2e.ordinary import OrdinaryDaemon
+from tests.e2e.owners import daemon_of_each_owner  # noqa: F401
 from tests.e2e.space import NamespaceClient
 from tests.network.proxy.policy.reference import is_allowed
 
@@ -204,6 +206,8 @@ def test_a_pod_is_isolated_from_its_first_packet(field: PodMatrix) -> None:
 
 
 def test_the_rules_outlive_a_killed_daemon(field: PodMatrix, daemon: Daemon) -> None:
+    if isinstance(daemon, OrdinaryDaemon):
+        pytest.skip("the tables are in the router, which tests/e2e/pod_network/ checks")
     field.put([policy_spec("Ingress")])
     expected = field.expected([{"namespace": "x", "spec": policy_spec("Ingress")}])
     field.spaces["x"].wait("the rules", lambda: field.reached() == expected, 20)

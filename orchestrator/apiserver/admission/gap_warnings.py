@@ -1,6 +1,8 @@
-"""Warns of the fields that rely on a part of a feature gate that Podium lacks (``api.features.gaps``)."""
+"""Warns of what the cluster stores without effect: the fields in ``api.features.gaps``, and NetworkPolicies."""
 
 from __future__ import annotations
+
+from collections.abc import Callable
 
 from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.features.gaps import RESIZE, FieldGaps
@@ -23,3 +25,8 @@ class GapWarnings:
         assert new is not None
         if old is None or any(value != old.get(key) for key, value in new.items() if key != "metadata"):
             write.call.warnings.extend(self._gaps.list_warnings(write.call.subresource or write.resource.kind, new))
+
+
+def warn_of_unenforced_policy(find_gap: Callable[[], str], write: Write) -> None:
+    if reason := find_gap():
+        write.call.warnings.append(f"this NetworkPolicy is stored, but not enforced: {reason}")

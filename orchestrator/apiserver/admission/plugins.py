@@ -12,7 +12,7 @@ from orchestrator.api.custom.definition import CustomResource
 from orchestrator.api.schema import Resource
 from orchestrator.apiserver.admission.claim_resize import check_claim_resize
 from orchestrator.apiserver.admission.declared_features import check_declared_features
-from orchestrator.apiserver.admission.gap_warnings import GapWarnings
+from orchestrator.apiserver.admission.gap_warnings import GapWarnings, warn_of_unenforced_policy
 from orchestrator.apiserver.admission.ingress_class import set_ingress_class, warn_of_ignored_annotations
 from orchestrator.apiserver.admission.limit_ranger import apply_limit_range_defaults, check_limits
 from orchestrator.apiserver.admission.namespace_lifecycle import check_namespace
@@ -151,6 +151,9 @@ def build_builtin_plugins(
         Plugin("IngressWarnings", warn, make_write_filter("Ingress"), repeatable=True, thread_safe=True),
         Plugin("GapWarnings", gaps.warn, gaps.handles, repeatable=True, thread_safe=True),
     ]
+    if config.find_policy_gap is not None:
+        warn_of_gap = partial(warn_of_unenforced_policy, config.find_policy_gap)
+        always.append(Plugin("PolicyWarnings", warn_of_gap, make_write_filter("NetworkPolicy"), thread_safe=True))
     if config.kind_mounts:
         from orchestrator.apiserver.admission.shared_machine import may_reach_machine, warn_of_sharing
 

@@ -25,11 +25,13 @@ from orchestrator.cli.status_view import (
 )
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.nodes.engines import describe_way_to_containers
+from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
 from orchestrator.daemon import datadir, kubeconfig_files, named_clusters
 from orchestrator.daemon.api_port import find_reusable_port, read_last_port
 from orchestrator.daemon.datadir import DaemonRecord, DataDirKind
 from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document
 from orchestrator.daemon.kubeconfig_entries import index_section
+from orchestrator.machine_network.router_state import read_router_state
 from orchestrator.version import __version__
 
 if TYPE_CHECKING:
@@ -106,6 +108,9 @@ def _check_daemon(record: DaemonRecord, data_dir: Path) -> Iterator[Finding]:
     if record.version != __version__:
         remedy = f"run `{format_podium_command('down --keep-containers', data_dir)}`, then start the cluster again"
         yield report_warning("version", f"the daemon is {record.version}, but this command is {__version__}", remedy)
+    if record.runtime == "docker" and (reason := read_router_state(data_dir / NETWORK_DIRECTORY).explain_inactivity()):
+        message = f"NetworkPolicies have no effect, and the daemon forwards Services itself, because {reason}"
+        yield report_warning("router", message, "correct that, then restart the cluster")
     if record.runtime == "process":
         message = "pods run as processes, so ordinary images such as nginx do not start"
         is_single = datadir.inspect_data_dir(data_dir).kind not in (DataDirKind.NODE, DataDirKind.MEMBER)

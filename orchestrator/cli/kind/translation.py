@@ -92,7 +92,7 @@ def _translate_networking(plan: ClusterPlan, networking: Networking, *, is_root:
     address = format_url_host(networking.api_server_address or "127.0.0.1")
     plan.settings["listen"] = f"{address}:{max(networking.api_server_port, 0)}"
     if networking.disable_default_cni:
-        alternative = "remove the field and the plugin's installation; as root, Podium enforces NetworkPolicies itself"
+        alternative = "remove the field and the plugin's installation; Podium enforces NetworkPolicies itself"
         plan.refuse("networking.disableDefaultCNI", "pods use Docker's network, and no CNI plugin runs", alternative)
     if networking.kube_proxy_mode == "none":
         plan.refuse("networking.kubeProxyMode", "Podium's Service proxy cannot be replaced", "remove the field")

@@ -32,6 +32,7 @@ from orchestrator.cluster.network.nftables_rules import (
     RulesWriter,
     list_table_steps,
 )
+from orchestrator.cluster.network.service_range import derive_loopback_address
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.network.dns.resolv import MachineNameservers
 from orchestrator.network.kernel_changes import KernelChanges
@@ -49,14 +50,13 @@ if TYPE_CHECKING:
     from orchestrator.network.proxy.actor import ServiceProxy
     from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
     from orchestrator.network.proxy.entry_rules import PodOrigin
+    from orchestrator.network.proxy.forwarding import KernelForwarding
     from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
     from orchestrator.network.proxy.nftables.kernel import NftablesTable
     from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
     from orchestrator.network.proxy.policy.filter import PodFilter
 
 LOOPBACK, IPV6_LOOPBACK = "127.0.0.1", "::1"
-NAMED_LOOPBACK_POOL = ipaddress.IPv4Network("127.16.0.0/12")
-"""The addresses for the nodes of named clusters that may not change the network."""
 DNS_PORT = 53
 UNPRIVILEGED_DNS_PORT = 5353
 TRANSLATED_DNS_PORT = 10253
@@ -78,12 +78,15 @@ class NetworkBuilder:
         self._reachable = layout.network.reaches_services
         self._node_network = ipaddress.IPv4Network(text) if (text := layout.network.node_range) else None
         self._node_ipv6_network = ipaddress.IPv6Network(text) if (text := layout.network.node_ipv6_range) else None
+        self._has_node_alias = layout.network.has_node_alias
         self._contained = network.contained
         self._sockets = network.contained.sockets if network.contained else None
         self._table_steps: dict[str, list[RestoreStep]] = {}
 
     def get_node_address(self, name: str) -> str:
         """The address of a node of this machine."""
+        if self._has_node_alias:
+            return derive_loopback_address(self._config)
         if self._node_network is None:
             gateway = self._contained.gateway if self._contained else ""
             return self._config.node_address or gateway or _choose_loopback_address(self._config)
@@ -110,6 +113,7 @@ class NetworkBuilder:
         from orchestrator.network.proxy.service_ports import ProxyLocation
         from orchestrator.network.proxy.status import StatusPorts
         from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
+        from orchestrator.network.router.services import RouterForwarding
 
         names = list_node_names(self._config)
         nodes = [(name, self.get_node_address(name)) for name in names]
@@ -124,14 +128,19 @@ class NetworkBuilder:
         )
         create_installer = partial(_create_dnat_installer, describe_pod_origin(self._pods.runtime, place.pod_ranges))
 
-        def create_proxy() -> ServiceProxy:
+        def create_forwarding() -> KernelForwarding | RouterForwarding | None:
+            if self._contained is not None:
+                return RouterForwarding(self._contained.router)
             installer = self._create_rules_writer(SERVICE_RULES, create_installer)
+            return None if installer is None else create_kernel_forwarding(installer, place.node_addresses)
+
+        def create_proxy() -> ServiceProxy:
             return ServiceProxy(
                 informers,
                 recorder,
                 place,
                 lambda random, clock: UserspaceDataplane(random, clock.monotonic, self._sockets),
-                None if installer is None else create_kernel_forwarding(installer, place.node_addresses),
+                create_forwarding(),
                 self._network.addresses,
                 self._config.balancer_pool,
                 self._sockets,
@@ -173,13 +182,28 @@ class NetworkBuilder:
         self, informers: Informers, recorder: EventRecorder
     ) -> Callable[[], NetworkPolicyEnforcer] | None:
         """The factory of the actor that enforces NetworkPolicies, where this daemon may and can do that."""
-        filter_ = self._create_rules_writer(POLICY_RULES, _create_pod_filter)
+        router = None
+        if self._contained is not None:
+            from orchestrator.network.router.policies import RouterPodFilter
+
+            router = RouterPodFilter(self._contained.router)
+        filter_ = router or self._create_rules_writer(POLICY_RULES, _create_pod_filter)
         if filter_ is None:
             return None
         from orchestrator.network.proxy.policy.announcements import Announcements
         from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 
-        return partial(NetworkPolicyEnforcer, informers, recorder, filter_, Announcements())
+        return partial(NetworkPolicyEnforcer, informers, recorder, filter_, Announcements(), router)
+
+    def find_policy_gap(self) -> str:
+        """Why NetworkPolicies have no effect on the real pods of this machine; "" if they have."""
+        if self._contained is not None:
+            return self._contained.find_policy_gap()
+        if self._has_nftables or not self._has_real_nodes or not self._config.nodes:
+            return ""
+        if self._config.kernel and self._pods.has_interfaces:
+            return "the program nft is not installed"
+        return "the daemon may not change the machine's network, and the cluster has no network container"
 
     def create_restorer_factory(
         self, list_pod_steps: Callable[[], Iterable[RestoreStep]] | None
@@ -277,6 +301,8 @@ class NetworkBuilder:
             return None
         # If nodes have their own addresses, the last outside address is a node's, which pods can reach.
         address, ipv6 = self.list_external_addresses()[-1], next(reversed(self.list_external_ipv6()), "")
+        if self._has_node_alias:
+            address = get_advertise_address(self._config)
         allowed, names = self._config.ingress_allowed_networks, self._build_cluster_names()
         return partial(
             GatewayRouter,
@@ -349,7 +375,7 @@ def _choose_loopback_address(config: ClusterConfig) -> str:
     """The nodes' loopback address. Each named cluster has its own address, so that NodePorts do not collide."""
     if not config.name:
         return LOOPBACK
-    return str(NAMED_LOOPBACK_POOL[int(compute_owner_hash(config.data_dir), 16) % NAMED_LOOPBACK_POOL.num_addresses])
+    return derive_loopback_address(config)
 
 
 def get_advertise_address(config: ClusterConfig) -> str:

@@ -18,6 +18,8 @@ import msgspec
 from actors import ActorError, Ref, System
 from actors.log import Log
 from orchestrator.apimachinery.addresses import parse_networks
+from orchestrator.client.client import Client
+from orchestrator.client.kinds import NETWORKPOLICIES
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.errors import ConfigError
@@ -66,6 +68,8 @@ class NetworkLayout(msgspec.Struct, frozen=True):
     reaches_services: bool
     node_range: str = ""
     node_ipv6_range: str = ""
+    has_node_alias: bool = False
+    """Whether the nodes have a loopback address that pods reach. Their ports then answer at 127.0.0.1 too."""
 
 
 class PodLayout(msgspec.Struct, frozen=True):
@@ -159,7 +163,9 @@ class ClusterNetwork:
                 await asyncio.to_thread(enable_ipv6_forwarding)
             except OSError as error:
                 raise ConfigError("serviceCIDR", f"IPv6 packets cannot be forwarded: {error}") from error
-        return NetworkLayout(self._reachable, str(self._node_network or ""), str(self._node_ipv6_network or ""))
+        has_alias = self.contained is not None and await self.contained.choose_node_alias()
+        ranges = str(self._node_network or ""), str(self._node_ipv6_network or "")
+        return NetworkLayout(self._reachable, *ranges, has_alias)
 
     async def _clean_orphans_and_mark(self, marker: DaemonMarker) -> None:
         await remove_orphaned_networks()
@@ -208,6 +214,17 @@ class ClusterNetwork:
         is_container_down = not is_starting and self._sockets is not None and not self._sockets.is_running()
         return [*self._degradations, *([CONTAINER_DOWN] if is_container_down else [])]
 
+    async def describe_new_enforcement(self, client: Client) -> str:
+        """A note for the first start after which the router enforces the stored policies; otherwise ""."""
+        if self.contained is None or self.contained.setup.was_active or not (await client.list(NETWORKPOLICIES)).items:
+            return ""
+        await self.contained.wait_for_container()
+        if self.contained.setup.checked.is_set() and not self.contained.setup.state.routes_pods:
+            return ""
+        note = "the stored NetworkPolicies now take effect; `podium get networkpolicies -A` lists them"
+        log.warning(note)
+        return note
+
     async def wait_for_proxy(self, system: System, home: str) -> None:
         """Wait briefly until the proxy has finished its current update, and has reported the ports that it lacks."""
         if self._has_real_nodes:
@@ -234,6 +251,8 @@ class ClusterNetwork:
                 await release_rules(self._config.data_dir)
             elif has_service_rules(self._config.data_dir):
                 return
+        if self.contained is not None:
+            self.contained.keeps_container = keep
         if self._reachable:
             await self.addresses.release()
         if self._node_network is not None:

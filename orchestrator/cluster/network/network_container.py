@@ -12,19 +12,26 @@ from contextlib import suppress
 from functools import cached_property
 
 from actors import System
+from orchestrator.apiserver.flags import DEFAULT_NODE_PORTS, NODE_PORT_FLAG, parse_node_port_range
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.host.privileges import read_lowest_bindable_port
+from orchestrator.cluster.network.router import RouterSetup
+from orchestrator.cluster.network.service_range import derive_loopback_address
 from orchestrator.cluster.nodes.engines import find_cluster_engine
 from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
 from orchestrator.cluster.specs import build_component_spec
-from orchestrator.kubelet.runtime.docker.engine import DockerEngine
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect
 from orchestrator.kubelet.runtime.docker.network.network_container import NetworkContainer, NetworkContainerKeeper
 from orchestrator.kubelet.runtime.docker.network.pod_network import network_for_service_range
+from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import HostPort
+from orchestrator.machine_network.pod_routes import RouterAddresses
+from orchestrator.machine_network.router_state import read_router_state
 from orchestrator.machine_network.usage import is_local_address
 from orchestrator.network.proxy.addresses import is_outside_range
+from orchestrator.network.router.client import RouterClient, build_program
 from orchestrator.network.routes.connection_redirect import ConnectionRedirector
 from orchestrator.network.routes.sockets import ContainerSockets
 
@@ -47,6 +54,11 @@ class ContainerServiceAddresses:
         self.engine = DockerEngine(find_cluster_engine(config.data_dir))
         self.network = network_for_service_range(compute_owner_hash(config.data_dir), services)
         self.sockets = ContainerSockets(path, services)
+        self._config, owner = config, compute_owner_hash(config.data_dir)
+        self.router = RouterClient(self.sockets, path.parent, lambda: self._router_addresses)
+        self.routes = SandboxRoutes(self.engine, owner, path.parent, self.router.get_addresses)
+        self.setup = RouterSetup(self.router, self.routes, self.network.name)
+        self.keeps_container = False
         self._detour: ConnectionRedirector | None = None
         privileged = [mapping for mapping in config.port_mappings if mapping.host_port < read_lowest_bindable_port()]
         self.published_ports = {mapping: port for port, mapping in enumerate(privileged, FIRST_PUBLISHED_PORT)}
@@ -55,9 +67,44 @@ class ContainerServiceAddresses:
             HostPort(mapping.host_port, port, mapping.protocol, mapping.listen_address)
             for mapping, port in self.published_ports.items()
         ]
+        assert self.network.pods is not None
+        program = build_program(self.network.pods)
         self._container = NetworkContainer(
-            self.engine, compute_owner_hash(config.data_dir), self.network, services=services, path=path, ports=ports
+            self.engine,
+            owner,
+            self.network,
+            services=services,
+            path=path,
+            program=program,
+            setup=self.setup,
+            ports=ports,
         )
+
+    @cached_property
+    def _router_addresses(self) -> RouterAddresses:
+        assert self.network.pods is not None
+        alias = "" if self.gateway else derive_loopback_address(self._config)
+        node_ports = parse_node_port_range(self._config.apiserver.get(NODE_PORT_FLAG, DEFAULT_NODE_PORTS))
+        return RouterAddresses(ipaddress.IPv4Network(self.cidr), self.network.pods, node_ports, alias)
+
+    async def choose_node_alias(self) -> bool:
+        """Whether the nodes on a rootless engine leave 127.0.0.1, so that pods reach NodePorts.
+
+        The address never changes under running pods, nor under the port mappings that lead to it.
+        """
+        if self.gateway or self._config.name or self._config.node_address or self._config.port_mappings:
+            return False
+        if self.setup.state.routes_pods and not self.setup.state.has_node_alias:
+            docker = self.engine.connect()
+            try:
+                with suppress(RuntimeFailure, OSError):  # The next start tries again.
+                    self.setup.save_state(has_node_alias=not await self.routes.list_sandboxes(docker))
+            finally:
+                await disconnect(docker)
+        return self.setup.state.has_node_alias
+
+    def find_policy_gap(self) -> str:
+        return read_router_state(self.router.folder).explain_inactivity()
 
     async def prepare(self) -> None:
         """Create the cluster's Docker network. Raises ``ConfigError`` if the engine cannot create it."""
@@ -77,7 +124,7 @@ class ContainerServiceAddresses:
     async def wait_for_container(self) -> None:
         """Wait for a limited time. If the container does not start, its keeper logs the reason."""
         with suppress(TimeoutError):
-            await asyncio.wait_for(self.sockets.wait_running(), START_SECONDS)
+            await asyncio.wait_for(self.setup.checked.wait(), START_SECONDS)
 
     def enable_pod_access(self) -> None:
         """Let this process connect to pods even if the machine cannot. Call it once the network exists."""
@@ -99,4 +146,5 @@ class ContainerServiceAddresses:
         if self._detour is not None:
             self._detour.close()
             self._detour = None
-        await self._container.remove()
+        await self._container.release(keep=self.keeps_container)
+        self.setup.close()

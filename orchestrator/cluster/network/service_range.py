@@ -15,7 +15,7 @@ from pathlib import Path
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.host.reservations import reserve
-from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY
+from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, compute_owner_hash
 from orchestrator.machine_network.ranges import (
     CONTAINER_POOLS,
     SERVICE_POOLS,
@@ -36,6 +36,7 @@ LOOPBACK_POOL = Pool("127.96.0.0/12", 18)
 
 Loopback addresses need no route, and programs on this machine can reach Services at them.
 """
+NODE_LOOPBACK_POOL = ipaddress.IPv4Network("127.16.0.0/12")
 DNS_PORTS = (53, 5353)
 """Where the DNS server of another daemon listens in its loopback range. The port depends on that daemon's user."""
 
@@ -213,6 +214,11 @@ def read_stored_ranges(data_dir: Path) -> list[str]:
     """The ranges that were chosen for the cluster in ``data_dir``; none if they were configured."""
     path = data_dir / RANGE_FILE
     return path.read_text().strip().split(",") if path.is_file() else []
+
+
+def derive_loopback_address(config: ClusterConfig) -> str:
+    """A loopback address of this cluster's own, for the nodes of a daemon that may not change the network."""
+    return str(NODE_LOOPBACK_POOL[int(compute_owner_hash(config.data_dir), 16) % NODE_LOOPBACK_POOL.num_addresses])
 
 
 def _choose_loopback_range(owner: str, is_available: Callable[[str], bool]) -> str:

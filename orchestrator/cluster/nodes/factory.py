@@ -84,7 +84,8 @@ class NodeFactory:
         if network.contained is not None and self.runtime == "docker":
             from orchestrator.cluster.nodes.runtimes.docker import DockerNodeFactory
 
-            self._host = DockerNodeFactory(config, clock, network.contained.engine, network.contained.network)
+            contained = network.contained
+            self._host = DockerNodeFactory(config, clock, contained.engine, contained.network, contained.routes)
         self._have_pods_stopped = False
 
     @property
@@ -141,6 +142,7 @@ class NodeFactory:
         port: int,
         ipv6: str,
         isolate: IsolatePod | None,
+        has_alias: bool = False,
     ) -> KubeletFactory:
         """The factory of the kubelet of ``name``. ``port`` is the kubelet port that its Node object reports.
 
@@ -153,6 +155,7 @@ class NodeFactory:
             ipv6=ipv6,
             first=name == self._first_node and not self._config.port_mappings,
             kubelet_port=port,
+            has_alias=has_alias,
         )
         if self._config.cluster_cidr and self._configured == {name} and not config.pod_cidr:
             config = msgspec.structs.replace(config, pod_cidr=self._config.pod_cidr)  # CNI plugins read the range.

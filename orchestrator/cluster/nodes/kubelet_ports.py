@@ -38,6 +38,7 @@ class KubeletPorts:
 
     def __init__(self) -> None:
         self._listeners: dict[str, socket.socket] = {}
+        self._second_listeners: dict[str, socket.socket] = {}
 
     def prepare(self, addresses: Mapping[str, str], system: System | None = None) -> None:
         """Open a listening socket at each node's address. A failure is reported to ``system``."""
@@ -47,8 +48,14 @@ class KubeletPorts:
             except OSError as failure:
                 KUBELET_PORT.report_failure(failure, subject=name, system=system)
 
+    def add_address(self, address: str) -> None:
+        """Serve each port at a second address too, if the port is free there."""
+        for name, port in self.ports_by_node.items():
+            with suppress(OSError):
+                self._second_listeners[name] = _create_listener(address, port)
+
     def release(self) -> None:
-        for listener in self._listeners.values():
+        for listener in (*self._listeners.values(), *self._second_listeners.values()):
             listener.close()
 
     @property
@@ -66,12 +73,13 @@ class KubeletPorts:
         """The actors that serve the ports. ``clients`` has the API client of each node."""
         from orchestrator.apiserver.kubelets.port import KubeletPort
 
-        for name, listener in self._listeners.items():
+        for name, listener in (*self._listeners.items(), *self._second_listeners.items()):
+            actor = name if listener is self._listeners[name] else f"{name}-loopback"
             backend, tls = (
                 Backend(node=name, kubelet=find_kubelet(name)),
                 partial(make_tls, name, listener.getsockname()[0]),
             )
-            yield build_component_spec(partial(KubeletPort, api, clients[name], backend, listener, tls), name)
+            yield build_component_spec(partial(KubeletPort, api, clients[name], backend, listener, tls), actor)
 
 
 def _listen_on_kubelet_port(address: str) -> socket.socket:

@@ -117,7 +117,7 @@ class ConfigBuilder:
         # Host ports do not listen on ::1, because clients of "localhost" try it first and many programs listen only on
         # IPv4.
         shared = (LOOPBACK, *filter(is_local_address, config.machine_addresses)) if config.first else ()
-        addresses = dict.fromkeys((config.address, *shared, config.ipv6))
+        addresses = dict.fromkeys((config.address, LOOPBACK if config.has_alias else "", *shared, config.ipv6))
         sandbox_config = build_sandbox_config(
             pod,
             obj["spec"],

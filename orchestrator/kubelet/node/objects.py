@@ -66,6 +66,8 @@ class NodeConfig(msgspec.Struct, frozen=True):
 
     The nodes of a machine share that address, so only the first uses it.
     """
+    has_alias: bool = False
+    """Whether ``address`` stands for 127.0.0.1, at which the host ports of all such nodes then listen too."""
     provider_id: str = ""
     adopted: bool = False
     """Whether somebody else created the Node. Its size, addresses and labels are then kept."""

@@ -58,6 +58,7 @@ from orchestrator.network.proxy.status import ProxyStatusServer, StatusPorts
 
 if TYPE_CHECKING:
     from orchestrator.network.proxy.forwarding import KernelForwarding
+    from orchestrator.network.router.services import RouterForwarding
     from orchestrator.network.routes.sockets import ContainerSockets
 
 RETRY_SECONDS = 5.0
@@ -114,7 +115,7 @@ class ServiceProxy(Actor):
         recorder: EventRecorder,
         location: ProxyLocation,
         make_dataplane: DataplaneFactory,
-        forwarding: KernelForwarding | None = None,
+        forwarding: KernelForwarding | RouterForwarding | None = None,
         addresses: ServiceAddresses | None = None,
         pool: Sequence[IPv4Network] = (),
         sockets: ContainerSockets | None = None,
@@ -196,7 +197,9 @@ class ServiceProxy(Actor):
                 await self._sync_dataplane()
                 self._record_hidden_clients()  # Not earlier, because the routes to other machines follow the start.
             case ReopenListeners():
-                if self._sockets is not None:
+                if self._forwarding is not None:
+                    self._forwarding.follow_container()
+                if self._sockets is not None and self._has_synced:
                     stale_frontends = (
                         frontend
                         for frontend in self._dataplane.list_open_ports()
@@ -279,7 +282,8 @@ class ServiceProxy(Actor):
         open_ports = select_entries(self._dataplane.list_open_ports(), scope.frontends)
         await self._apply_plan(plan_dataplane(forwarded, open_ports))
         if self._status is not None:
-            self._status.finish_sync(uses_nftables=self._forwarding is not None and not self._last_rules_error)
+            has_rules = self._forwarding is not None and self._forwarding.is_active
+            self._status.finish_sync(uses_nftables=has_rules and not self._last_rules_error)
 
     async def _apply_plan(self, change: DataplanePlan) -> None:
         failures = await self._dataplane.apply(change) if change else []
@@ -345,7 +349,7 @@ class ServiceProxy(Actor):
         return merged.served
 
     async def _sync_dnat_rules(
-        self, forwarding: KernelForwarding, keys: Collection[str] | None, scope: SyncScope
+        self, forwarding: KernelForwarding | RouterForwarding, keys: Collection[str] | None, scope: SyncScope
     ) -> dict[Frontend, ServicePort]:
         """Have the kernel forward the traffic where it can. Returns the service ports for the listeners."""
         scope.addresses |= forwarding.begin_sync(self._local.addresses, self._dataplane.list_open_ports())
@@ -363,14 +367,16 @@ class ServiceProxy(Actor):
             if self._guards_policies != self._may_have_policies():
                 scope.frontends = None
             desired = forwarding.list_sockets(scope.frontends)
-        if self._last_rules_error or forwarding.awaits_addresses:
+        if self._last_rules_error or forwarding.needs_retry:
             self._schedule_retry()
         self._guards_policies = self._may_have_policies()
         if not self._guards_policies:
             return desired
         dns_endpoints = {port.endpoints for port in self._dns_ports.values()}
         return {
-            frontend: replace(port, guards_policies=port.endpoints not in dns_endpoints)
+            frontend: replace(
+                port, guards_policies=port.endpoints not in dns_endpoints and forwarding.may_bypass_policies(port)
+            )
             for frontend, port in desired.items()
         }
 

@@ -33,7 +33,7 @@ class NftablesDnatInstaller:
     def __init__(
         self,
         table: NftablesTable,
-        bridges: BridgeNetfilter,
+        bridges: BridgeNetfilter | None,
         end_flows: EndFlows = end_stale_flows,
         origin: PodOrigin | None = None,
     ) -> None:
@@ -59,9 +59,10 @@ class NftablesDnatInstaller:
         """
         # Replies from a pod on the same bridge must pass the rules too, or they arrive with the wrong source address.
         # Other endpoints may be behind a bridge of the user, which stays as it is.
-        self._bridges.enable_for_pods(
-            endpoint.address for port in plan.service_ports for endpoint in port.endpoints if endpoint.pod
-        )
+        if self._bridges is not None:
+            self._bridges.enable_for_pods(
+                endpoint.address for port in plan.service_ports for endpoint in port.endpoints if endpoint.pod
+            )
         async with self._lock:
             await self._table.update_rules(self._build_update(plan, pods))
             self._record_destinations(plan, pods)
@@ -71,6 +72,10 @@ class NftablesDnatInstaller:
             FLOW_REMOVAL.report_failure(error)  # The restorer notices the new rules, and tries again.
         else:
             FLOW_REMOVAL.report_success()
+
+    @property
+    def has_unchecked_flows(self) -> bool:
+        return bool(self._unchecked)
 
     async def end_stale_flows(self) -> None:
         """End the flows that began under other rules, or while the table was missing. Raises ``OSError``."""

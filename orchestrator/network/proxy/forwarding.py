@@ -71,6 +71,8 @@ class KernelForwarding:
     ``read_machine_addresses`` returns the addresses of this machine that are not those of Services.
     """
 
+    is_active = True
+
     def __init__(
         self,
         installer: DnatInstaller,
@@ -131,7 +133,7 @@ class KernelForwarding:
         return self._installed.failures
 
     @property
-    def awaits_addresses(self) -> bool:
+    def needs_retry(self) -> bool:
         """Whether an external address belongs to another machine, from which it may move to this one."""
         return any(frontend.address not in self._machine_addresses for frontend in self._installed.shared)
 
@@ -144,6 +146,13 @@ class KernelForwarding:
             await self._installer.install_rules(installed.build_plan(()), self._installed_pods)
         missing = (port for frontend, port in ports.items() if frontend not in installed.rules)
         return self.list_sockets() | {port.frontend: replace(port, uses_dnat=False) for port in missing}
+
+    def may_bypass_policies(self, port: ServicePort) -> bool:
+        """Whether a pod could use the listener of ``port`` to reach another pod as the node."""
+        return True
+
+    def follow_container(self) -> None:
+        """A daemon that installs rules on its machine has no network container."""
 
     def close(self) -> None:
         """The rules stay, so that Services work without the daemon."""

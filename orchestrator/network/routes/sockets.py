@@ -11,6 +11,8 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
+from orchestrator.network.routes.socket_server import WATCH
+
 REQUEST_TIMEOUT_SECONDS = 5.0
 """Timeout of a request for a socket. The container may be paused."""
 POLL_SECONDS = 0.1
@@ -45,7 +47,7 @@ class ContainerSockets:
 
     async def create(self, kind: socket.SocketKind) -> socket.socket:
         """A new non-blocking IPv4 socket. Raises ``OSError``, with ``ENOTCONN`` while the container does not run."""
-        with self._connect_to_server() as server:
+        with self.connect_to_server() as server:
             server.send(bytes((kind,)))
             async with asyncio.timeout(REQUEST_TIMEOUT_SECONDS):
                 await _wait_readable(server)
@@ -58,7 +60,7 @@ class ContainerSockets:
         return sock
 
     def is_running(self) -> bool:
-        with suppress(OSError), self._connect_to_server():
+        with suppress(OSError), self.connect_to_server():
             return True
         return False
 
@@ -67,14 +69,21 @@ class ContainerSockets:
             await asyncio.sleep(POLL_SECONDS)
 
     async def watch_restarts(self, on_started: Callable[[], object]) -> None:
-        """Call ``on_started`` each time a new container runs. Sockets from the previous container receive nothing."""
+        """Call ``on_started`` each time a new container runs, and when the router changes its mode.
+
+        Sockets from the previous container receive nothing.
+        """
         while True:
-            with suppress(OSError), self._connect_to_server() as server:
-                on_started()
+            with suppress(OSError), self.connect_to_server() as server:
+                server.send(WATCH)
                 await _wait_readable(server)
+                if server.recv(1):  # From now on, no notification is missed.
+                    on_started()
+                    await _wait_readable(server)
+                    continue
             await asyncio.sleep(POLL_SECONDS)
 
-    def _connect_to_server(self) -> socket.socket:
+    def connect_to_server(self) -> socket.socket:
         server = socket.socket(socket.AF_UNIX)
         server.setblocking(False)
         try:

@@ -4,5 +4,6 @@
 
 - ``faults``: the names of calls, and the ways in which a call fails
 - ``engine_calls``, ``pod_life``: the requests to Docker and containerd, and the stories ``docker`` and ``cri``
+- ``router_life``: the story ``router``, of the network container
 - ``kernel_calls``, ``kernel_rules``: the calls to the kernel, and the stories ``services``, ``iptables`` and ``nft``
 """

@@ -13,10 +13,12 @@ PREPARE_ENGINE = f"ip link set lo up; mkdir -p /var/lib/cni; mount -t tmpfs tmpf
 
 def run_sweep(story, pattern=""):
     prepare_sandbox()
-    if story in ("docker", "cri"):
-        from tests.e2e.failed_calls.pod_life import sweep
-
+    if story in ("docker", "cri", "router"):
         subprocess.run(["sh", "-ec", PREPARE_ENGINE], check=True)
+    if story == "router":
+        from tests.e2e.failed_calls.router_life import sweep
+    elif story in ("docker", "cri"):
+        from tests.e2e.failed_calls.pod_life import sweep
     else:
         from tests.e2e.failed_calls.kernel_rules import sweep
 

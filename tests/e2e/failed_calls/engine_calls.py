@@ -2,6 +2,7 @@
 
 import copy
 import re
+from functools import partial
 from pathlib import Path
 
 import aiodocker
@@ -15,6 +16,26 @@ from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from tests.e2e.failed_calls.faults import MESSAGE
 
 
+def connect_through(connect, injector):
+    client = connect()
+    send = client._do_query
+
+    async def send_or_fail(path, method, **options):
+        kind = f"{method} {re.sub('(sha256:)?[0-9a-f]{10,}', 'ID', str(path))}"
+        signal, response = (options.get("params") or {}).get("signal", ""), None
+        try:
+            with injector.intercept(aiodocker.DockerError(500, MESSAGE), kind, signal, is_write=method != "GET"):
+                response = await send(path, method, **options)
+        except aiodocker.DockerError:
+            if response is not None:
+                response.close()
+            raise
+        return response
+
+    client._do_query = send_or_fail
+    return client
+
+
 class FailingDocker:
     def __init__(self, dockerd):
         self._dockerd = dockerd
@@ -22,29 +43,8 @@ class FailingDocker:
         assert self._engine.address.url == dockerd.url
 
     def create_runtime(self, owner, folder, injector):
-        def connect():
-            client = self._engine.connect()
-            send = client._do_query
-
-            async def send_or_fail(path, method, **options):
-                kind = f"{method} {re.sub('(sha256:)?[0-9a-f]{64}', 'ID', str(path))}"
-                signal, response = (options.get("params") or {}).get("signal", ""), None
-                try:
-                    with injector.intercept(
-                        aiodocker.DockerError(500, MESSAGE), kind, signal, is_write=method != "GET"
-                    ):
-                        response = await send(path, method, **options)
-                except aiodocker.DockerError:
-                    if response is not None:
-                        response.close()
-                    raise
-                return response
-
-            client._do_query = send_or_fail
-            return client
-
         engine = copy.copy(self._engine)  # The copies share the locks that keep Docker from a deadlock.
-        engine.connect = connect
+        engine.connect = partial(connect_through, self._engine.connect, injector)
         return DockerRuntime(owner, folder, engine)
 
     def list_addresses(self):

@@ -31,6 +31,7 @@ from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
+    from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
     from orchestrator.network.restorer import RestoreStep
 
 
@@ -43,12 +44,14 @@ class DockerNodeFactory(HostNodeFactory):
         clock: Clock,
         engine: DockerEngine | None = None,
         network: DockerNetwork | None = None,
+        routes: SandboxRoutes | None = None,
     ) -> None:
         super().__init__(config, clock)
         try:
             self._engine = engine or DockerEngine(find_cluster_engine(config.data_dir))
         except ValueError as error:
             raise ConfigError("runtime", str(error)) from error
+        self._routes = routes
         self._network = network
         """None for Docker's default network."""
         self._default_bridge = DOCKER_BRIDGE
@@ -117,7 +120,7 @@ class DockerNodeFactory(HostNodeFactory):
         containers = folder / CONTAINERS_DIRECTORY
         containers.mkdir(parents=True, exist_ok=True)
         label, network = self._format_node_label(config.name), self._network.name if self._network else ""
-        runtime = DockerRuntime(label, containers, self._engine, self.config.registry_mirrors, network)
+        runtime = DockerRuntime(label, containers, self._engine, self.config.registry_mirrors, network, self._routes)
         images = self._create_image_collector(config, folder, runtime, runtime.measure_image_disk)
         return NodeRuntime(runtime, images, self._engine.address.socket, runtime.remove_tree)
 

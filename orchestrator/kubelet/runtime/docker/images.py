@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.client.nodes.images import NodeImage
 from orchestrator.kubelet.runtime.docker.engine import detect_podman, open_request, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors, qualify_image_name
+from orchestrator.kubelet.runtime.docker.network.sandbox_program import SANDBOX_IMAGE, build_prologue
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE, build_pause_archive
 from orchestrator.kubelet.runtime.errors import ImageFailure, ImageInUse, RuntimeFailure
 from orchestrator.kubelet.runtime.pulling import apply_pull_policy, get_repository
@@ -222,27 +223,29 @@ async def create_pause_container(
     except aiodocker.DockerError as error:
         if error.status != 404:
             raise
-    await ensure_pause_image(docker)
+    await ensure_pause_image(docker, spec["Image"])
     return await docker.containers.create(spec, name=name)
 
 
-async def ensure_pause_image(docker: aiodocker.Docker) -> None:
+async def ensure_pause_image(docker: aiodocker.Docker, image: str = PAUSE_IMAGE) -> None:
     """Create the image of sandboxes if it is missing. Raises ``RuntimeFailure``."""
     import aiodocker
 
     with translate_engine_errors("EngineFailed"):
         try:
-            await docker.images.inspect(PAUSE_IMAGE)
+            await docker.images.inspect(image)
         except aiodocker.DockerError as error:
             if error.status != 404:
                 raise
             version = await docker.version()
             # Podman ignores the parameter "tag".
-            params = {"fromSrc": "-", "repo": PAUSE_IMAGE, "changes": 'ENTRYPOINT ["/pause"]'}
+            params = {"fromSrc": "-", "repo": image, "changes": 'ENTRYPOINT ["/pause"]'}
             headers = {"Content-Type": "application/x-tar"}
-            body = build_pause_archive(version["Arch"])
+            body = build_pause_archive(
+                version["Arch"], build_prologue(version["Arch"]) if image == SANDBOX_IMAGE else b""
+            )
             query = open_request(docker, "images/create", "POST", params=params, data=body, headers=headers)
             async with query as response:
                 progress = await response.text()
-            if not await _local_image_id(docker, PAUSE_IMAGE):
-                raise RuntimeFailure("EngineFailed", f"{PAUSE_IMAGE} was not stored: {progress.strip()}") from None
+            if not await _local_image_id(docker, image):
+                raise RuntimeFailure("EngineFailed", f"{image} was not stored: {progress.strip()}") from None

@@ -29,11 +29,12 @@ MACHINES = {"amd64": (62, X86_64), "arm64": (183, AARCH64)}
 """ELF machine number and machine code by Docker's name of the architecture."""
 
 
-def build_pause_executable(architecture: str) -> bytes:
-    """A static ELF executable. Raises ``ValueError`` for an unknown architecture."""
+def build_pause_executable(architecture: str, prologue: bytes = b"") -> bytes:
+    """A static ELF executable that begins with ``prologue``. Raises ``ValueError`` for an unknown architecture."""
     if architecture not in MACHINES:
         raise ValueError(f"expected one of {', '.join(MACHINES)}, found {architecture}")
     machine, code = MACHINES[architecture]
+    code = prologue + code
     start = HEADER_BYTES + PROGRAM_HEADER_BYTES
     size = start + len(code)
     ident = b"\x7fELF" + bytes((2, 1, 1)) + bytes(9)
@@ -57,9 +58,9 @@ def build_pause_executable(architecture: str) -> bytes:
     return header + load + code
 
 
-def build_pause_archive(architecture: str) -> bytes:
+def build_pause_archive(architecture: str, prologue: bytes = b"") -> bytes:
     """A tar archive of a root file system that contains only ``/pause``."""
-    content = build_pause_executable(architecture)
+    content = build_pause_executable(architecture, prologue)
     buffer = io.BytesIO()
     with tarfile.open(fileobj=buffer, mode="w") as tar:
         entry = tarfile.TarInfo("pause")

@@ -39,6 +39,7 @@ from orchestrator.kubelet.runtime.docker.localhost import open_localhost
 from orchestrator.kubelet.runtime.docker.logs.reader import fetch_cri_lines, read_log
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.network.resolv_conf import add_resolv_conf_mount, write_resolv_conf
+from orchestrator.kubelet.runtime.docker.network.sandbox_program import SANDBOX_IMAGE
 from orchestrator.kubelet.runtime.docker.privileges import CapabilityLimits
 from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_settings, raise_to_minimum_memory
 from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_attach, open_exec
@@ -78,6 +79,8 @@ from orchestrator.kubelet.support import CLAIM_FIELDS
 if TYPE_CHECKING:
     import aiodocker
 
+    from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
+
 UNCONFINED = "unconfined"
 MAX_STATS = 16
 """The most concurrent requests for resource usage. The engine is slow to answer them."""
@@ -108,8 +111,9 @@ class DockerRuntime:
         engine: DockerEngine | None = None,
         mirrors: Mirrors | None = None,
         network: str = "",
+        routes: SandboxRoutes | None = None,
     ) -> None:
-        self._mirrors, self._network = mirrors or {}, network
+        self._mirrors, self._network, self._routes = mirrors or {}, network, routes
         self.name = "docker"
         self.support = SUPPORT
         self.does_io = True
@@ -160,6 +164,8 @@ class DockerRuntime:
         if self._machine is None:
             await self.machine()  # The kind of engine determines how containers are created and removed.
         await images.ensure_pause_image(self._docker_client)
+        if self._routes is not None:
+            await images.ensure_pause_image(self._docker_client, SANDBOX_IMAGE)
         await self._remove_unstarted_containers()
         self._image_folder = self._image_folder or await self._find_image_folder()
         if self._watcher is None:
@@ -310,13 +316,19 @@ class DockerRuntime:
         if size is not None:
             await asyncio.to_thread(pod_cgroup.create_cgroup, config.pod_uid, size)
         spec = specification.build_sandbox_spec(self._owner, config, self._network, grouped=size is not None)
+        routes = None if config.host_network else self._routes
         with translate_engine_errors("SandboxFailed"):
+            if routes is not None:
+                await routes.extend_spec(spec)
             created = await images.create_pause_container(self._docker_client, spec, name)
             self._record_creation(created.id, config.pod_uid)
             try:
                 async with self._engine.joining_network():
                     await created.start()
+                if routes is not None:
+                    await routes.confirm_start(created, spec)
             except BaseException:
+                await self._engine.prepare_removal(self._docker_client, created.id)
                 async with self._engine.leaving_network():
                     await created.delete(force=True)
                 raise

@@ -122,7 +122,12 @@ class NftablesTable:
         """The kernel's number for the table, which changes if the table is created again. Empty if unknown."""
         self.replacements = 0
         """How often the whole table was loaded. Before each time, the kernel may have lacked any of the rules."""
+        self._is_lost = False
         self._lock = asyncio.Lock()
+
+    def mark_lost(self) -> None:
+        """Have the next update load the whole table, even if that update changes nothing."""
+        self._is_lost = True
 
     async def restore_if_removed(self) -> bool:
         """Load the table again if another program removed it or rules of it, or replaced it with a saved copy.
@@ -155,7 +160,9 @@ class NftablesTable:
             had_rules = bool(self._current)
             before, after, reversal = self._current.apply_update(update)
             try:
-                if before != after or (not self._is_known and self._marker_file.exists()):
+                if self._is_lost:
+                    await self._replace_table()
+                elif before != after or (not self._is_known and self._marker_file.exists()):
                     await self._load_change(before, after, had_rules=had_rules)
             except BaseException:
                 self._current.apply_update(reversal)
@@ -178,7 +185,7 @@ class NftablesTable:
     async def _replace_table(self) -> None:
         self._handle = UNCERTAIN_HANDLE
         await self._load(build_replace_commands(self.name, self._current.build_ruleset()))
-        self._handle = ""
+        self._handle, self._is_lost = "", False
         self.replacements += 1
 
 

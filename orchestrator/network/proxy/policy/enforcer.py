@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from orchestrator.network.proxy.policy.compiler import PolicyCompiler
     from orchestrator.network.proxy.policy.pod import PolicyPod
     from orchestrator.network.proxy.policy.rules import NetworkPolicy
+    from orchestrator.network.router.policies import RouterPodFilter
 
 DEBOUNCE_SECONDS = 0.01
 """The delay before the rules are updated, so that changes in quick succession are applied together."""
@@ -74,6 +75,10 @@ class RetryRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Retry"):
     """Try again to load the rules that the kernel refused, and look for pods that the cache lacked."""
 
 
+class ReloadRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Reload"):
+    """A router has started or has changed its mode, and waits for all rules."""
+
+
 class NetworkPolicyEnforcer(Actor):
     """The actor that enforces NetworkPolicies, one per machine.
 
@@ -87,8 +92,10 @@ class NetworkPolicyEnforcer(Actor):
         recorder: EventRecorder,
         filter_: PacketFilter,
         announcements: Announcements | None = None,
+        router: RouterPodFilter | None = None,
     ) -> None:
-        """``announcements`` outlives a restart of the actor."""
+        """``announcements`` outlives a restart of the actor. ``router`` is the filter if the rules are in a router."""
+        self._router = router
         self._informers = informers
         self._recorder = recorder
         self._filter = filter_
@@ -115,8 +122,10 @@ class NetworkPolicyEnforcer(Actor):
         self._policies = await self._informers.subscribe(
             NETWORKPOLICIES, self.context.ref, self._changes.wrap_keys(_policy_change_keys)
         )
+        if self._router is not None:
+            self.context.task(self._router.watch_restarts(lambda: self.context.send_after(0, ReloadRules())), "router")
 
-    async def receive(self, message: Enqueue | SyncRules | RetryRules | IsolatePod) -> Any:
+    async def receive(self, message: Enqueue | SyncRules | RetryRules | ReloadRules | IsolatePod) -> Any:
         match message:
             case Enqueue():
                 self._schedule_sync()
@@ -125,6 +134,11 @@ class NetworkPolicyEnforcer(Actor):
                 await self._sync_rules()
             case RetryRules():
                 self._retry_scheduled = False
+                await self._sync_rules()
+            case ReloadRules():
+                assert self._router is not None
+                self._router.follow_container()
+                self._changes.mark_all_changed()
                 await self._sync_rules()
             case IsolatePod():
                 return await self._isolate_starting_pod(message)

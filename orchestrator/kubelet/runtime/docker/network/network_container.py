@@ -1,19 +1,21 @@
 """The network container: it has the addresses of Services, for a daemon that may not change the machine's network.
 
 The cluster's Docker network contains the range of Services. So pods and this machine ask for these addresses on the
-bridge, and the container answers. It runs ``network/routes/socket_server.py`` with the daemon's own Python.
+bridge, and the container answers. It runs ``network/router/program.py`` with the daemon's own Python. It outlives the
+daemon together with the pods, and the next daemon adopts it unless its program or its settings have changed.
 """
 
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import ipaddress
+import json
 import os
 import sys
-from collections.abc import Sequence
-from importlib.resources import files
+from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Protocol
 
 from actors import Actor
 from actors.log import Log
@@ -35,6 +37,14 @@ FIRST_DELAY_SECONDS, LAST_DELAY_SECONDS = 0.5, 16.0
 """The delay before the container is started again doubles while it keeps ending at once."""
 STABLE_SECONDS = 3.0
 """A container that has run this long counts as working."""
+SPEC_LABEL = "podium.dev/spec-digest"
+SYSCTLS = {
+    "net.ipv4.ip_unprivileged_port_start": "0",
+    "net.ipv4.ip_forward": "0",  # The program begins to forward when it has the policies.
+    "net.ipv4.conf.all.send_redirects": "0",
+}
+PROTOCOLS_FILE = "/etc/protocols"
+"""libnftables looks up the names of protocols there."""
 SOCKET_FOLDER = "/run/podium"
 """Where the container sees the directory of its Unix socket."""
 
@@ -49,6 +59,13 @@ RUNNING = BackgroundWork(
 log = Log(name="orchestrator.network")
 
 
+class ContainerSetup(Protocol):
+    async def prepare_container(self, docker: aiodocker.Docker) -> None:
+        """Runs beside each container, and is cancelled when that container ends."""
+
+    def handle_exit(self, reason: str) -> None: ...
+
+
 class NetworkContainer:
     """The container, which a ``NetworkContainerKeeper`` runs. ``path`` is its Unix socket on this machine."""
 
@@ -60,13 +77,17 @@ class NetworkContainer:
         *,
         services: ipaddress.IPv4Network,
         path: Path,
+        program: tuple[str, Mapping[str, str]],
+        setup: ContainerSetup,
         ports: Sequence[HostPort] = (),
     ) -> None:
-        self._ports = tuple(ports)
+        """``program`` is Python source and its environment."""
+        self._spec = network_container_spec(owner, network, services, path, program)
+        publish_ports(self._spec, tuple(ports))
+        self._spec["Labels"][SPEC_LABEL] = hashlib.sha256(json.dumps(self._spec).encode()).hexdigest()
+        self._setup = setup
         self._engine = docker_engine
-        self._owner = owner
         self._network = network
-        self._services = services
         self._path = path
         self._name = f"{network.name}-network"
         self._is_prepared = False
@@ -78,17 +99,31 @@ class NetworkContainer:
         docker = self._engine.connect()
         try:
             await ensure_network(docker, self._network)
+            if not await self._find_running_container(docker):
+                self._path.unlink(missing_ok=True)
         finally:
             await disconnect(docker)
-        self._path.unlink(missing_ok=True)
         self._is_prepared = True
 
-    async def remove(self) -> None:
-        """Remove the container; the network stays. Call it after ``keep_running`` has ended."""
+    async def _find_running_container(self, docker: aiodocker.Docker) -> str:
+        """The ID of the container if it can be adopted, and otherwise ""."""
+        if not self._path.exists():
+            return ""
+        with translate_engine_errors("NetworkFailed", ignore_missing=True):
+            found = await docker.containers.container(self._name).show()
+            is_current = found["Config"]["Labels"].get(SPEC_LABEL) == self._spec["Labels"][SPEC_LABEL]
+            if is_current and found["State"]["Status"] == "running" and found["NetworkSettings"].get("Networks"):
+                return str(found["Id"])
+        return ""
+
+    async def release(self, *, keep: bool) -> None:
+        """Remove the container unless ``keep`` is set. The network stays. Call it after ``keep_running`` has ended."""
         if not self._is_prepared:
             return
         self._is_prepared = False
         await asyncio.gather(*self._replacements, return_exceptions=True)
+        if keep:
+            return
         docker = self._engine.connect()
         try:
             await self._remove_container(docker)
@@ -110,13 +145,14 @@ class NetworkContainer:
                 await disconnect(docker)
             log.warning("Services and DNS do not answer until the network container runs again", reason=reason)
             RUNNING.report_failure(reason)
+            self._setup.handle_exit(reason)
             delay = (
                 FIRST_DELAY_SECONDS if now() - start_time > LAST_DELAY_SECONDS else min(2 * delay, LAST_DELAY_SECONDS)
             )
             await asyncio.sleep(delay)
 
     async def _run_until_exit(self, docker: aiodocker.Docker) -> str:
-        """Run a new container to its end, and say how it ended. Raises ``RuntimeFailure``."""
+        """Run a new or adopted container to its end, and say how it ended. Raises ``RuntimeFailure``."""
         with translate_engine_errors("NetworkFailed"):
             if self._replacements:
                 await asyncio.wait(self._replacements)
@@ -124,21 +160,23 @@ class NetworkContainer:
             container = docker.containers.container(await asyncio.shield(replacement))
             recovery = asyncio.get_running_loop().call_later(STABLE_SECONDS, RUNNING.report_success)
             try:
-                code = await wait_for_exit(container)
+                async with RequestTasks() as setup:
+                    setup.start(self._setup.prepare_container(docker), "router setup")
+                    code = await wait_for_exit(container)
             finally:
                 recovery.cancel()
             last_line = "".join(await container.log(stderr=True, tail=1)).strip()
         return f"it ended with {code}: {last_line}" if last_line else f"it ended with {code}"
 
     async def _replace_container(self) -> str:
-        """Returns the ID of the new container."""
+        """Returns the ID of the container that runs now."""
         docker = self._engine.connect()
         try:
+            if running := await self._find_running_container(docker):
+                return running
             await self._remove_container(docker)
             await ensure_network(docker, self._network)
-            spec = network_container_spec(self._owner, self._network, self._services, self._path)
-            publish_ports(spec, self._ports)
-            container = await create_pause_container(docker, spec, self._name)
+            container = await create_pause_container(docker, self._spec, self._name)
             async with self._engine.joining_network():
                 await container.start()
             return str(container.id)
@@ -161,13 +199,17 @@ class NetworkContainerKeeper(Actor):
 
 
 def network_container_spec(
-    owner: str, network: DockerNetwork, services: ipaddress.IPv4Network, path: Path
+    owner: str,
+    network: DockerNetwork,
+    services: ipaddress.IPv4Network,
+    path: Path,
+    program: tuple[str, Mapping[str, str]],
 ) -> dict[str, Any]:
     """The request that creates the container. Its label is that of a node without a name, which no kubelet adopts."""
     python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
-    borrowed = [directory for directory in SYSTEM_DIRECTORIES if os.path.exists(directory)]
+    borrowed = [directory for directory in (*SYSTEM_DIRECTORIES, PROTOCOLS_FILE) if os.path.exists(directory)]
     borrowed += [directory for directory in (prefix, python) if not any(map(Path(directory).is_relative_to, borrowed))]
-    source = files("orchestrator.network.routes").joinpath("socket_server.py").read_text()
+    source, environment = program
     # Pods cache the MAC address, so every replacement container gets the same one.
     hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
     host = {
@@ -181,13 +223,13 @@ def network_container_spec(
         "CapDrop": ["ALL"],
         "CapAdd": ["NET_ADMIN", "DAC_OVERRIDE"],
         "SecurityOpt": ["apparmor=unconfined", "label=disable"],
-        "Sysctls": {"net.ipv4.ip_unprivileged_port_start": "0"},
+        "Sysctls": SYSCTLS,
         "LogConfig": {"Type": "json-file"},
     }
     return {
         "Image": PAUSE_IMAGE,
         "Entrypoint": [python, "-I", "-S", "-c", source, str(services), f"{SOCKET_FOLDER}/{path.name}"],
-        "Env": [f"LD_LIBRARY_PATH={prefix}/lib"],
+        "Env": [f"LD_LIBRARY_PATH={prefix}/lib", *(f"{name}={value}" for name, value in environment.items())],
         "Labels": {OWNER_LABEL: f"{owner}-"},
         "HostConfig": host,
         "NetworkingConfig": {"EndpointsConfig": {network.name: hardware}},

@@ -1,0 +1,15 @@
+"""The network container as the router of the pods, for a daemon that may not change the machine's network.
+
+The router loads the same tables of Services and NetworkPolicies that a daemon with root loads on its machine.
+
+| module, in reading order | contents |
+|---|---|
+| ``program`` | runs in the container: loads rules, and begins to forward once it has the policies |
+| ``client`` | the daemon's requests to that program |
+| ``table`` | a table that is loaded again into each new router |
+| ``services``, ``flows`` | divides the service ports between the router and listeners; ends stale UDP flows |
+| ``policies`` | adapts the rules of policies to a router that is not the pods' machine |
+| ``checks`` | finds out whether the machine has all that the router needs |
+
+``machine_network.pod_routes`` has the routes of pods, and ``cluster.network.router`` decides when the router is used.
+"""

@@ -1,0 +1,36 @@
+"""An nftables table in the router."""
+
+from __future__ import annotations
+
+from orchestrator.machine_network.router_state import RouterMode, read_router_state
+from orchestrator.network.proxy.errors import RulesError
+from orchestrator.network.proxy.nftables.kernel import NftablesTable
+from orchestrator.network.router.client import RouterClient, is_router_down
+
+
+class RouterTable(NftablesTable):
+    """Loads nothing until ``follow_router`` has found an active router, and nothing after that router has ended."""
+
+    def __init__(self, name: str, client: RouterClient, verb: bytes) -> None:
+        super().__init__(name, client.folder, self._load_into_router)
+        self._client = client
+        self._verb = verb
+        self.follow_router()
+
+    def follow_router(self) -> None:
+        """Call this when a router has started or has changed its mode, and then update the rules."""
+        self.is_active = self._is_loading = read_router_state(self._client.folder).mode is RouterMode.ACTIVE
+        self.mark_lost()
+
+    async def _load_into_router(self, commands: str) -> None:
+        if not self._is_loading:
+            return
+        try:
+            if refusal := await self._client.send_request(self._verb, commands.encode()):
+                self.mark_lost()  # A large change is loaded in parts, some of which may have taken effect.
+                raise RulesError(f"nft: {refusal.decode(errors='replace')}")
+        except OSError as error:
+            if not is_router_down(error):
+                self.mark_lost()
+                raise RulesError(f"the router does not answer: {error}") from error
+            self._is_loading = False

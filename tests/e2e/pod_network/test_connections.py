@@ -1,0 +1,130 @@
+"""Who reaches whom, and with which source address."""
+
+import os
+
+import pytest
+
+from tests.e2e import workloads
+from tests.e2e.binaries import needs_program
+from tests.e2e.pod_network.site import DROPPED, HOST_PORT, MACHINE, NEIGHBOUR, PORT, REFUSED, build_policy, start_site
+
+pytestmark = [pytest.mark.e2e, pytest.mark.skipif(os.geteuid() != 0, reason="needs root"), needs_program("dockerd")]
+
+
+@pytest.fixture(scope="module", params=["group", "podman", pytest.param("root", marks=pytest.mark.nightly)])
+def site(request):
+    with start_site(request.param) as site:
+        site.run("podium up -d --runtime docker")
+        site.deploy()
+        yield site
+
+
+@pytest.fixture
+def policies(site):
+    yield
+    site.run("podium delete networkpolicies --all")
+    site.expect("server", "client", site.server, PORT)
+
+
+def list_external_frontends(site):
+    balancer = site.service["status"]["loadBalancer"]["ingress"][0]
+    return [(site.node, site.node_port), (balancer["ip"], balancer.get("ports", [{"port": 80}])[0]["port"])]
+
+
+@pytest.mark.parametrize("udp", [False, True])
+def test_a_pod_sees_its_client_directly_and_through_a_service(site, udp):
+    assert site.connect("client", site.server, PORT, udp=udp) == f"server {site.client}"
+    assert site.connect("client", site.cluster_ip, 80, udp=udp) == f"server {site.client}"
+    assert site.connect("server", site.cluster_ip, 80, udp=udp).startswith("server")
+
+
+def test_a_service_refuses_what_its_pod_refuses(site):
+    assert site.connect("client", site.cluster_ip, 81) == REFUSED
+    assert site.connect("client", site.cluster_ip, 82) == REFUSED
+
+
+def test_pods_and_the_machine_reach_node_ports_and_load_balancers_at_the_same_addresses(site):
+    for frontend in list_external_frontends(site):
+        site.expect("server", "client", *frontend)
+        site.expect("server", "machine", *frontend)
+    site.expect("server", "machine", "127.0.0.1", site.node_port)
+    assert site.connect("client", "127.0.0.1", site.node_port) == REFUSED
+
+
+def test_pods_reach_other_machines_and_are_reached_at_host_ports(site):
+    assert site.connect("client", NEIGHBOUR, PORT) == f"neighbour {MACHINE}"
+    site.expect("machine", "client", MACHINE, PORT)
+    site.expect("server", "neighbour", MACHINE, HOST_PORT)
+    site.expect("server", "machine", MACHINE, HOST_PORT)
+
+
+def test_a_udp_flow_follows_the_endpoints_of_a_service_without_a_selector(site):
+    site.apply(workloads.service("manual", selector=None, ports=[{"port": 80, "protocol": "UDP"}]))
+    cluster_ip = site.get("service/manual")["spec"]["clusterIP"]
+    for name, address in (("server", site.server), ("neighbour", NEIGHBOUR), ("client", site.client)):
+        subset = {"addresses": [{"ip": address}], "ports": [{"port": PORT, "protocol": "UDP"}]}
+        site.apply({"apiVersion": "v1", "kind": "Endpoints", "metadata": {"name": "manual"}, "subsets": [subset]})
+        site.expect(name, "client", cluster_ip, 80, udp=True, keep="flow")
+
+
+def test_an_ingress_policy_stops_pods_at_every_address_but_not_the_machine(site, policies):
+    site.apply(build_policy("server", "Ingress"))
+    site.expect(DROPPED, "client", site.server, PORT)
+    for frontend in list_external_frontends(site):
+        assert site.connect("client", *frontend) == DROPPED
+        site.expect("server", "machine", *frontend)
+    assert site.connect("client", site.server, PORT, ignores_routes=True) == DROPPED
+    site.expect("neighbour", "server", NEIGHBOUR, PORT)
+    site.apply(build_policy("server", "Ingress", ingress=[{"from": [{"podSelector": {}}]}]))
+    for frontend in list_external_frontends(site):
+        site.expect("server", "client", *frontend)
+
+
+def test_an_egress_policy_restricts_other_machines_but_not_the_own_machine(site, policies):
+    site.apply(build_policy("client", "Egress"))
+    site.expect(DROPPED, "client", site.cluster_ip, 80)
+    assert site.connect("client", NEIGHBOUR, PORT) == DROPPED
+    site.expect("neighbour", "server", NEIGHBOUR, PORT)
+    site.expect("machine", "client", MACHINE, PORT)
+    site.apply(build_policy("client", "Egress", egress=[{"to": [{"ipBlock": {"cidr": f"{NEIGHBOUR}/32"}}]}]))
+    site.expect("neighbour", "client", NEIGHBOUR, PORT)
+
+
+@pytest.mark.nightly
+def test_a_policy_that_exceeds_a_netlink_buffer_is_enforced(site, policies):
+    peers = [{"ipBlock": {"cidr": f"198.18.{number // 250}.{number % 250}/32"}} for number in range(3000)]
+    site.apply(build_policy("client", "Egress", egress=[{"to": [*peers, {"podSelector": {}}]}]))
+    site.expect(DROPPED, "client", NEIGHBOUR, PORT)
+    site.expect("server", "client", site.server, PORT)
+    assert site.connect("client", NEIGHBOUR, PORT) == DROPPED
+
+
+@pytest.mark.parametrize("is_killed", [False, pytest.param(True, marks=pytest.mark.nightly)])
+def test_connections_and_policies_outlive_the_daemon(site, policies, is_killed):
+    def check_traffic():
+        assert site.connect("client", site.cluster_ip, 80, keep=f"open-{is_killed}") == f"server {site.client}"
+        assert site.connect("client", site.cluster_ip, 80) == f"server {site.client}"
+        assert site.connect("server", site.client, PORT) == DROPPED
+
+    site.apply(build_policy("client", "Ingress"))
+    site.expect(DROPPED, "server", site.client, PORT)
+    check_traffic()
+    site.kill_daemon() if is_killed else site.run("podium down --keep-containers")
+    check_traffic()
+    assert "NetworkPolicies" not in site.run("podium up -d")
+    check_traffic()
+
+
+def test_a_router_that_dies_is_replaced_and_lets_no_forbidden_packet_pass(site, policies):
+    if site.setup == "root":
+        pytest.skip("root needs no router")
+    site.apply(build_policy("server", "Egress"))
+    site.expect(DROPPED, "server", site.client, PORT)
+    site.run(f"{site.engine} kill {site.router}")
+    for _ in range(40):
+        is_replaced = site.connect("client", site.cluster_ip, 80).startswith("server")
+        assert site.connect("server", site.client, PORT) in (DROPPED, "OSError")
+        if is_replaced:
+            break
+    assert is_replaced
+    assert site.connect("server", NEIGHBOUR, PORT) == DROPPED
