@@ -39,3 +39,10 @@ def test_a_load_fails_if_the_unpacked_image_does_not_fit(daemon, tmp_path):
             daemon.podium("image", "load", str(tmp_path / "large.tar"))
     finally:
         filler.unlink()
+
+
+def test_an_image_without_a_name_gets_the_name_of_the_option(daemon, tmp_path):
+    script = "date >file; id=$(tar c file | docker import -); docker save $id >nameless.tar; docker rmi $id"
+    subprocess.run(["sh", "-ec", script], cwd=tmp_path, check=True)
+    assert "shop:1 loaded" in daemon.podium("image", "load", str(tmp_path / "nameless.tar"), "--name", "shop:1")
+    subprocess.run(["docker", "rmi", "shop:1"], check=True)

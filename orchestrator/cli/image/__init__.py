@@ -97,9 +97,9 @@ def load_image(stores: list[ImageStore], reference: str, name: str) -> None:
         return
     engine = source.find_engine_with_image(reference)
     for store in targets:
-        if engine == store.id:
+        if engine == store.id and not name:
             print(f"{reference} is in the Docker engine of {store.label} already{format_pull_policy_hint(reference)}")
-    targets = [store for store in targets if store.id != engine]
+    targets = [store for store in targets if store.id != engine or name]
     if not targets:
         return
     title = "standard input" if reference == source.STDIN else reference
@@ -108,8 +108,17 @@ def load_image(stores: list[ImageStore], reference: str, name: str) -> None:
         archive.prepare_archive(path, title, name, targets[0].architecture) as archive_path,
     ):
         for store in targets:
-            for loaded in store.load(archive_path):
+            loaded_names = store.load(archive_path)
+            for loaded in loaded_names:
                 print(f"{loaded} loaded to {store.label}{format_pull_policy_hint(loaded)}", flush=True)
+            if name and not any(_is_same_name(loaded, name) for loaded in loaded_names):
+                print(f"no image was named {name}: --name applies only to an image without a name", file=sys.stderr)
+
+
+def _is_same_name(loaded: str, name: str) -> bool:
+    """Engines add or remove a default registry, such as ``docker.io/library/`` or ``localhost/``."""
+    shorter, longer = sorted((f"/{loaded}", f"/{archive.add_default_tag(name)}"), key=len)
+    return longer.endswith(shorter)
 
 
 def format_pull_policy_hint(name: str) -> str:

@@ -1,7 +1,7 @@
 """Reads image archives, and turns those that a Docker engine does not understand into ones of ``docker save``.
 
-An OCI layout gets the file ``manifest.json``, which lists configuration, layers and names of each image. The other
-files stay as they are.
+An OCI layout gets the file ``manifest.json``, which lists configuration, layers and names of each image. The layers
+and configurations stay as they are.
 """
 
 from __future__ import annotations
@@ -19,6 +19,8 @@ from orchestrator.cli.errors import CommandError
 
 Object = dict[str, Any]
 MANIFEST, INDEX, LEGACY_NAMES_FILE = "manifest.json", "index.json", "repositories"
+OCI_FILES = (INDEX, "oci-layout")
+"""If an archive has these files, Docker's containerd image store ignores the names in ``manifest.json``."""
 FULL_NAME_ANNOTATION, REFERENCE_ANNOTATION = "io.containerd.image.name", "org.opencontainers.image.ref.name"
 MAX_LISTED_FILES = 3
 """Maximum number of file names in the error message about an archive of unknown format."""
@@ -67,7 +69,7 @@ def _convert_archive(files: ImageFiles, title: str, name: str, architecture: str
         return
     with tempfile.NamedTemporaryFile(prefix="podium-image-", suffix=".tar") as temporary_file:
         with tarfile.open(fileobj=temporary_file, mode="w") as target:
-            files.copy_into(target, frozenset((MANIFEST, LEGACY_NAMES_FILE)))
+            files.copy_into(target, frozenset((MANIFEST, LEGACY_NAMES_FILE, *(OCI_FILES if name else ()))))
             add_tar_entry(target, MANIFEST, json.dumps(new_manifest).encode())
         temporary_file.flush()
         yield Path(temporary_file.name)
@@ -85,7 +87,9 @@ def build_manifest(files: ImageFiles, name: str, architecture: str) -> list[Obje
         is_named = all(entry.get("RepoTags") for entry in images)
         if isinstance(files, TarImageFiles) and (is_named or not name):
             return None
-        return images if is_named or not name else [{**images[0], "RepoTags": [add_default_tag(name)]}]
+        if name and not is_named:
+            next(entry for entry in images if not entry.get("RepoTags"))["RepoTags"] = [add_default_tag(name)]
+        return images
     if INDEX not in file_names:
         listing = ", ".join(sorted(file_names)[:MAX_LISTED_FILES]) or "nothing"
         raise ValueError(f"expected an archive of docker save or an OCI layout, found {listing}")

@@ -89,3 +89,12 @@ def test_what_is_no_image_is_refused_with_a_reason(tmp_path: Path) -> None:
         assert str(error.value) == message
     with pytest.raises(CommandError, match="the image is for arm64, and the nodes are amd64"):
         prepare_archive(foreign, "t", "web:1", "amd64").__enter__()
+
+
+def test_the_name_goes_to_the_image_without_a_name_and_no_index_overrides_it(tmp_path):
+    folder = write_oci_layout(tmp_path, {})
+    (folder / "oci-layout").write_text("{}")
+    (folder / "manifest.json").write_text('[{"RepoTags": ["web:1"]}, {"RepoTags": null}]')
+    with prepare_archive(folder, "web", "shop:1", "amd64") as ready, tarfile.open(ready) as tar:
+        assert json.load(tar.extractfile("manifest.json")) == [{"RepoTags": ["web:1"]}, {"RepoTags": ["shop:1"]}]
+        assert {"index.json", "oci-layout"}.isdisjoint(tar.getnames())
