@@ -19,7 +19,7 @@ from orchestrator.cli.container.commands import delete_container_and_volume, fin
 from orchestrator.cli.container.detection import is_container_cluster
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
-from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY, KIND_NAME_FILE
+from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY, HOST_PATHS_DIRECTORY, KIND_NAME_FILE
 from orchestrator.daemon import datadir, encryption_key, named_clusters
 
 CONTAINER_FILES = (datadir.CONTAINER_LOCK_FILE, datadir.CONTAINER_FILE)
@@ -92,6 +92,8 @@ def run(options: argparse.Namespace) -> int:
     notes += [f"kept {path.resolve()}, to which {path} was a link" for path in paths if path.is_symlink()]
     notes += filter(None, (_release_key_file(key_file, directories) for key_file in key_files))
     notes += filter(None, [etcd_note])
+    if (directory / HOST_PATHS_DIRECTORY).exists():
+        notes.append(f"kept {directory / HOST_PATHS_DIRECTORY}, which has the files of hostPath volumes")
     if not is_container_cluster(directory):
         _run_cleanup(_delete_folders(directories, paths))
     for path in paths:
@@ -148,7 +150,8 @@ def _release_key_file(key_file: Path, directories: list[Path]) -> str:
 
 
 def _describe_kept_entries(directory: Path) -> list[str]:
-    names = sorted(path.name for path in directory.glob("*") if path.name not in (CLUSTERS_DIRECTORY, "lost+found"))
+    unlisted = (CLUSTERS_DIRECTORY, HOST_PATHS_DIRECTORY, "lost+found")
+    names = sorted(path.name for path in directory.glob("*") if path.name not in unlisted)
     if not names:
         return []
     others = f" and {len(names) - MAX_NAMED_ENTRIES} more" if len(names) > MAX_NAMED_ENTRIES else ""

@@ -144,3 +144,11 @@ def test_a_mount_point_is_emptied_and_a_symbolic_link_is_not_followed(tmp_path, 
     assert run_reset(data_dir) == 0
     assert sorted(path.name for path in data_dir.rglob("*")) == ["claims", "podium.yaml"]
     assert (tmp_path / "history/below").exists()
+
+
+def test_the_substitutes_of_host_paths_are_kept_and_named(tmp_path, capsys):
+    create_cluster_files(tmp_path)
+    (tmp_path / "host-paths/mnt/data").mkdir(parents=True)
+    assert run_reset(tmp_path) == 0
+    assert (tmp_path / "host-paths/mnt/data").exists()
+    assert f"kept {tmp_path}/host-paths, which has the files of hostPath volumes" in capsys.readouterr().out

@@ -20,6 +20,7 @@ from tests.engines.servers import SERVERS, set_up_network, start_engine
 
 CANNOT_RUN_STATUS = 77
 COMMON_TESTS = (
+    "tests/e2e/test_setups.py",
     "tests/kubelet/runtime/test_pulling.py",
     "tests/e2e/test_pod_fields.py",
     "tests/engines/test_registry.py",

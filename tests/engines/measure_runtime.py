@@ -46,7 +46,7 @@ async def start_container(runtime, image, name, script, **limits):
 
 def read_limits(container_id):
     """The limits in the container's cgroup, which must be a scope of systemd."""
-    (scope,) = Path("/sys/fs/cgroup/system.slice").glob(f"*-{container_id}.scope")
+    (scope,) = Path("/sys/fs/cgroup/podium.slice").glob(f"*-{container_id}.scope")
     return [(scope / name).read_text().strip() for name in ("cpu.max", "memory.max", "memory.swap.max")]
 
 

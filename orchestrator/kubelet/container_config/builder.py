@@ -47,7 +47,7 @@ from orchestrator.kubelet.runtime.runtime import (
     SandboxConfig,
 )
 from orchestrator.kubelet.volumes.sources import VolumeSources
-from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points, resolve_sub_path
+from orchestrator.kubelet.volumes.sub_path import create_nested_mount_points
 from orchestrator.kubelet.volumes.volumes import FILE_VOLUME_TYPES, PodVolumes
 from orchestrator.machine_network.usage import is_local_address
 
@@ -265,7 +265,7 @@ class ConfigBuilder:
                 expand_sub_path(mount["subPathExpr"], env) if mount.get("subPathExpr") else mount.get("subPath") or ""
             )
             if relative_path:
-                source = await asyncio.to_thread(resolve_sub_path, source, relative_path)
+                source = await self._volumes.path_provider.provide_sub_path(source, relative_path)
             propagation = PROPAGATION.get(mount.get("mountPropagation") or "", "")
             if propagation:
                 await self._volumes.make_shared_mount(source)

@@ -17,6 +17,9 @@ from orchestrator.kubelet.runtime.runtime import ContainerSize
 
 CGROUP_ROOT = Path("/sys/fs/cgroup")
 FOLDER = "podium"
+SHARED_PARENTS = {"cgroupfs": f"/{FOLDER}", "systemd": f"{FOLDER}.slice"}
+"""The group of all pods, by cgroup driver. CPU shares count only among siblings, so beside the machine's other
+containers and services, a pod without requests would starve."""
 UNIFIED_MARKER = "cgroup.controllers"
 """This file exists only with cgroup v2."""
 CONTROLLERS = ("cpu", "memory")

@@ -14,6 +14,7 @@ import socket
 from concurrent.futures import ThreadPoolExecutor
 from typing import Protocol, runtime_checkable
 
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Session
 
 CONNECT_SECONDS = 10.0
@@ -38,6 +39,30 @@ class LocalhostDialer(Protocol):
     async def open_localhost(self, pod_uid: str, port: int) -> Session: ...
 
 
+@runtime_checkable
+class PodSocketRuntime(Protocol):
+    """A runtime that provides sockets in the network of a pod, which only root may enter."""
+
+    async def create_pod_socket(self, sandbox_id: str) -> socket.socket:
+        """An unconnected TCP socket, for IPv6 if the kernel has it. Raises ``RuntimeFailure`` and ``OSError``."""
+
+
+async def connect_through_runtime(runtime: PodSocketRuntime, sandbox_id: str, ip: str, port: int) -> StreamPair:
+    """Like ``connect_to_pod``, for a daemon without root. Raises ``RuntimeFailure`` and ``OSError``."""
+    for address in ("::ffff:127.0.0.1", "::1"):
+        try:
+            sock = await runtime.create_pod_socket(sandbox_id)
+        except (RuntimeFailure, OSError):
+            with contextlib.suppress(OSError):
+                return await connect_to_pod(ip, port, None)
+            raise  # A refusal at the pod's address says nothing about its localhost.
+        sock.setblocking(False)
+        async with asyncio.timeout(CONNECT_SECONDS):
+            with contextlib.suppress(OSError):
+                return await _connect_socket(sock, address if sock.family == socket.AF_INET6 else "127.0.0.1", port)
+    return await connect_to_pod(ip, port, None)
+
+
 async def connect_to_pod(ip: str, port: int, pid: int | None) -> StreamPair:
     """Open a connection to a port of a pod. ``pid`` is a process in the network of the pod. Raises ``OSError``."""
     async with asyncio.timeout(CONNECT_SECONDS):
@@ -50,13 +75,20 @@ async def connect_to_pod(ip: str, port: int, pid: int | None) -> StreamPair:
                     return await _connect_in_namespace(family, address, port, pid)
                 except OSError:
                     continue  # Nothing listens on this address, or only root may enter the pod's network namespace.
-        return await asyncio.open_connection(ip, port)
+        try:
+            return await asyncio.open_connection(ip, port)
+        except ConnectionRefusedError as error:  # The message of asyncio does not name the cause.
+            raise ConnectionRefusedError(error.errno, "Connection refused") from error
 
 
 async def _connect_in_namespace(family: socket.AddressFamily, address: str, port: int, pid: int) -> StreamPair:
     # A socket stays in the network namespace where it was created, so a short-lived thread enters the pod's.
     with ThreadPoolExecutor(1, thread_name_prefix="pod network") as thread:
         sock = await asyncio.get_running_loop().run_in_executor(thread, _create_socket_in_namespace, family, pid)
+    return await _connect_socket(sock, address, port)
+
+
+async def _connect_socket(sock: socket.socket, address: str, port: int) -> StreamPair:
     try:
         await asyncio.get_running_loop().sock_connect(sock, (address, port))
         return await asyncio.open_connection(sock=sock)

@@ -15,7 +15,13 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, Runtime, RuntimeContainer
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.status.pod_status import get_waiting_reason
-from orchestrator.kubelet.streaming.dialing import LocalhostDialer, NetworkNamespaceRuntime, connect_to_pod
+from orchestrator.kubelet.streaming.dialing import (
+    LocalhostDialer,
+    NetworkNamespaceRuntime,
+    PodSocketRuntime,
+    connect_through_runtime,
+    connect_to_pod,
+)
 from orchestrator.kubelet.streaming.sessions import (
     MAX_SESSIONS,
     AttachedStream,
@@ -105,6 +111,8 @@ async def _open_stream(
         case OpenPort():
             sandbox = pod_state.observed.sandbox
             ip = sandbox.ip if sandbox is not None and sandbox.ip else host
+            if sandbox is not None and isinstance(runtime, PodSocketRuntime) and os.geteuid() != 0:
+                return PortStream(*await connect_through_runtime(runtime, sandbox.id, ip, message.port))
             pid = await runtime.network_pid(message.pod_uid) if isinstance(runtime, NetworkNamespaceRuntime) else None
             try:
                 return PortStream(*await connect_to_pod(ip, message.port, pid))

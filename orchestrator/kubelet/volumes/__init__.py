@@ -3,7 +3,7 @@
 In reading order:
 
 - ``volume_manager`` (the interface), ``simulated_volume_manager``, ``host_volume_manager`` (for real containers)
-- ``volumes`` (creates and locates every kind of volume), ``sub_path``, ``removal``, ``metrics``
+- ``volumes`` (creates and locates every kind of volume), ``host_path``, ``sub_path``, ``removal``, ``metrics``
 - ``sources`` (ConfigMaps, Secrets and tokens, cached), ``certificates``, ``trust_bundles``, ``payload`` (the files of a
   volume), ``atomic`` (replaces all files of a directory at once)
 - ``access`` (the users and groups of a pod), ``ownership`` (the group and modes of files), ``engine_owned``

@@ -15,6 +15,7 @@ from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvider
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group
@@ -28,8 +29,8 @@ class VolumeLocation(NamedTuple):
 
     path: Path
     managed: bool
-    create: bool = False
-    """Whether a missing directory is created, which only a user's hostPath volume can ask for."""
+    created: bool = False
+    """Whether the path was created if it was missing, which only a user's hostPath volume can ask for."""
     block: bool = False
     """Whether the volume is a block device, which containers use without a file system."""
 
@@ -44,12 +45,14 @@ class ClaimedVolumes:
         self,
         sources: VolumeSources,
         local: LocalVolumeDirectories,
+        path_provider: HostPathProvider,
         engine: OwnerSetter | None = None,
         host_paths: Sequence[PathMapping] = (),
     ) -> None:
         self._host_paths = host_paths
         self._sources = sources
         self._local = local
+        self._path_provider = path_provider
         self._engine = engine
         self._groups: dict[Path, int] = {}
         self._users: dict[Path, set[str]] = {}
@@ -102,10 +105,16 @@ class ClaimedVolumes:
         annotations = persistent_volume.get("metadata", {}).get("annotations") or {}
         if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and "hostPath" in source:
             return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True)
-        create = "hostPath" in source and source["hostPath"].get("type") in (None, "", "DirectoryOrCreate")
         managed = "local" in source and not self._is_mapped_read_only(path)
         machine_path = Path(map_node_path(self._host_paths, path))
-        return VolumeLocation(machine_path, managed, create, source.get("volumeMode") == "Block")
+        if (block := source.get("volumeMode") == "Block") or "hostPath" not in source:
+            return VolumeLocation(machine_path, managed, block=block)
+        kind = source["hostPath"].get("type") or ""
+        try:
+            machine_path = await self._path_provider.provide(pod, machine_path, kind)
+        except OSError as error:
+            raise RuntimeFailure("FailedMount", str(error)) from error
+        return VolumeLocation(machine_path, managed, created=kind in CREATED_TYPES)
 
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
         """Whether the setting ``hostPaths`` forbids writes to the path of a claimed volume."""
@@ -142,10 +151,7 @@ class ClaimedVolumes:
 def _ensure_path_exists(location: VolumeLocation) -> None:
     """Raise ``RuntimeFailure`` for a missing path, so that a pod never gets an empty directory in place of its data."""
     try:
-        if location.path.exists():
-            return
-        if not location.create:
+        if not location.created and not location.path.exists():
             raise RuntimeFailure("FailedMount", f'path "{location.path}" does not exist')
-        location.path.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise RuntimeFailure("FailedMount", str(error)) from error

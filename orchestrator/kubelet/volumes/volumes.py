@@ -26,6 +26,7 @@ from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
 from orchestrator.kubelet.volumes.atomic import write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.engine_owned import EngineOwnedFiles, depends_on_owners
+from orchestrator.kubelet.volumes.host_path import HostPathProvider
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
@@ -48,17 +49,6 @@ log = Log(name="orchestrator.kubelet")
 
 FILE_VOLUME_TYPES = ("configMap", "secret", "downwardAPI", "projected")
 
-HOST_PATH_TYPES: dict[str, tuple[str, Callable[[Path], bool]]] = {
-    "DirectoryOrCreate": ("directory", Path.is_dir),
-    "Directory": ("directory", Path.is_dir),
-    "FileOrCreate": ("file", Path.is_file),
-    "File": ("file", Path.is_file),
-    "Socket": ("socket file", Path.is_socket),
-    "CharDevice": ("character device", Path.is_char_device),
-    "BlockDevice": ("block device", Path.is_block_device),
-}
-"""The name of each ``hostPath.type`` in messages, and its check."""
-
 
 class PodVolumes:
     """Creates, locates and removes the volumes of the pods of one node.
@@ -80,6 +70,7 @@ class PodVolumes:
         shares_memory: Callable[[], Awaitable[bool]] | None = None,
         logs: LogPublisher | None = None,
         host_paths: Sequence[PathMapping] = (),
+        path_provider: HostPathProvider | None = None,
     ) -> None:
         """Manage the volumes below ``root``.
 
@@ -97,7 +88,8 @@ class PodVolumes:
         self._remove = remove
         self._sources = sources
         self.local = local
-        self._claimed = ClaimedVolumes(sources, local, engine, host_paths)
+        self.path_provider = path_provider or HostPathProvider()
+        self._claimed = ClaimedVolumes(sources, local, self.path_provider, engine, host_paths)
         self._host_paths = host_paths
         self._engine = engine
         self._engine_files = EngineOwnedFiles()
@@ -195,7 +187,7 @@ class PodVolumes:
                 mounts.csi.drivers.open()
         if self.logs is not None and is_pod_log_path(Path(volume["hostPath"]["path"])):
             await self.logs.add_reader(pod)
-        await asyncio.to_thread(_check_host_path, volume["hostPath"] | {"path": path})
+        await self.path_provider.prepare(pod, Path(path), volume["hostPath"].get("type") or "")
 
     def pod_folder(self, uid: str) -> Path:
         """The directory of a pod's files, which ``remove_pod_volumes`` removes."""
@@ -207,7 +199,8 @@ class PodVolumes:
         if volume is None:
             raise RuntimeFailure("CreateContainerConfigError", f'volume "{name}" is not defined by the pod')
         if "hostPath" in volume:
-            return Path(self._resolve_host_path(volume))
+            kind = volume["hostPath"].get("type") or ""
+            return await self.path_provider.find_path(pod, Path(self._resolve_host_path(volume)), kind)
         if self.mounts is not None and (path := await self.mounts.find_mount_point(pod, spec, volume)) is not None:
             return path
         if "persistentVolumeClaim" in volume or "ephemeral" in volume:
@@ -278,6 +271,7 @@ class PodVolumes:
     async def remove_pod_volumes(self, pod_uid: str) -> None:
         self._sources.forget_pod(pod_uid)
         self._claimed.forget_pod(pod_uid)
+        self.path_provider.forget_pod(pod_uid)
         self._engine_files.forget_pod(pod_uid)
         self._metrics.forget_pod(pod_uid)
         await self.release(pod_uid)
@@ -309,15 +303,3 @@ def _create_empty_dir(folder: Path, group: int | None, mode: int | None) -> None
     if group is not None:
         apply_fs_group(draft, group, read_only=False)
     draft.rename(folder)
-
-
-def _check_host_path(source: Object) -> None:
-    """Create or check the path as ``hostPath.type`` requires. Raises ``RuntimeFailure``."""
-    path, kind = Path(source["path"]), source.get("type") or ""
-    if kind == "DirectoryOrCreate":
-        path.mkdir(parents=True, exist_ok=True)
-    elif kind == "FileOrCreate" and not path.exists():
-        path.touch(exist_ok=True)
-    name, check = HOST_PATH_TYPES.get(kind, ("", None))
-    if check is not None and not check(path):
-        raise RuntimeFailure("FailedMount", f"hostPath type check failed: {path} is not a {name}")

@@ -129,7 +129,7 @@ def test_the_end_of_a_session_has_the_exit_status() -> None:
         parse_exit_status(b"")
 
 
-@pytest.mark.parametrize(("handler", "parent"), [("", "/system.slice"), ("plain", ""), ("kata", ""), ("unknown", "")])
+@pytest.mark.parametrize(("handler", "parent"), [("", "/podium.slice"), ("plain", ""), ("kata", ""), ("unknown", "")])
 def test_a_handler_with_the_systemd_driver_gets_a_slice_as_parent(handler: str, parent: str) -> None:
     runtimes = {
         "runc": {"options": {"SystemdCgroup": True}},

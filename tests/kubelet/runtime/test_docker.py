@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import os
 import shutil
@@ -16,6 +17,7 @@ from orchestrator.kubelet.runtime.docker import pause
 from orchestrator.kubelet.runtime.docker.runtime import DockerRuntime
 from orchestrator.kubelet.runtime.errors import ExecTimeout, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import LogOptions, RunState, SandboxConfig
+from orchestrator.kubelet.streaming.dialing import connect_through_runtime
 from tests.e2e.images import is_podman
 from tests.kubelet.runtime.docker_image import (
     APPLETS,
@@ -221,19 +223,19 @@ def list_container_ids():
 
 
 async def test_a_server_that_listens_on_localhost_alone_is_reached(kit: RuntimeKit) -> None:
-    assert isinstance(kit.runtime, DockerRuntime)
     await kit.runtime.start(lambda uid: None)
     await create_sandbox(kit)
     await run_container(kit, "/bin/busybox", "httpd", "-f", "-p", "127.0.0.1:5000", "-h", "/bin")
-    pod_containers, received = list_container_ids(), b""
+    pod_containers, sandbox, received = list_container_ids(), (await kit.runtime.observe(UID)).sandbox, b""
     async with asyncio.timeout(60):
         while not received:
-            session = await kit.runtime.open_localhost(UID, 5000)
-            await session.write(b"GET /nothing HTTP/1.0\r\n\r\n")
-            received = b"".join([data async for _, data in session.output()])
-            await session.close()
+            with contextlib.suppress(ConnectionRefusedError):
+                reader, writer = await connect_through_runtime(kit.runtime, sandbox.id, sandbox.ip, 5000)
+                writer.write(b"GET /nothing HTTP/1.0\r\n\r\n")
+                received = await reader.read()
+                writer.close()
     assert b"404 Not Found" in received
-    # The engine removes a relay after it has exited. Until then, Podman refuses to remove the sandbox.
+    # The engine removes the sender after it has exited. Until then, Podman refuses to remove the sandbox.
     await wait_until(lambda: list_container_ids() <= pod_containers, interval_seconds=0.2)
 
 

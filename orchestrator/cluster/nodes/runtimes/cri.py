@@ -32,6 +32,8 @@ FORMER_BRIDGES = BackgroundWork(
 class CriNodeFactory(HostNodeFactory):
     """Another CNI configuration can replace Podium's at any time, so only the routes depend on Podium's bridge."""
 
+    substitutes_paths = False
+
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         super().__init__(config, clock)
         self._folders = network.read_cni_folders({})

@@ -28,7 +28,7 @@ from orchestrator.cluster.nodes.node_settings import open_static_manifests
 from orchestrator.cluster.nodes.pod_isolation import MemorySharing
 from orchestrator.cluster.nodes.runtimes.services import KubeletFactory, KubeletServices
 from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods_of_nodes
-from orchestrator.cluster.owner_labels import compute_owner_hash
+from orchestrator.cluster.owner_labels import HOST_PATHS_DIRECTORY, compute_owner_hash
 from orchestrator.kubelet.container_config.builder import ConfigBuilder, IsolatePod
 from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
 from orchestrator.kubelet.csi.root import KubeletRoot
@@ -47,6 +47,7 @@ from orchestrator.kubelet.runtime.cri.address import is_installed
 from orchestrator.kubelet.runtime.process.firewall import allow_services, disallow_services
 from orchestrator.kubelet.runtime.process.proc_stats import read_machine_info
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.volumes.host_path import HostPathProvider, PathCreator, Substitutes
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import CLAIMS_DIRECTORY, LocalVolumeDirectories
@@ -86,11 +87,16 @@ class PodBridge(NamedTuple):
 
 
 class HostNodeFactory(ABC):
+    substitutes_paths = True
+    """False if the runtime always runs as root, and so can create any hostPath."""
+
     def __init__(self, config: ClusterConfig, clock: Clock) -> None:
         self.config = config
         self.runtimes: list[tuple[Runtime, ContainerArchive]] = []
         self.note = ""
         """What the runtime cannot do on this machine."""
+        self.warnings: list[Degradation] = []
+        """What works, but badly. The start of a daemon prints these."""
         self._clock = clock
         self._degradations: list[Degradation] = []
         self._firewall_degradation: Degradation | None = None
@@ -211,6 +217,8 @@ class HostNodeFactory(ABC):
         )
         provider = create_image_provider(node.runtime, node.images)
         assert isinstance(node.runtime, LogFileRuntime | LogStreamRuntime)
+        is_in_group = data_dir.name == f"member-{self.config.member}"
+        machine_dir = data_dir.parent if is_in_group else data_dir
         volumes = PodVolumes(
             folder / "volumes",
             sources,
@@ -221,6 +229,11 @@ class HostNodeFactory(ABC):
             node.runtime if isinstance(node.runtime, OwnerSetter) else None,
             local=local,
             host_paths=config.settings.host_paths,
+            path_provider=HostPathProvider(
+                Substitutes(machine_dir.absolute() / HOST_PATHS_DIRECTORY) if self.substitutes_paths else None,
+                node.runtime if isinstance(node.runtime, PathCreator) else None,
+                services.recorder,
+            ),
             shares_memory=MemorySharing(node.runtime, node.engine_socket).is_shared,
             logs=LogPublisher(
                 node.runtime, folder.absolute() / "log", folder / "volumes", self._clock, config.settings.log_rotation

@@ -17,6 +17,7 @@ from orchestrator.kubelet.runtime.cri.oci import Blob, OciImage, single_layer_im
 from orchestrator.kubelet.runtime.docker.mirrors import add_default_tag, qualify_image_name
 from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.pod_cgroup import SHARED_PARENTS
 from orchestrator.kubelet.support import parse_engine_version
 
 SERVICES_PREFIX = "/containerd.services"
@@ -32,7 +33,7 @@ IMPORT_VISIBLE_SECONDS = 10.0
 POLL_SECONDS = 0.02
 ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
 REASON = "ImportFailed"
-SYSTEMD_PARENT = "/system.slice"
+SYSTEMD_PARENT = f"/{SHARED_PARENTS['systemd']}"
 """The parent of containers whose control groups systemd manages. Docker and CRI-O use the same slice by default."""
 
 

@@ -33,6 +33,8 @@ WAIT_SECONDS = 60.0
 """Timeout of one request that waits for the exit of a container."""
 HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check. An engine with a deadlock still answers pings, but not questions about its networks."""
+PODMAN_INFO_SECONDS = 50.0
+"""Podman runs the package manager several times to describe itself, which takes long on a busy machine."""
 DEFAULT_NETWORKS = ("bridge", "podman")
 """The names of the default network in Docker and in Podman."""
 PODMAN_BRIDGES = {"netavark": "podman0", "cni": "cni-podman0"}
@@ -48,6 +50,8 @@ class EngineSettings(NamedTuple):
     remaps_users: bool = False
     """True with ``userns-remap``."""
     podman_bridge: str = ""
+    storage_driver: str = ""
+    is_podman: bool = False
 
 
 def parse_engine_settings(info: Mapping[str, Any], networks: list[dict[str, Any]]) -> EngineSettings:
@@ -56,6 +60,8 @@ def parse_engine_settings(info: Mapping[str, Any], networks: list[dict[str, Any]
     return EngineSettings(
         default_network_connects_pods=bool(options) and options[0].get(ICC_OPTION) != "false",
         remaps_users="name=userns" in (info.get("SecurityOptions") or ()),
+        storage_driver=info.get("Driver", ""),
+        is_podman="BuildahVersion" in info,
     )
 
 
@@ -72,6 +78,7 @@ class DockerEngine:
         self.starts = asyncio.Semaphore(MAX_STARTS)
         self._network_turns = GroupLock(MAX_NETWORKS)
         self._leave_lock = asyncio.Lock()
+        self._podman_host: dict[str, Any] = {}
         self._is_podman: bool | None = None
         self.stops = ConcurrencyLimiter(MAX_STOPS, STOP_SECONDS)
 
@@ -143,15 +150,22 @@ class DockerEngine:
         docker = self.connect()
         try:
             with translate_engine_errors("EngineFailed"):
-                async with asyncio.timeout(HEALTH_CHECK_SECONDS):
+                async with asyncio.timeout(HEALTH_CHECK_SECONDS) as deadline:
+                    if await detect_podman(docker):
+                        deadline.reschedule(asyncio.get_running_loop().time() + PODMAN_INFO_SECONDS)
                     info = await docker.system.info()
                     settings = parse_engine_settings(info, await request_json(docker, "networks"))
-                    if "BuildahVersion" not in info:
+                    if not settings.is_podman:
                         return settings
-                    backend = (await request_json(docker, "libpod/info"))["host"].get("networkBackend", "cni")
+                    backend = (await self.fetch_podman_host(docker)).get("networkBackend", "cni")
                     return settings._replace(podman_bridge=PODMAN_BRIDGES.get(backend, ""))
         finally:
             await disconnect(docker)
+
+    async def fetch_podman_host(self, docker: aiodocker.Docker) -> Mapping[str, Any]:
+        """What Podman says about its machine. The request is slow, so its result is cached."""
+        self._podman_host = self._podman_host or (await request_json(docker, "libpod/info"))["host"]
+        return self._podman_host
 
     async def check_health(self, docker: aiodocker.Docker, *, is_podman: bool) -> str:
         """Why the engine cannot work; "" if it answers."""

@@ -86,12 +86,9 @@ def identify_image_store(engine_info: Mapping[str, Any]) -> str:
     return f"docker {engine_info['ID']}"
 
 
-async def find_repo_digest(docker: aiodocker.Docker, image: str, image_id: str) -> str:
+def find_repo_digest(inspected: Mapping[str, Any], image: str) -> str:
     """The image's name with its digest, preferably in the repository of ``image``; "" if the image has no digest."""
-    with translate_engine_errors("CreateContainerError"):
-        digests = [
-            qualify_image_name(name) for name in (await docker.images.inspect(image_id)).get("RepoDigests") or ()
-        ]
+    digests = [qualify_image_name(name) for name in inspected.get("RepoDigests") or ()]
     return min(digests, key=lambda name: get_repository(name) != get_repository(image), default="")
 
 

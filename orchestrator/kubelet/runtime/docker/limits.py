@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 MAX_OPEN_FILES = 1_048_576
 """Some programs allocate memory for each possible file descriptor, or close each one."""
-CONTROLLER_SETTINGS = {"cpu": ("CpuShares", "CpuPeriod", "CpuQuota"), "memory": ("Memory", "MemorySwap")}
+CONTROLLER_SETTINGS = {
+    "cpu": ("CpuShares", "CpuPeriod", "CpuQuota", "CgroupParent"),
+    "memory": ("Memory", "MemorySwap", "PidsLimit"),  # systemd delegates the controllers memory and pids together.
+}
 
 
 class OpenFileLimit:

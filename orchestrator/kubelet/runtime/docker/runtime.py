@@ -12,6 +12,7 @@ import contextlib
 import json
 import os
 import shutil
+import socket
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -24,7 +25,7 @@ from orchestrator.client.nodes.images import NodeImage
 from orchestrator.client.nodes.usage import FilesystemStats, MachineUsage
 from orchestrator.kubelet.runtime import pod_cgroup
 from orchestrator.kubelet.runtime.deadlines import add_deadlines
-from orchestrator.kubelet.runtime.docker import images, limits, parsing, specification
+from orchestrator.kubelet.runtime.docker import images, limits, parsing, podman_defaults, specification
 from orchestrator.kubelet.runtime.docker.containerd_check import ContainerdMonitor
 from orchestrator.kubelet.runtime.docker.engine import (
     DockerEngine,
@@ -35,7 +36,7 @@ from orchestrator.kubelet.runtime.docker.engine import (
 )
 from orchestrator.kubelet.runtime.docker.image_users import ImageUserCache
 from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
-from orchestrator.kubelet.runtime.docker.localhost import open_localhost
+from orchestrator.kubelet.runtime.docker.localhost import SocketPools, fetch_sockets
 from orchestrator.kubelet.runtime.docker.logs.reader import fetch_cri_lines, read_log
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.network.resolv_conf import add_resolv_conf_mount, write_resolv_conf
@@ -46,7 +47,7 @@ from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_a
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, build_support, supports_cdi
 from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
-from orchestrator.kubelet.runtime.docker.tool import is_local_container_process, remove_tree, set_owners
+from orchestrator.kubelet.runtime.docker.tool import create_path, is_local_container_process, remove_tree, set_owners
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.docker.watcher import EngineWatcher
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
@@ -146,6 +147,7 @@ class DockerRuntime:
         self._stats_slots = asyncio.Semaphore(MAX_STATS)
         self._inspect_slots = asyncio.Semaphore(MAX_INSPECTS)
         self._inspect_cache = InspectCache()
+        self._socket_pools = SocketPools(self._fetch_sockets)
 
     @property
     def _docker_client(self) -> aiodocker.Docker:
@@ -223,6 +225,7 @@ class DockerRuntime:
         if watcher is not None:
             await watcher.close()
         await self._tasks.close()
+        self._socket_pools.close()
         await self._close_client()
 
     async def machine(self) -> MachineInfo:
@@ -320,6 +323,9 @@ class DockerRuntime:
         with translate_engine_errors("SandboxFailed"):
             if routes is not None:
                 await routes.extend_spec(spec)
+            if self._is_podman:
+                podman_host = await self._engine.fetch_podman_host(self._docker_client)
+                podman_defaults.override_sandbox_defaults(spec, config, podman_host)
             created = await images.create_pause_container(self._docker_client, spec, name)
             self._record_creation(created.id, config.pod_uid)
             try:
@@ -364,9 +370,16 @@ class DockerRuntime:
         pid = int(inspected["State"]["Pid"])
         return pid if is_local_container_process(inspected["Id"], pid) else None
 
-    async def open_localhost(self, pod_uid: str, port: int) -> Session:
-        network_mode = parsing.choose_network_mode(await self._inspect_sandbox(pod_uid))
-        return await open_localhost(self._docker_client, network_mode, port)
+    async def create_pod_socket(self, sandbox_id: str) -> socket.socket:
+        return await self._socket_pools.take(sandbox_id)
+
+    async def _fetch_sockets(self, sandbox_id: str, count: int) -> list[socket.socket]:
+        if self._engine.address.socket is None:
+            raise RuntimeFailure("PortForwardFailed", "the engine runs on another machine")
+        sandbox = await self._inspect_container(sandbox_id)
+        folder = self._root / sandbox["Config"]["Labels"][POD_UID]
+        await asyncio.to_thread(folder.mkdir, parents=True, exist_ok=True)
+        return await fetch_sockets(self._docker_client, parsing.choose_network_mode(sandbox), folder, count)
 
     async def _inspect_sandbox(self, pod_uid: str) -> parsing.InspectResult:
         for inspected in reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}")):
@@ -390,11 +403,21 @@ class DockerRuntime:
         await remove_tree(self._docker_client, folder)
 
     @property
+    def _shares_files(self) -> bool:
+        return self._engine.address.socket is not None and self._info.get("Name") == os.uname().nodename
+
+    @property
+    def is_unprivileged(self) -> bool:
+        return self._shares_files and limits.is_rootless(self._info)
+
+    async def create_path(self, parent: Path, path: Path, mode: int, *, is_file: bool) -> bool:
+        return self._shares_files and await create_path(self._docker_client, parent, path, mode, is_file=is_file)
+
+    @property
     def sets_owners(self) -> bool:
         """Whether the daemon needs the engine to set the owners of files, and containers would see these owners."""
         remaps_users = "name=userns" in (self._info.get("SecurityOptions") or ())
-        has_own_files = self._engine.address.socket is None or self._info.get("Name") != os.uname().nodename
-        is_needed = os.geteuid() != 0 and not remaps_users and not has_own_files
+        is_needed = os.geteuid() != 0 and not remaps_users and self._shares_files
         return is_needed and shutil.which("chown", path="/usr/bin:/bin") is not None
 
     async def set_owners(
@@ -422,16 +445,20 @@ class DockerRuntime:
         target = next((container.id for container in reversed(pod.containers) if container.name == config.target), "")
         config, user = await self._image_users.resolve_groups(self._docker_client, config)
         self._check_apparmor(config.confinement.apparmor)
+        if self._is_podman and config.confinement.seccomp not in ("", UNCONFINED):
+            config = await asyncio.to_thread(podman_defaults.write_seccomp_profile, config, self._root / pod_uid)
         grouped = self._limits_pods and config.sharing.size is not None
+        shared_group = pod_cgroup.SHARED_PARENTS.get(self._info.get("CgroupDriver", ""), "")
         joined = specification.JoinedNamespaces(
-            pod.sandbox.id, target, pod_cgroup.cgroup_path(pod_uid) if grouped else ""
+            pod.sandbox.id, target, pod_cgroup.cgroup_path(pod_uid) if grouped else shared_group
         )
         spec = specification.build_container_spec(self._owner, names, config, joined, str(file), image_user=user)
-        repo_digest = await images.find_repo_digest(self._docker_client, config.image, config.image_id)
-        spec["Labels"][specification.REPO_DIGEST] = repo_digest
+        with translate_engine_errors("CreateContainerError"):
+            image = await self._docker_client.images.inspect(config.image_id)
+        spec["Labels"][specification.REPO_DIGEST] = images.find_repo_digest(image, config.image)
         sandbox = self._inspect_cache.get_cached(pod.sandbox.id) or await self._inspect_container(pod.sandbox.id)
-        if self._is_podman:  # Docker shares the host name together with the network.
-            spec["HostConfig"] |= dict.fromkeys(("NetworkMode", "UTSMode"), parsing.choose_network_mode(sandbox))
+        if self._is_podman:
+            podman_defaults.override_defaults(spec, config, sandbox, image.get("Config") or {})
         else:
             spec["HostConfig"]["Ulimits"] = await self._open_files.build_ulimits(self._docker_client, sandbox)
         if limits.is_rootless(self._info):

@@ -106,7 +106,7 @@ async def open_exec(
     """Start a program in a container. Raises ``RuntimeFailure``."""
     with translate_engine_errors("ExecFailed"):
         execution = await docker.containers.container(container_id).exec(
-            command, stdin=stdin, tty=tty, detach_keys=DETACH_KEYS
+            command, stdin=stdin, tty=tty, environment=["TERM=xterm"] if tty else None, detach_keys=DETACH_KEYS
         )
         stream = execution.start(detach=False)
         await _connect_stream(stream)

@@ -109,7 +109,7 @@ class JoinedNamespaces(NamedTuple):
     sandbox: str
     target: str = ""
     group: str = ""
-    """The control group of the pod, if it has one."""
+    """The control group of the pod, or the group that all pods share."""
 
 
 def build_container_spec(

@@ -34,6 +34,8 @@ containers."""
 KILL_SCRIPT = 'grep -q "$1" "/proc/$2/cgroup" && { kill -s KILL -- "-$2" || kill -s KILL "$2"; }'
 """Kills process $2 and its group if the process is in container $1."""
 KILL_INSIDE_SCRIPT = 'kill -s KILL -- "-$1" || kill -s KILL "$1"'
+CREATE_DIRECTORY_SCRIPT = 'umask "$3"; mkdir -p -m "$2" "$1"'
+CREATE_FILE_SCRIPT = 'umask "$3"; [ -e "$1" ] || touch "$1"; [ -f "$1" ]'
 OWNERS_SCRIPT = """
 exec 2>&1; cd "$1"; group=$2 permissions=$3
 if [ -n "$4" ] && [ -n "$(find . -prune -group "$group" -perm "-ug+${permissions}x,g+s")" ]; then exit 0; fi
@@ -59,10 +61,10 @@ async def run_tool(
     settings = {
         "NetworkMode": "none",
         "UsernsMode": "host",
-        "Mounts": mounts,
         "SecurityOpt": ["apparmor=unconfined", "label=disable"],
         "LogConfig": {"Type": "json-file"},
         **host,
+        "Mounts": [*mounts, *host.get("Mounts", ())],
     }
     spec: dict[str, Any] = {"Image": PAUSE_IMAGE, "Entrypoint": command[:1], "Cmd": command[1:], "HostConfig": settings}
     # Otherwise two tools could leave the network "none" at once, which can deadlock Docker: see ``Engine``.
@@ -157,6 +159,17 @@ async def set_owners(
         if error.endswith("Invalid argument"):
             error += "; the user or group is outside the subordinate IDs of the engine"
         raise RuntimeFailure("FailedMount", f"the engine could not set the owners of the files: {error}")
+
+
+async def create_path(docker: aiodocker.Docker, parent: Path, path: Path, mode: int, *, is_file: bool) -> bool:
+    """Create ``path`` with access to ``parent`` alone. False if the engine may not. Raises ``RuntimeFailure``."""
+    script = CREATE_FILE_SCRIPT if is_file else CREATE_DIRECTORY_SCRIPT
+    arguments = [f"/parent/{path.relative_to(parent)}", f"{mode:o}", f"{~mode & 0o777:03o}"]
+    mount = bind_mount(str(parent), read_only=False) | {"Target": "/parent"}
+    result = await run_tool(docker, ["/bin/sh", "-c", script, "create", *arguments], host={"Mounts": [mount]})
+    if result.code > 1:  # For example, the tool was killed.
+        raise RuntimeFailure("FailedMount", f"the creation of {path} ended with code {result.code}")
+    return result.code == 0
 
 
 def try_remove_locally(folder: Path) -> bool:
