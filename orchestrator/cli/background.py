@@ -8,7 +8,7 @@ import select
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -21,7 +21,13 @@ from orchestrator.daemon.progress import ProgressPrinter
 from orchestrator.private_files import create_private_directory, open_private_file, write_private_file
 
 START_SECONDS = 60.0
-"""How long a daemon may take until its API answers. Replaying a large log takes far less."""
+"""How long a starting daemon may make no progress: it neither reports a step nor computes."""
+MIN_BUSY_FRACTION = 0.02
+"""A daemon that uses or awaits the CPU for less than this part of the time only runs its timers."""
+MAX_BUSY_PERIODS = 10
+"""A step that computes for this many times ``START_SECONDS`` counts as an endless loop."""
+QUIET_SECONDS = 10.0
+"""A start that takes longer shows its steps."""
 EXIT_SECONDS = 2.0
 MAX_LOG_TAIL_BYTES = 2000
 POLL_SECONDS = 0.1
@@ -90,33 +96,35 @@ def launch_daemon(
         )
     datadir.record_process(data_dir, process.pid)
     os.close(write_fd)
-    report = read_startup_report(read_fd, wait_seconds)
+
+    def is_member() -> bool:
+        return datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.MEMBER
+
+    # A member is never killed, and may have to wait for members that start only after this command.
+    report = read_startup_report(read_fd, wait_seconds, lambda: 0 if is_member() else measure_busy_seconds(process.pid))
+    sys.stderr.write(report.get("warnings", ""))
     if "url" not in report:  # A process that ends closes the pipe shortly before its exit code is available.
         with suppress(subprocess.TimeoutExpired):
             process.wait(EXIT_SECONDS)
     if report.get("error"):
         raise CommandError(f"{command}: {report['error']}")
     record = datadir.read_record(data_dir)
-    if (
-        record is None
-        and process.poll() is None
-        and datadir.inspect_data_dir(data_dir).kind is datadir.DataDirKind.MEMBER
-    ):
+    if record is None and process.poll() is None and is_member():
         raise MemberNotReady(
             f"{command}: the member in {data_dir} runs, and serves as soon as it has caught up with a majority"
         )
     if record is None:
-        reason = explain_missing_report(process, data_dir / "daemon.log", log_offset, wait_seconds)
+        reason = explain_missing_report(process, data_dir / "daemon.log", log_offset, report.get("step", ""))
         process.kill()
         raise CommandError(f"{command}: the daemon did not come up: {reason}")
     return record
 
 
-def explain_missing_report(process: subprocess.Popen[bytes], log_path: Path, log_offset: int, seconds: float) -> str:
+def explain_missing_report(process: subprocess.Popen[bytes], log_path: Path, log_offset: int, step: str) -> str:
     """How a daemon has ended without a report, and the last line that it wrote after ``log_offset``."""
     code = process.poll()
     if code is None:
-        outcome = f"it was not ready after {seconds:g} s"
+        outcome = f"it stopped making progress while {step}"
     else:
         outcome = f"it ended with code {code}" if code >= 0 else f"it was ended by signal {-code}"
     lines = []
@@ -139,14 +147,47 @@ def wait_for_starting_daemon(data_dir: Path, command: str = "podium up") -> data
     return record
 
 
-def read_startup_report(descriptor: int, seconds: float) -> dict[str, Any]:
-    """The line that the daemon writes when it is up or has failed; {} if the daemon is silent for ``seconds``."""
-    progress = None
+def measure_busy_seconds(pid: int) -> float:
+    """The time for which the threads of a process have used or awaited the CPU; 0 if the system does not tell."""
+    nanoseconds = 0
+    with suppress(OSError):
+        for path in Path(f"/proc/{pid}/task").glob("*/schedstat"):
+            nanoseconds += sum(map(int, path.read_text().split()[:2]))
+    return nanoseconds / 1e9
+
+
+def read_startup_report(
+    descriptor: int, seconds: float, measure_busy: Callable[[], float] = lambda: 0
+) -> dict[str, Any]:
+    """The line that the daemon writes when it is up or has failed.
+
+    If the daemon ends, or makes no progress for ``seconds``, the result has only the last ``step``.
+    """
+    progress, step, shown_step = None, "loading Podium", ""
+    quiet_until = time.monotonic() + QUIET_SECONDS
     with os.fdopen(descriptor, "rb", buffering=0) as source:  # A buffer would hide lines from ``select``.
-        while select.select([source], [], [], seconds)[0] and (line := source.readline()):
+        while True:
+            quiet_seconds = max(quiet_until - time.monotonic(), 0)
+            if seconds and step != shown_step and not select.select([source], [], [], quiet_seconds)[0]:
+                print(f"not up yet: {step}", file=sys.stderr, flush=True)
+                shown_step = step
+            if not (_wait_for_line(descriptor, seconds, measure_busy) and (line := source.readline())):
+                return {"step": step}
             report: dict[str, Any] = json.loads(line)
-            if "progress" not in report:
+            if "step" in report:
+                step = report["step"]
+            elif "progress" in report:
+                progress = progress or ProgressPrinter("")
+                progress.report(report["progress"])
+            else:
                 return report
-            progress = progress or ProgressPrinter("")
-            progress.report(report["progress"])
-    return {}
+
+
+def _wait_for_line(descriptor: int, seconds: float, measure_busy: Callable[[], float]) -> bool:
+    for _ in range(MAX_BUSY_PERIODS):
+        busy_before = measure_busy()
+        if select.select([descriptor], [], [], seconds)[0]:
+            return True
+        if measure_busy() - busy_before <= seconds * MIN_BUSY_FRACTION:
+            break
+    return False

@@ -20,8 +20,8 @@ class Degradation(NamedTuple):
     def from_failure(cls, failure: LastingFailure) -> Degradation:
         return cls(f"{failure.problem} ({failure.cause})", failure.remedy)
 
-    def format_line(self) -> str:
-        return f"degraded: {self.problem}. Next: {self.remedy}."
+    def format_line(self, label: str = "degraded") -> str:
+        return f"{label}: {self.problem}. Next: {self.remedy}."
 
 
 DegradationsByName = dict[str, list[Degradation]]

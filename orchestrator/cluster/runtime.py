@@ -183,15 +183,20 @@ class ClusterRuntime:
 
     async def _start_components(self) -> None:
         spawn, components, nodes = self.system.spawn, self.components, self.nodes
+        report_step = self._daemon.report_step if self._daemon else lambda step: None
+        report_step("starting the store and the API server")
         await self._start_api()
         await self._try_default_storage_class()
         await spawn(build_component_spec(partial(KindMonitor, self.store, self.informers), KIND_MONITOR_PATH))
+        report_step("preparing the runtime and the network")
         await self._prepare_machine()
+        report_step("starting the controllers")
         await spawn(branches.build_workers_supervisor(components, relays_faults=self.relays_faults), name="workers")
         await self._start_http_server(placed=True)
         components.started.clear()
         await spawn(self._build_control_plane_supervisor(), name="control-plane")
         await spawn(branches.build_network_supervisor(components), name="network")
+        report_step("starting the nodes")
         await spawn(nodes.build_supervisor(self._build_kubelet_spec), name="nodes")
         if components.ports is not None:
             await spawn(build_supervisor(one_for_one, *nodes.build_port_specs(components)), name="kubelet-ports")

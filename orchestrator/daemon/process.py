@@ -104,6 +104,7 @@ def run_daemon(
             record_run(config.data_dir, control),
             keep_container_range_if_refused(config.data_dir),
         ):
+            report_start_step(ready_fd, "checking the runtime")
             config, note = prepare_start(config, notifier, detached=ready_fd is not None)
             log_as_daemon(config.runtime)
             _run_until_stopped(config, ready_fd, start_time, on_started, notifier, control, note)
@@ -126,6 +127,7 @@ def _run_until_stopped(
     """Run the cluster, and run it again after it has become a member or its machine has changed its address."""
     from orchestrator.cluster.keys import create_keys_in_subprocess
 
+    report_start_step(ready_fd, "choosing address ranges")
     resolved = _resolve_config(config)
     check_setting_changes(resolved)
     wait_for_keys = create_keys_in_subprocess(resolved, _server_url(config), time.time())
@@ -220,6 +222,7 @@ async def serve_cluster(
     handle_signals(control.request_stop)
     directory = config.data_dir
     assert directory is not None
+    report_start_step(ready_fd, "loading the components and the keys")
     cluster_class = _choose_cluster_class(config)  # Imports the components while the child process creates the keys.
     wait_for_keys()
     check = await check_succession(config)
@@ -227,6 +230,7 @@ async def serve_cluster(
     place = config.place if config.member else choose_placement(config.place, config.nodes, measure_free_cores)
     report_progress = partial(_report_start_progress, ready_fd, notifier, ProgressPrinter(""))
     setup = build_daemon_setup(config, pki, control=control, check=check, report_progress=report_progress)
+    setup = setup._replace(report_step=partial(report_start_step, ready_fd))
     cluster = cluster_class(
         replace(config, place=place), pki=pki, daemon=setup, opening=lambda: kubeconfigs.publish(pki.kubeconfig)
     )
@@ -235,6 +239,7 @@ async def serve_cluster(
             return
     cluster.node_factory.keep_containers = True  # A start that fails must not end the adopted pods.
     try:
+        report_start_step(ready_fd, "applying the manifests")
         await _start_daemon_actors(cluster, directory, control)
         notes = [runtime_note, cluster.node_factory.note, await describe_surplus_nodes(cluster)]
         notes.append(await cluster.network.describe_new_enforcement(cluster.components.client))
@@ -246,8 +251,10 @@ async def serve_cluster(
         _record_start(config, directory, record)
         on_started()
         await announce_start(cluster.system, config, record, notifier)
-        report_start_outcome(ready_fd, {"url": record.url})
+        warnings = "".join(f"{entry.format_line('warning')}\n" for entry in cluster.node_factory.list_warnings())
+        report_start_outcome(ready_fd, {"url": record.url, "warnings": warnings})
         if ready_fd is None:
+            sys.stderr.write(warnings)
             print(f"{record.startup_message(record.startup_seconds)}\nCtrl-C stops it", flush=True)
         await _import_dormant_controllers()
         await control.wait_for_request()
@@ -441,6 +448,13 @@ def _report_start_progress(ready_fd: int | None, notifier: ServiceNotifier, line
             lines.report(text)
         else:
             os.write(ready_fd, json.dumps({"progress": text}).encode() + b"\n")
+
+
+def report_start_step(ready_fd: int | None, step: str) -> None:
+    """Tell the waiting command that a step begins, so that the command keeps waiting."""
+    if ready_fd is not None:
+        with suppress(OSError):
+            os.write(ready_fd, json.dumps({"step": step}).encode() + b"\n")
 
 
 def report_start_outcome(ready_fd: int | None, message: dict[str, Any]) -> None:

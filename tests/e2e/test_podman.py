@@ -8,7 +8,7 @@ import pytest
 
 from tests.e2e import pod_fields
 from tests.e2e.images import USERS, build_busybox_archive
-from tests.e2e.podman_machine import start_podman_machine
+from tests.e2e.podman_machine import USE_OVERLAY, start_podman_machine
 from tests.e2e.registry import PASSWORD, USER
 from tests.e2e.workloads import pod, service
 
@@ -164,3 +164,19 @@ def test_on_root_mismatch_keeps_the_modes_that_a_database_has_set():
             )
             assert re.match(r"drwx--[S-]--- +\d+ 100 +999 ", machine.wait(f"podium logs {name}"))
             machine.run(f"podium delete pod {name}")
+
+
+@pytest.mark.nightly
+def test_the_advice_about_vfs_ends_the_warning_and_keeps_the_cluster():
+    with start_podman_machine() as machine:
+        machine.run(USE_OVERLAY.replace("overlay", "vfs"))
+        [warning] = re.findall("warning: .*vfs.*", machine.run("podium up -d 2>&1"))
+        machine.apply(CLAIM, build_pod("web", "podium/sh", "sleep", "9999"))
+        machine.wait("podium exec web -- sh -c 'echo kept | tee /data/page'")
+        machine.run("podium down --grace-period 0")
+        assert "storage driver vfs" in machine.run("podium doctor")
+        reset, *lines = re.findall("`(.*?)`", warning)
+        machine.run(f"echo y | {reset}")
+        machine.run(f"cat >{warning.split()[-1].removesuffix('.')}", "\n".join(lines))
+        assert "vfs" not in machine.run("podium doctor; podium up -d 2>&1")
+        assert machine.wait("podium exec web -- cat /data/page") == "kept\n"

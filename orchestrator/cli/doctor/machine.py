@@ -13,13 +13,16 @@ from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, r
 from orchestrator.cli.status_view import format_bytes
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
 from orchestrator.cluster.host.privileges import may_change_network
+from orchestrator.cluster.nodes.engine_advice import check_storage_driver
 from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.daemon import datadir
 from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.extras import format_install_command
 from orchestrator.kubelet.runtime.cri.address import is_installed
-from orchestrator.kubelet.runtime.docker.podman import may_use_podman
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine
+from orchestrator.kubelet.runtime.docker.podman import get_shared_service, may_use_podman
+from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 LOW_DISK_BYTES = 1024**3
 MIN_OPEN_FILES = 4096
@@ -81,6 +84,7 @@ def _check_runtime(runtime: str, *, uses_podman: bool) -> Iterator[Finding]:
             yield report_warning("containerd", problem.reason, problem.remedy)
     elif docker_problem is None:
         yield report_ok(engine, success)
+        yield from _check_storage(DockerEngine(get_shared_service().address if engine == "Podman" else None))
     elif runtime == "docker":
         yield report_error(engine, docker_problem.reason, docker_problem.remedy)
     else:
@@ -90,6 +94,16 @@ def _check_runtime(runtime: str, *, uses_podman: bool) -> Iterator[Finding]:
 
         if limits := detect_kernel_support().describe_limits():
             yield report_warning("process runtime", limits, "permit user namespaces, or use the docker runtime")
+
+
+def _check_storage(engine: DockerEngine) -> Iterator[Finding]:
+    try:
+        settings = asyncio.run(engine.fetch_settings())
+    except RuntimeFailure as failure:
+        yield report_warning("image storage", f"not checked: {failure.message}", "check the engine and its log")
+        return
+    if warning := check_storage_driver(settings.storage_driver, is_podman=settings.is_podman):
+        yield report_warning("image storage", *warning)
 
 
 def _check_network(runtime: str) -> Finding:

@@ -1,4 +1,4 @@
-"""The commands that install a container engine on this machine, and that move a cluster to the engine."""
+"""The commands that install and configure a container engine on this machine, and that move a cluster to it."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import shutil
 from collections.abc import Mapping
 from pathlib import Path
 
+from orchestrator.cluster.degradation import Degradation
 from orchestrator.cluster.host.directories import default_data_dir
 from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY
 
@@ -39,6 +40,21 @@ def describe_installation() -> str:
     if os.geteuid() != 0:
         command = f"{'doas' if shutil.which('doas') and not shutil.which('sudo') else 'sudo'} {command}"
     return f"run `{command}`"
+
+
+def check_storage_driver(driver: str, *, is_podman: bool) -> Degradation | None:
+    """A warning about vfs, which rootless Podman 4.3 chooses if no file names a driver."""
+    if driver != "vfs":
+        return None
+    problem = "the engine uses the storage driver vfs, so each container takes a full copy of its image"
+    if not is_podman:
+        return Degradation(problem, "give Docker the storage driver overlay2, and a data-root on ext4 or XFS")
+    folder = (os.environ.get("XDG_CONFIG_HOME") or "~/.config") if os.geteuid() else "/etc"
+    return Degradation(
+        problem,
+        "stop the cluster; run `podman system reset`, which deletes all your Podman images, containers and volumes; "
+        f'then put the lines `[storage]` and `driver = "overlay"` into {folder}/containers/storage.conf',
+    )
 
 
 def format_move_command(data_dir: Path) -> str:

@@ -119,6 +119,9 @@ class NodeFactory:
         if error:
             self.runtime, self.note = "process", describe_process_fallback(self._config, error)
 
+    def list_warnings(self) -> list[Degradation]:
+        return self._host.warnings if self._host else []
+
     def list_restore_steps(self) -> Iterator[RestoreStep]:
         """The steps that put back the bridge and the firewall rules of the pods."""
         if self._host is not None:

@@ -48,6 +48,8 @@ class DaemonSetup(NamedTuple):
     """Takes a member's ``security``; None if the daemon is no member."""
     report_progress: Callable[[str], None]
     """Gets lines for the user while the store reads an etcd."""
+    report_step: Callable[[str], None] = lambda step: None
+    """Gets each step of the start when the step begins."""
 
 
 class ServerBranch:

@@ -27,6 +27,7 @@ from orchestrator.daemon.process import (
     handle_signals,
     report_start_failure,
     report_start_outcome,
+    report_start_step,
     tune_process,
 )
 from orchestrator.daemon.progress import format_duration
@@ -48,6 +49,7 @@ def run_joined_node(data_dir: Path, ready_fd: int | None = None) -> int:
         )
         check_not_abandoned(data_dir, ready_fd)
         with register_process(data_dir), record_run(data_dir, control):
+            report_start_step(ready_fd, "checking the runtime")
             config, _ = prepare_start(config, notifier, detached=ready_fd is not None)
             log_as_daemon(config.runtime)
             with asyncio.Runner(loop_factory=create_event_loop) as runner:
@@ -97,6 +99,7 @@ async def serve_node(
         membership_file.delete_membership(data_dir)
         control.request_stop(signal.SIGINT)
 
+    report_start_step(ready_fd, "starting the node")
     node = JoinedNode(data_dir, config, membership, leave_cluster)
     with explain_start_errors(node.system, data_dir, JoinError):
         await node.__aenter__()
