@@ -56,7 +56,7 @@ test-engines: $(DEV) ## run the pod tests on the Docker, containerd and Podman o
 	@$(BIN)/python -m tests.engines $(ARGS)
 
 test-vm: $(DEV) ## test systemd, cgroup v2 and a reboot in a virtual machine; needs root and mmdebstrap
-	@$(PYTEST) -m vm tests/engines/test_vm.py $(ARGS)
+	@$(PYTEST) -m vm tests/engines/test_vm_rootless.py tests/engines/test_vm.py $(ARGS)
 
 test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS=--list or names of steps
 	@$(BIN)/python -m tools.runner full $(ARGS)

@@ -16,8 +16,9 @@ from tests.conformance.report import format_outcomes, has_only_known_failures, p
 from tests.e2e.containerd import run_containerd
 from tests.e2e.daemon import Daemon
 from tests.e2e.ordinary import OrdinaryDaemon, ordinary_user
+from tests.e2e.podman_machine import USE_OVERLAY, PodmanDaemon, start_podman_machine
 from tests.engines.root import CACHE, build_root_command, ensure_root, find_missing_requirement
-from tests.engines.servers import set_up_network, start_engine
+from tests.engines.servers import UPLINK_SETUP, set_up_network, start_engine
 
 PROGRAMS = ("ginkgo", "e2e.test", "kubectl")
 IMAGES = "images.tar"
@@ -51,6 +52,7 @@ def parse_arguments() -> argparse.Namespace:
         action="store_true",
         help="run the daemon as a user in the group docker, on Debian unstable's engine with the containerd store",
     )
+    parser.add_argument("--podman", action="store_true", help="run the daemon as a user of this machine's Podman")
     parser.add_argument("--in-root", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--kubeconfig", type=Path, help="use this cluster instead of a new one")
     parser.add_argument("--output", type=Path, default=Path("conformance"), help="where log and report are written")
@@ -84,6 +86,19 @@ def start_cluster(
             yield daemon.kubeconfig
         finally:
             daemon.down()
+
+
+@contextmanager
+def start_podman_cluster(programs: Path, version: str | None) -> Iterator[PodmanDaemon]:
+    """A new cluster on rootless Podman, in namespaces of its own, with images from the machine's Docker."""
+    with start_podman_machine() as machine:
+        subprocess.run([*machine.enter, "sh", "-ec", UPLINK_SETUP], check=True)
+        with (machine.user.home / IMAGES).open("wb") as archive:
+            subprocess.run(["docker", "save", *list_available_images(programs)], stdout=archive, check=True)
+        machine.run(f"{USE_OVERLAY}podman load --quiet --input {IMAGES}; rm -f {IMAGES}", timeout=1800)
+        daemon = PodmanDaemon(machine, programs / "kubectl", NODES)
+        daemon.up(*(["--kubernetes-version", version] if version else []))
+        yield daemon
 
 
 def run_in_root(programs: Path, options: argparse.Namespace) -> int:
@@ -163,6 +178,11 @@ def main() -> int:
             process = subprocess.run(
                 build_suite_command(options, programs, options.kubeconfig.absolute()), stdout=file, stderr=file
             )
+        elif options.podman:
+            with start_podman_cluster(programs, options.kubernetes_version) as daemon:
+                command = [*daemon.machine.enter, *build_suite_command(options, programs, daemon.kubeconfig)]
+                process = subprocess.run(command, stdout=file, stderr=file)
+                shutil.copy(daemon.data_dir / "daemon.log", options.output)
         else:
             cluster = start_cluster(programs, options.runtime, options.kubernetes_version, is_in_root=options.in_root)
             with cluster as kubeconfig:

@@ -5,5 +5,5 @@
 - ``test_registry``: pulls from a real registry with each engine.
 - ``vm``: boots the same root with QEMU.
 - ``measure_runtime``: runs in the virtual machine, and measures limits, usage and OOM kills.
-- ``test_vm``: ``make test-vm`` tests what needs systemd and cgroup v2.
+- ``test_vm`` and ``test_vm_rootless``: ``make test-vm`` tests what needs systemd and cgroup v2.
 """

@@ -17,6 +17,7 @@ CACHE = CHECKOUT / ".cache" / "engines"
 ROOT = CACHE / "root"
 PACKAGES = (
     *("docker.io", "docker-cli", "containerd", "runc", "podman", "containernetworking-plugins"),
+    *("crun", "uidmap", "passt", "catatonit", "aardvark-dns", "dbus-user-session", "passwd"),  # for rootless Podman
     *("docker-registry", "apache2-utils", "busybox-static"),
     *("nftables", "iptables", "iproute2", "procps", "mount", "ca-certificates"),
     *("systemd", "systemd-sysv", "udev", "dbus", "kmod", "initramfs-tools", "linux-image-amd64", "qemu-system-x86"),

@@ -27,12 +27,14 @@ PODMAN_FILES = {
     "CONTAINERS_REGISTRIES_CONF": '[[registry]]\nlocation = "127.0.0.1"\ninsecure = true\n',
 }
 """The content of Podman's configuration files, by the environment variable that names each file."""
-NETWORK_SETUP = """
+UPLINK_SETUP = """
 ip link set lo up
 ip link add uplink type bridge
 ip address add 192.0.2.2/24 dev uplink
 ip link set uplink up
 ip route add default dev uplink
+"""
+NETWORK_SETUP = f"""{UPLINK_SETUP}
 : >/etc/resolv.conf
 echo "127.0.0.1 localhost $(hostname)" >/etc/hosts
 """

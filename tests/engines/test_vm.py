@@ -19,12 +19,10 @@ import pytest
 import yaml
 
 from tests.e2e import workloads
-from tests.e2e.binaries import skip_unavailable
 from tests.e2e.images import IMAGE, build_busybox_archive
 from tests.e2e.registry import digest
 from tests.engines import vm
 from tests.engines.measure_runtime import HOLD_MEMORY, MIB
-from tests.engines.root import find_missing_requirement
 
 pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]  # Each wait has a limit that depends on the host's load.
 
@@ -116,15 +114,6 @@ def write_image_archive():
             entry.size = len(content)
             archive.addfile(entry, io.BytesIO(content))
     return path
-
-
-@pytest.fixture(scope="module")
-def machine():
-    if reason := find_missing_requirement():
-        skip_unavailable(reason)
-    with contextlib.nullcontext(vm.VirtualMachine()) if vm.is_running() else vm.boot_machine() as machine:
-        assert machine.run("stat --file-system --format=%T /sys/fs/cgroup") == "cgroup2fs\n"
-        yield machine
 
 
 @pytest.fixture(scope="module")
