@@ -6,7 +6,7 @@ In reading order:
 - ``volumes`` (creates and locates every kind of volume), ``host_path``, ``sub_path``, ``removal``, ``metrics``
 - ``sources`` (ConfigMaps, Secrets and tokens, cached), ``certificates``, ``trust_bundles``, ``payload`` (the files of a
   volume), ``atomic`` (replaces all files of a directory at once)
-- ``access`` (the users and groups of a pod), ``ownership`` (the group and modes of files), ``engine_owned``
+- ``access`` (the users and groups of a pod), ``ownership`` (the group and modes of files)
 - ``memory`` and ``limits`` (``emptyDir``), ``secret`` (Secrets and tokens in memory), ``image``, ``claimed``
   (PersistentVolumes), ``local`` (the directories of the built-in provisioner's volumes)
 - ``mounts`` (CSI and NFS), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``)

@@ -23,9 +23,8 @@ from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.runtime.runtime import FindLogins, Relabel
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
-from orchestrator.kubelet.volumes.atomic import write_atomically
+from orchestrator.kubelet.volumes.atomic import EngineOwnedFiles, depends_on_owners, write_atomically
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
-from orchestrator.kubelet.volumes.engine_owned import EngineOwnedFiles, depends_on_owners
 from orchestrator.kubelet.volumes.host_path import HostPathProvider
 from orchestrator.kubelet.volumes.image import ImageVolumes
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
