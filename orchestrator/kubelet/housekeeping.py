@@ -20,6 +20,7 @@ from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
 
 IMAGES_SECONDS = 60.0
@@ -124,8 +125,9 @@ class Housekeeping:
         if is_terminal(pod) or pod_state.observed.is_ending(pod):
             return
         try:
-            await self._volume_manager.prepare_volumes(pod, pod_state.object())
-            eviction_reason = await self._volume_manager.check_volume_limits(pod, pod_state.object())
+            obj = select_desired_volumes(pod, pod_state.object(), pod_state.observed.containers)
+            await self._volume_manager.prepare_volumes(pod, obj)
+            eviction_reason = await self._volume_manager.check_volume_limits(pod, obj)
             eviction_reason = eviction_reason or await check_storage_limits(
                 pod, pod_state.observed, self._runtime, self._volume_manager
             )

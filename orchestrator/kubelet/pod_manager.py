@@ -102,6 +102,7 @@ class PodManager:
             images=create_image_provider(runtime, parts.images),
             max_restart_seconds=config.settings.max_restart_seconds,
             cluster_domain=config.cluster_domain,
+            pod_states=parts.pod_states,
         )
         self.worker = parts.dispatcher.get_worker_class()(
             runtime,

@@ -56,6 +56,7 @@ class DirectoryDriver:
         self.asked: list[tuple[str, Any]] = []
         self.failing: set[str] = set()
         """Calls that are refused."""
+        self.failure_status = Status.INTERNAL
         (folder / "volumes").mkdir(parents=True, exist_ok=True)
         (folder / "snapshots").mkdir(exist_ok=True)
 
@@ -121,7 +122,7 @@ class DirectoryDriver:
         async def serve(stream: Any) -> None:
             request = await stream.recv_message()
             if method in self.failing:
-                raise GRPCError(Status.INTERNAL, f"{method} fails")
+                raise GRPCError(self.failure_status, f"{method} fails")
             if request_type is not api.Empty:
                 self.asked.append((method, request))
             await stream.send_message(respond(request))

@@ -23,6 +23,7 @@ COMMON_TESTS = (
     "tests/e2e/test_setups.py",
     "tests/kubelet/runtime/test_pulling.py",
     "tests/e2e/test_pod_fields.py",
+    "tests/engines/test_features.py",
     "tests/engines/test_registry.py",
 )
 DOCKER_FILES = ("tests/kubelet/runtime/test_docker.py", *COMMON_TESTS)

@@ -422,5 +422,6 @@ def _create_pod_filter(table: NftablesTable, bridges: BridgeNetfilter) -> PodFil
 
 def _create_dnat_installer(origin: PodOrigin, table: NftablesTable, bridges: BridgeNetfilter) -> NftablesDnatInstaller:
     from orchestrator.network.proxy.dnat_installer import NftablesDnatInstaller
+    from orchestrator.network.proxy.nftables.timeouts import CLOSE_WAIT_SYSCTL
 
-    return NftablesDnatInstaller(table, bridges, origin=origin)
+    return NftablesDnatInstaller(table, bridges, origin=origin, close_wait_sysctl=CLOSE_WAIT_SYSCTL)

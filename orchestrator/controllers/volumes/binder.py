@@ -8,6 +8,7 @@ interrupted binding continues from what is stored.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Any, ClassVar
 
 import msgspec
@@ -27,6 +28,7 @@ from orchestrator.api.volumes import (
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import find_newest_default
+from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
@@ -54,6 +56,7 @@ from orchestrator.controllers.volumes.matching import (
 )
 from orchestrator.controllers.volumes.unbound import FreeVolumes, WaitingClaims
 
+PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity"
 WITHHOLD_SECONDS = 1.0
 """The longest time for which other claims skip a volume whose reservation the cache does not show."""
 
@@ -166,6 +169,9 @@ def _build_bound_status(claim: View, volume: View) -> Object:
     is_binding = claim.status.get("phase") != "Bound"
     if is_binding or volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER:
         status["capacity"] = volume.spec.get("capacity")
+    if is_binding and PRE_RESIZE_CAPACITY in volume.annotations:  # A node has yet to expand the file system.
+        with suppress(ValueError):
+            status["capacity"] = {"storage": str(Quantity.parse(volume.annotations[PRE_RESIZE_CAPACITY]))}
     if is_binding and (attributes_class := volume.spec.get("volumeAttributesClassName")):
         status["currentVolumeAttributesClassName"] = attributes_class
     return status
@@ -270,12 +276,12 @@ def plan_volume(volume: View, claim: View | None) -> BindingStep:
 def _plan_released_volume(volume: View) -> BindingStep:
     """The next step for a volume whose claim is gone.
 
-    A provisioned volume is removed by its provisioner, any other by the administrator.
+    A provisioned volume or a CSI volume is removed by its provisioner, any other by the administrator.
     """
     policy = volume.spec.get("persistentVolumeReclaimPolicy", "Retain")
     if volume.status.get("phase") == "Failed":
         return NO_STEP
-    if policy == "Retain" or PROVISIONED_BY in volume.annotations:
+    if policy == "Retain" or PROVISIONED_BY in volume.annotations or (policy == "Delete" and "csi" in volume.spec):
         return _plan_volume_phase(volume, "Released")
     text = f"no plugin found that can {policy.lower()} this volume"
     failed = _build_status_step(PERSISTENTVOLUMES, volume, {"phase": "Failed", "message": text})

@@ -7,12 +7,14 @@ from typing import Any
 
 from orchestrator.kubelet.devices.connection import PluginConnection
 from orchestrator.kubelet.grpc_calls import grpc_errors, guard_grpc_call
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import DriverRefusal, RuntimeFailure
 
 REQUEST_SECONDS = 120.0
 """The timeout of a mount or unmount, the same as in Kubernetes."""
 QUICK_CALL_SECONDS = 10.0
 """The timeout of quick driver calls: registration, capabilities and volume statistics."""
+TRANSIENT_CODES = ("CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE", "RESOURCE_EXHAUSTED", "ABORTED")
+"""After these errors, the driver may still be carrying out the call."""
 
 CAP_STAGE_UNSTAGE, CAP_VOLUME_STATS, CAP_EXPAND_VOLUME, CAP_MULTI_WRITER, CAP_MOUNT_GROUP = 1, 2, 3, 5, 6
 """Capabilities of a driver's node service, by their numbers in CSI."""
@@ -30,9 +32,13 @@ class GrpcSocket(PluginConnection):
             with guard_grpc_call():
                 return await call(request, timeout=seconds)
         except grpc_errors() as failure:
-            raise RuntimeFailure(
-                "FailedMount", f"{method.rpartition('/')[2]}: {_describe_rpc_error(failure)}"
-            ) from failure
+            text, status = (
+                f"{method.rpartition('/')[2]}: {_describe_rpc_error(failure)}",
+                getattr(failure, "status", None),
+            )
+            if status is None or status.name in TRANSIENT_CODES:
+                raise RuntimeFailure("FailedMount", text) from failure
+            raise DriverRefusal(status.name, text) from failure
 
 
 class CsiDriver:

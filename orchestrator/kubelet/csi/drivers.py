@@ -6,6 +6,7 @@ Nothing runs until a pod or an earlier start has created that directory. DRA dri
 from __future__ import annotations
 
 import asyncio
+import math
 import os
 import stat
 from contextlib import suppress
@@ -150,6 +151,10 @@ class CsiDriverRegistry:
                 CSI_NODE_UPDATE.report_failure(failure, subject=name)
             else:
                 CSI_NODE_UPDATE.report_success(subject=name)
+
+    async def refresh_volume_limit_now(self, name: str) -> None:
+        self._limit_checks[name] = self._limit_updates[name] = -math.inf
+        await self.refresh_volume_limits(self._clock.monotonic())
 
     async def _refresh_volume_limit(self, name: str, driver: CsiDriver, now: float) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api

@@ -25,8 +25,10 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.health import BackgroundWork
+from orchestrator.kubelet.csi.actual_state import ActualState
 from orchestrator.kubelet.csi.csi_node import CsiNodeWriter
 from orchestrator.kubelet.csi.driver import (
+    CAP_EXPAND_VOLUME,
     CAP_MOUNT_GROUP,
     CAP_STAGE_UNSTAGE,
     CAP_VOLUME_STATS,
@@ -34,7 +36,6 @@ from orchestrator.kubelet.csi.driver import (
     CsiDriver,
 )
 from orchestrator.kubelet.csi.drivers import CsiDriverRegistry
-from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.ledger import MountLedger, MountRecord
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import (
@@ -47,10 +48,12 @@ from orchestrator.kubelet.csi.volume_spec import (
 from orchestrator.kubelet.dra.drivers import DraDriverRegistry
 from orchestrator.kubelet.mountinfo import is_mounted
 from orchestrator.kubelet.pods.pod import Pod
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.refusals.volumes import IN_USE_MESSAGE
+from orchestrator.kubelet.runtime.errors import PodRejection, RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.state_file import load_state, save_state
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.expansion import VolumeExpander
 from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds, run_with_timeout
 from orchestrator.kubelet.volumes.ownership import apply_fs_group, has_fs_group
 from orchestrator.kubelet.volumes.sources import VolumeSources
@@ -64,6 +67,8 @@ MAX_RETRY_SECONDS = 10.0
 CHOWN_CHECK_SECONDS = 600.0
 """While the files of a volume get their group, the mount must respond at this interval."""
 
+RESOURCE_EXHAUSTED = 8
+"""The ``errorCode`` of an attachment that exceeds the limit of the node."""
 BYTES, INODES = 1, 2
 """The units of a volume's usage, by their numbers in CSI."""
 
@@ -106,9 +111,10 @@ class CsiVolumes:
         self._ledger = load_state(MountLedger, file)
         self._csi_node = CsiNodeWriter(client, node)
         self.drivers = CsiDriverRegistry(root, self._csi_node, clock, dra)
-        self._expander = VolumeExpander(client, sources, root)
+        self._expander = VolumeExpander(client, sources, clock)
         self._ready: set[PodVolumeKey] = set()
-        self._staged: set[tuple[str, str]] = set()
+        self._staged = ActualState(mounted.device for _, _, mounted in self._ledger.entries() if mounted.staging)
+        self._published = ActualState(mounted.target for _, _, mounted in self._ledger.entries())
         self._locks: WeakValueDictionary[tuple[str, str], asyncio.Lock] = WeakValueDictionary()
         self._reported_in_use: list[str] | None = []
         """The list that was last written to the Node's ``volumesInUse``."""
@@ -197,20 +203,26 @@ class CsiVolumes:
             staging,
             attached=attaches,
         )
+        if volume.modes == ("ReadWriteOncePod",) and self._is_only_published_for_others(mounted):
+            raise RuntimeFailure("FailedMount", IN_USE_MESSAGE)
         self._ledger.put(pod.uid, name, mounted)
         save_state(self._ledger, self._file)
         if attaches:
             await self._report_volumes_in_use()
         context = await self._wait_for_attachment(volume) if attaches else {}
-        if staging and mounted.device not in self._staged:
-            await self._stage_volume(driver, volume, staging, context, volume_access)
-            self._staged.add(mounted.device)
-        await self._publish_volume(pod, driver, volume, staging, context, volume_access)
+        if staging and not self._staged.is_mounted(mounted.device):
+            with self._staged.mounting(mounted.device):
+                await self._stage_volume(driver, volume, staging, context, volume_access)
+        with self._published.mounting(mounted.target):
+            await self._publish_volume(pod, driver, volume, staging, context, volume_access)
         await self._apply_fs_group(pod, driver, volume, volume_access, driver_spec.get("fsGroupPolicy") or "")
-        if claim:
-            await self._expander.expand(pod, claim, driver, volume, staging)
+        await self._expand_volume(pod, claim, volume, mounted)
         self._ledger.put(pod.uid, name, mounted.as_complete())
         save_state(self._ledger, self._file)
+
+    def _is_only_published_for_others(self, mounted: MountRecord) -> bool:
+        targets = (other.target for _, _, other in self._ledger.entries() if other.device == mounted.device)
+        return not self._published.may_be_mounted(mounted.target) and any(map(self._published.may_be_mounted, targets))
 
     async def _wait_for_attachment(self, volume: CsiVolumeSpec) -> dict[str, str]:
         """Wait until the volume is attached to this node. Returns the VolumeAttachment's ``attachmentMetadata``."""
@@ -221,10 +233,19 @@ class CsiVolumes:
                 return status.get("attachmentMetadata") or {}
             if self._clock.monotonic() > deadline:
                 reason = (status.get("attachError") or {}).get("message") or "timed out waiting for the attachment"
+                if (status.get("attachError") or {}).get("errorCode") == RESOURCE_EXHAUSTED:
+                    await self._reject_beyond_limit(volume, reason)
                 raise RuntimeFailure(
                     "FailedAttachVolume", f'volume "{volume.name}" is not attached to the node: {reason}'
                 )
             await self._clock.sleep(POLL_SECONDS)
+
+    async def _reject_beyond_limit(self, volume: CsiVolumeSpec, reason: str) -> None:
+        """If the driver's limit can change, correct the limit, so that the pod's successor goes to another node."""
+        if (await self._sources.get_csi_driver_spec(volume.driver)).get("nodeAllocatableUpdatePeriodSeconds"):
+            await self.drivers.refresh_volume_limit_now(volume.driver)
+            text = f'Node has reached its volume attachment limit, rejecting pod. volume "{volume.name}": {reason}'
+            raise PodRejection("VolumeAttachmentLimitExceeded", text)
 
     async def _stage_volume(
         self,
@@ -293,6 +314,25 @@ class CsiVolumes:
 
         await run_with_timeout(path, set_group, CHOWN_CHECK_SECONDS, while_responsive=True)
 
+    async def _expand_volume(self, pod: Pod, claim: str, volume: CsiVolumeSpec, mounted: MountRecord) -> None:
+        from orchestrator.kubelet.csi import api_pb2 as api
+
+        async def grow(size_bytes: int) -> None:
+            driver = self.drivers.get(volume.driver)
+            if CAP_EXPAND_VOLUME in driver.capabilities:
+                request = api.ExpandRequest(
+                    volume_id=volume.handle,
+                    volume_path=mounted.target,
+                    capacity_range=api.CapacityRange(required_bytes=size_bytes),
+                    staging_target_path=mounted.staging,
+                    volume_capability=build_volume_capability(volume, driver.capabilities, None),
+                    secrets=await self._sources.get_secret_values(volume.expand_secret),
+                )
+                await driver.call_node_service("NodeExpandVolume", request, api.ExpandResponse)
+
+        if claim and not volume.read_only:
+            await self._expander.expand(pod.metadata.namespace, claim, volume.size, grow)
+
     async def _request_tokens(self, pod: Pod, requests: list[Object]) -> str:
         """Tokens of the pod's service account by audience, in JSON."""
         tokens = {}
@@ -332,8 +372,7 @@ class CsiVolumes:
                 await self._publish_volume(
                     pod, self.drivers.get(volume.driver), volume, mounted.staging, context, volume_access
                 )
-            if claim and await self._expander.needs_expansion(pod, claim, volume):
-                await self._expander.expand(pod, claim, self.drivers.get(volume.driver), volume, mounted.staging)
+            await self._expand_volume(pod, claim, volume, mounted)
         except (RuntimeFailure, OSError) as failure:
             log.warning("a CSI volume was not updated", pod=pod.title, volume=name, reason=str(failure))
             REFRESH.report_failure(failure, subject=subject)
@@ -420,26 +459,29 @@ class CsiVolumes:
     async def _unmount_volume(self, uid: str, name: str, mounted: MountRecord) -> None:
         from orchestrator.kubelet.csi import api_pb2 as api
 
-        driver = self.drivers.get(mounted.driver)
-        request = api.UnpublishRequest(volume_id=mounted.handle, target_path=mounted.target)
-        await driver.call_node_service("NodeUnpublishVolume", request, api.Empty)
-        await asyncio.to_thread(self._remove_mount_point, mounted.target, 2)
+        with self._published.unmounting(mounted.target) as may_be_published:
+            if may_be_published:
+                request = api.UnpublishRequest(volume_id=mounted.handle, target_path=mounted.target)
+                await self.drivers.get(mounted.driver).call_node_service("NodeUnpublishVolume", request, api.Empty)
+            await asyncio.to_thread(self._remove_mount_point, mounted.target)
         if mounted.staging and not self._ledger.is_shared(uid, name, mounted.device):
-            unstage = api.UnstageRequest(volume_id=mounted.handle, staging_target_path=mounted.staging)
-            await driver.call_node_service("NodeUnstageVolume", unstage, api.Empty)
-            self._staged.discard(mounted.device)
-            await asyncio.to_thread(self._remove_mount_point, mounted.staging, 2)
+            with self._staged.unmounting(mounted.device) as may_be_staged:
+                if may_be_staged:
+                    unstage = api.UnstageRequest(volume_id=mounted.handle, staging_target_path=mounted.staging)
+                    await self.drivers.get(mounted.driver).call_node_service("NodeUnstageVolume", unstage, api.Empty)
+                await asyncio.to_thread(self._remove_mount_point, mounted.staging)
         self._ledger.drop(uid, name)
         save_state(self._ledger, self._file)
 
-    def _remove_mount_point(self, driver_path: str, levels: int) -> None:
+    def _remove_mount_point(self, driver_path: str) -> None:
         """Remove an empty mount point and its parent. Files in it belong to a mount, so they are never deleted."""
         path: Any = self._root.real_path(driver_path)
-        for entry in [path, *path.parents][:levels]:
-            if is_mounted(entry):
-                raise RuntimeFailure("FailedUnmount", f"the driver left a mount at {entry}")
-            with suppress(FileNotFoundError):
-                entry.rmdir() if entry.is_dir() else entry.unlink()
+        if is_mounted(path):
+            raise RuntimeFailure("FailedUnmount", f"the driver left a mount at {path}")
+        with suppress(FileNotFoundError):
+            path.rmdir() if path.is_dir() else path.unlink()
+        with suppress(OSError):  # Block volumes share the parent.
+            path.parent.rmdir()
 
     async def _report_volumes_in_use(self) -> None:
         """Update the Node's ``volumesInUse``. A volume is not detached while it is listed there."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Callable, Coroutine, Iterable
+from collections.abc import Callable, Coroutine, Iterable, Mapping
 from functools import partial
 from typing import Any
 
@@ -15,6 +15,7 @@ from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.container_config.sandbox import explain_unreachable_ports
 from orchestrator.kubelet.garbage.cleanup import remove_ended_pod
 from orchestrator.kubelet.images.provider import ImageProvider
+from orchestrator.kubelet.node_fit import build_rejection
 from orchestrator.kubelet.pods.action import (
     Action,
     ConfirmStart,
@@ -55,8 +56,8 @@ from orchestrator.kubelet.refusals.container import check_container
 from orchestrator.kubelet.refusals.earlier_runs import has_container_run, has_pod_run
 from orchestrator.kubelet.refusals.sandbox import check_sandbox
 from orchestrator.kubelet.refusals.start import StartError, build_refused_attempt, find_start_error
-from orchestrator.kubelet.refusals.volumes import check_volumes
-from orchestrator.kubelet.runtime.errors import ClaimFailure, ImageFailure, RuntimeFailure
+from orchestrator.kubelet.refusals.volumes import check_volumes, iter_earlier_pods
+from orchestrator.kubelet.runtime.errors import ClaimFailure, ImageFailure, PodRejection, RuntimeFailure
 from orchestrator.kubelet.runtime.image_name import validate_image_name
 from orchestrator.kubelet.runtime.runtime import (
     ContainerConfig,
@@ -69,6 +70,7 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from orchestrator.kubelet.support import unenforced_fields, unsupported_fields
+from orchestrator.kubelet.volumes.desired_state import list_volume_names, select_desired_volumes, select_volumes
 from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, VolumeManager
 from orchestrator.occurrences import log_occurrence
 
@@ -114,6 +116,7 @@ class ActionExecutor:
         "_host",
         "_images",
         "_max_restart_seconds",
+        "_pod_states",
         "_post_start_hooks",
         "_pulls",
         "_reporter",
@@ -144,7 +147,9 @@ class ActionExecutor:
         images: ImageProvider,
         max_restart_seconds: float,
         cluster_domain: str,
+        pod_states: Mapping[str, PodState],
     ) -> None:
+        self._pod_states = pod_states
         self._cluster_domain = cluster_domain
         self._max_restart_seconds = max_restart_seconds
         self._boundary = boundary
@@ -176,6 +181,9 @@ class ActionExecutor:
                 if pod_state.syncing and type(action) in START_ACTIONS and self._is_pod_ending(pod_state):
                     return
                 await ACTION_HANDLERS[type(action)](self, pod_state, action)
+        except PodRejection as rejection:
+            pod_state.observed.verdict = verdict = build_rejection(rejection.reason, rejection.message)
+            self._reporter.report_verdict(pod_state, verdict)
         except RuntimeFailure as failure:
             self._record_failure(pod_state, action, failure)
         finally:
@@ -258,9 +266,12 @@ class ActionExecutor:
         obj = self._full_object_if_needed(pod_state)
         if obj and pod_state.observed.failure is None:
             self._volume_manager.expire_cache()
+        obj = obj and select_desired_volumes(pod_state.pod(), obj, pod_state.observed.containers)
         sources = self._volume_manager.get_sources() if obj else None
         if sources is not None and not has_pod_run(pod_state.pod(), pod_state.observed):
-            await check_volumes(pod_state.pod(), obj["spec"], sources)
+            await check_volumes(
+                pod_state.pod(), obj["spec"], sources, partial(iter_earlier_pods, pod_state, self._pod_states)
+            )
         await self._volume_manager.prepare_volumes(pod_state.pod(), obj)
         pod_state.observed.volumes_ready = True
         pod_state.observed.failure = None
@@ -341,6 +352,9 @@ class ActionExecutor:
             self._check_runtime_support(
                 {"ephemeralContainers": obj["spec"]["ephemeralContainers"]}, "CreateContainerConfigError"
             )
+            started = (each for each in pod.all_containers() if each.name in observed.containers)
+            if new_volumes := list_volume_names([container]) - list_volume_names(started):
+                await self._volume_manager.prepare_volumes(pod, select_volumes(obj, new_volumes))
         is_checked = not has_container_run(pod, observed, action.name)
         if is_checked:
             validate_image_name(container.image)

@@ -134,6 +134,7 @@ class VolumeMount(SpecStruct, frozen=True):
 
 class VolumeDevice(SpecStruct, frozen=True):
     device_path: str = ""
+    name: str = ""
 
 
 class ExitCodes(SpecStruct, frozen=True):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import PurePosixPath
 
 from orchestrator.apimachinery.encoded import Object
@@ -9,8 +10,12 @@ from orchestrator.apimachinery.node_terms import matches_terms
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.kubelet.container_config.paths import MAX_NAME_BYTES, has_long_name
 from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.pods.state import PodState
+from orchestrator.kubelet.refusals.earlier_runs import has_pod_run
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.support import CONTAINER_GROUPS
+from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.sources import VolumeSources, claim_name
 from orchestrator.kubelet.volumes.trust_bundles import collect_trust_anchors
 from orchestrator.kubelet.volumes.volume_manager import build_mount_error
@@ -20,9 +25,12 @@ REMOVED_PLUGINS = frozenset(
 )
 """The volume types that the API still has, but the kubelet no longer mounts."""
 FILE_SOURCES = ("configMap", "secret", "downwardAPI")
+IN_USE_MESSAGE = "volume uses the ReadWriteOncePod access mode and is already in use by another pod"
 
 
-async def check_volumes(pod: Pod, spec: Object, sources: VolumeSources) -> None:
+async def check_volumes(
+    pod: Pod, spec: Object, sources: VolumeSources, list_earlier_pods: Callable[[], Iterable[PodState]]
+) -> None:
     """Raise ``RuntimeFailure`` for the first volume that a container uses and a kubelet cannot provide."""
     mounted, mapped = _list_volume_names(spec, "volumeMounts"), _list_volume_names(spec, "volumeDevices")
     for volume in spec.get("volumes") or ():
@@ -35,8 +43,34 @@ async def check_volumes(pod: Pod, spec: Object, sources: VolumeSources) -> None:
             await _check_files(pod, volume, sources)
             if "persistentVolumeClaim" in volume or "ephemeral" in volume:
                 await _check_claim(pod, volume, sources, is_mounted=name in mounted, is_mapped=name in mapped)
+                modes = (await sources.get_bound_volume(pod, volume)).get("spec", {}).get("accessModes")
+                if modes == ["ReadWriteOncePod"]:
+                    _check_unused(claim_name(pod, volume), list_earlier_pods())
         except RuntimeFailure as failure:
             raise build_mount_error(name, failure) from failure
+
+
+def iter_earlier_pods(pod_state: PodState, pod_states: Mapping[str, PodState]) -> Iterator[PodState]:
+    """The pods of the same namespace that the node admitted earlier or has started, and that have not ended."""
+    is_earlier = True
+    for other in pod_states.values():
+        if other is pod_state:
+            is_earlier = False
+        elif (
+            other.namespace == pod_state.namespace
+            and not (other.finished or is_terminal(other.pod()))
+            and (is_earlier or has_pod_run(other.pod(), other.observed))
+        ):
+            yield other
+
+
+def _check_unused(claim: str, others: Iterable[PodState]) -> None:
+    for other in others:
+        for volume in select_desired_volumes(other.pod(), other.object(), other.observed.containers)["spec"]["volumes"]:
+            if ("persistentVolumeClaim" in volume or "ephemeral" in volume) and claim_name(
+                other.pod(), volume
+            ) == claim:
+                raise _build_refusal(IN_USE_MESSAGE)
 
 
 def _list_volume_names(spec: Object, field: str) -> set[str]:

@@ -12,6 +12,18 @@ class RuntimeFailure(Exception):
         self.message = message
 
 
+class DriverRefusal(RuntimeFailure):
+    """A driver has answered with a final error, so the operation is not under way. ``code`` names a gRPC status."""
+
+    def __init__(self, code: str, message: str) -> None:
+        super().__init__("FailedMount", message)
+        self.code = code
+
+
+class PodRejection(RuntimeFailure):
+    """The pod cannot start on this node, and fails with ``reason``."""
+
+
 class ClaimFailure(RuntimeFailure):
     """The ResourceClaims of a pod were not prepared or not unprepared."""
 

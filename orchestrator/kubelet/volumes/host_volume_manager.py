@@ -23,6 +23,7 @@ from orchestrator.kubelet.runtime.runtime import (
     Sandbox,
     SandboxConfig,
 )
+from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL
 from orchestrator.kubelet.volumes.sources import VolumeSources
@@ -122,7 +123,8 @@ class HostVolumeManager:
     async def claim_usages(self, pod_state: PodState) -> list[VolumeUsage]:
         if not pod_state.observed.volumes_ready or not pod_state.pod().spec.volumes:
             return []
-        spec, usages = pod_state.object()["spec"], []
+        spec = select_desired_volumes(pod_state.pod(), pod_state.object(), pod_state.observed.containers)["spec"]
+        usages = []
         for volume in spec["volumes"]:
             claim = (volume.get("persistentVolumeClaim") or {}).get("claimName") or ""
             if "ephemeral" in volume:

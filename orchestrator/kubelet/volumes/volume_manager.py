@@ -11,7 +11,7 @@ from orchestrator.client.nodes.usage import VolumeUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.pods.pod import Container, Pod, is_sidecar
 from orchestrator.kubelet.pods.state import PodState
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import PodRejection, RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import ContainerConfig, ContainerRole, FindLogins, Sandbox, SandboxConfig
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
@@ -171,5 +171,7 @@ def _parse_quantity_value(quantity: str) -> int:
 
 
 def build_mount_error(volume: str, failure: RuntimeFailure | OSError) -> RuntimeFailure:
+    if isinstance(failure, PodRejection):
+        return PodRejection(failure.reason, failure.message)
     reason = failure.message if isinstance(failure, RuntimeFailure) else str(failure)
     return RuntimeFailure("FailedMount", f'MountVolume.SetUp failed for volume "{volume}" : {reason}')

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Hashable, Mapping
 from dataclasses import replace
+from pathlib import Path
 
 from orchestrator.health import BackgroundWork
 from orchestrator.network.changes import replace_entries
@@ -14,6 +15,7 @@ from orchestrator.network.proxy.nftables.bridges import BridgeNetfilter
 from orchestrator.network.proxy.nftables.flows import AllowedDestinations, end_stale_flows, find_allowed_destinations
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
 from orchestrator.network.proxy.nftables.ruleset import Ruleset
+from orchestrator.network.proxy.nftables.timeouts import extend_close_wait_timeout
 from orchestrator.network.proxy.nftables.union import RulesUpdate
 from orchestrator.network.proxy.service_ports import Endpoint, Frontend, ServicePort
 
@@ -36,7 +38,9 @@ class NftablesDnatInstaller:
         bridges: BridgeNetfilter | None,
         end_flows: EndFlows = end_stale_flows,
         origin: PodOrigin | None = None,
+        close_wait_sysctl: Path | None = None,
     ) -> None:
+        self._close_wait_sysctl = close_wait_sysctl
         self._origin = origin or PodOrigin()
         self._table = table
         self._bridges = bridges
@@ -66,6 +70,9 @@ class NftablesDnatInstaller:
         async with self._lock:
             await self._table.update_rules(self._build_update(plan, pods))
             self._record_destinations(plan, pods)
+        if self._close_wait_sysctl is not None:  # The sysctl exists once the first rules have loaded its module.
+            extend_close_wait_timeout(self._close_wait_sysctl)
+            self._close_wait_sysctl = None
         try:
             await self.end_stale_flows()
         except OSError as error:

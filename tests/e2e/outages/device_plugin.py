@@ -16,7 +16,7 @@ async def serve(folder: Path) -> None:
     socket = folder / "gadget.sock"
     while True:
         socket.unlink(missing_ok=True)
-        plugin = FakeDevicePlugin(folder)
+        plugin = FakeDevicePlugin(folder, uses_cdi="--cdi" in sys.argv)
         with contextlib.suppress(OSError, GRPCError, StreamTerminatedError):
             await plugin.register()
             await wait_until(lambda: not socket.exists(), timeout_seconds=None, interval_seconds=1)

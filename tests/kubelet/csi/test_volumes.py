@@ -15,6 +15,8 @@ import pytest
 pytest.importorskip("grpclib")
 
 
+from grpclib.const import Status
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import (
@@ -32,7 +34,7 @@ from orchestrator.kubelet.csi.driver import CsiDriver, GrpcSocket
 from orchestrator.kubelet.csi.volume_spec import attachment_name
 from orchestrator.kubelet.devices import connection
 from orchestrator.kubelet.pods.pod import Pod, PodMetadata, PodSpec
-from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.errors import PodRejection, RuntimeFailure
 from orchestrator.kubelet.volumes.access import VolumeAccess
 from tests.csi.driver import NAME, TOPOLOGY
 from tests.kubelet.csi.harness import HANDLE, NODE, start_node
@@ -311,3 +313,82 @@ async def test_a_dead_connection_to_a_driver_is_replaced(monkeypatch) -> None:
             assert await driver.check_connection() == ""
             assert (await driver.call_node_service("NodeGetInfo", api.Empty(), api.NodeInfo, 10)).node_id == NODE
             driver.close()
+
+
+async def test_a_failed_unstage_is_followed_by_a_stage(monkeypatch):
+    monkeypatch.setattr(volumes, "RELEASE_TIMEOUT_SECONDS", 0)
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        machine.driver.failing.add("NodeUnstageVolume")
+        await machine.mounts.release("u1")
+        await wait_until(lambda: machine.asked("NodeUnpublishVolume"))
+        await machine.mounts.prepare(pod(uid="u2"), VOLUME, VolumeAccess())
+        assert len(machine.asked("NodeStageVolume")) == 2
+
+
+@pytest.mark.parametrize(("status", "count"), [(Status.INVALID_ARGUMENT, 0), (Status.DEADLINE_EXCEEDED, 1)])
+async def test_only_a_stage_that_may_have_taken_effect_is_undone(status, count):
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        machine.driver.failing, machine.driver.failure_status = {"NodeStageVolume"}, status
+        with pytest.raises(RuntimeFailure):
+            await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        await machine.mounts.release("u1")
+        assert (len(machine.asked("NodeUnstageVolume")), machine.asked("NodeUnpublishVolume")) == (count, [])
+
+
+async def test_a_volume_for_one_pod_is_published_again_only_after_it_was_unpublished():
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"accessModes": ["ReadWriteOncePod"]}})
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        with pytest.raises(RuntimeFailure, match="already in use by another pod"):
+            await machine.mounts.prepare(pod(uid="u2"), VOLUME, VolumeAccess())
+        await machine.mounts.release("u1")
+        await machine.mounts.prepare(pod(uid="u2"), VOLUME, VolumeAccess())
+
+
+@pytest.mark.parametrize(("period", "code", "is_rejected"), [(10, 8, True), (None, 8, False), (10, 13, False)])
+async def test_a_pod_beyond_a_changing_attach_limit_is_rejected(monkeypatch, period, code, is_rejected):
+    monkeypatch.setattr(volumes, "ATTACH_SECONDS", 0)
+    async with start_node(attachRequired=True, nodeAllocatableUpdatePeriodSeconds=period) as machine:
+        await create_bound_claim(machine.client)
+        metadata, error = {"name": attachment_name(HANDLE, NAME, NODE)}, {"errorCode": code, "message": "full"}
+        await machine.client.create(VOLUMEATTACHMENTS, {"metadata": metadata, "status": {"attachError": error}})
+        with pytest.raises(RuntimeFailure, match="full") as failure:
+            await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        assert isinstance(failure.value, PodRejection) is is_rejected
+
+
+@pytest.mark.parametrize(
+    ("error", "requested", "attempts", "state", "conditions"),
+    [
+        (Status.UNAVAILABLE, "3Gi", 2, "NodeResizeInProgress", []),
+        (Status.PERMISSION_DENIED, "3Gi", 2, "NodeResizeInProgress", ["NodeResizeError"]),
+        (Status.PERMISSION_DENIED, "2Gi", 2, "NodeResizeInfeasible", ["NodeResizeError"]),
+        (Status.OUT_OF_RANGE, "3Gi", 1, "NodeResizeInfeasible", ["NodeResizeError"]),
+    ],
+)
+async def test_a_failed_expansion_is_reported_in_the_claim(error, requested, attempts, state, conditions):
+    async with start_node() as machine:
+        await create_bound_claim(machine.client, "3Gi")
+        claim = PERSISTENTVOLUMECLAIMS, "data", "default"
+        await machine.client.patch(*claim, document={"spec": {"resources": {"requests": {"storage": requested}}}})
+        status = {"capacity": {"storage": "1Gi"}, "allocatedResourceStatuses": {"storage": "NodeResizePending"}}
+        await machine.client.patch(*claim, document={"status": status}, subresource="status")
+        machine.driver.failing, machine.driver.failure_status = {"NodeExpandVolume"}, error
+        for _ in range(attempts):
+            with pytest.raises(RuntimeFailure, match="NodeExpandVolume fails"):
+                await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        status = (await machine.client.get(*claim))["status"]
+        assert status["allocatedResourceStatuses"] == {"storage": state}
+        assert [condition["type"] for condition in status.get("conditions", ())] == conditions
+
+
+async def test_a_new_claim_of_an_enlarged_volume_grows_without_a_resizer():
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"capacity": {"storage": "2Gi"}}})
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        assert [request.capacity_range.required_bytes for request in machine.asked("NodeExpandVolume")] == [2 * 2**30]

@@ -19,7 +19,8 @@ RESOURCE = "example.com/gadget"
 class FakeDevicePlugin:
     """A device plugin that offers the devices in ``health``. ``asked`` records the IDs of each allocation."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, *, uses_cdi: bool = False) -> None:
+        self._uses_cdi = uses_cdi
         self._folder = folder
         self._server = DisconnectingServer([self])
         self.health = {"a": "Healthy", "b": "Healthy"}
@@ -70,4 +71,6 @@ class FakeDevicePlugin:
         self.asked.append(list(request.devices_ids))
         allocation = api.Allocated(envs={"GADGETS": ",".join(request.devices_ids)})
         allocation.devices.add(host_path="/dev/null", container_path="/dev/gadget", permissions="rw")
+        for name in request.devices_ids if self._uses_cdi else ():
+            allocation.cdi_devices.add(name=f"{RESOURCE}={name}")
         await stream.send_message(api.AllocateResponse(container_responses=[allocation]))

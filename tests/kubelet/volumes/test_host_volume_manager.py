@@ -14,7 +14,7 @@ from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.memory import is_in_memory
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
-from tests.kubelet.pod_builders import UID, build_pod_state, manifest, observed, pod
+from tests.kubelet.pod_builders import UID, build_pod_state, container, manifest, observed, pod
 from tests.kubelet.volumes.harness import CLAIM, PLACEMENT
 
 pytestmark = pytest.mark.real_loop
@@ -42,7 +42,8 @@ def create_manager(node, devices=None, **options):
 
 
 async def prepare_pod(manager, *volumes):
-    pod_state = build_pod_state(manifest(volumes=volumes), observed())
+    mounts = [{"name": volume["name"], "mountPath": f"/{volume['name']}"} for volume in volumes]
+    pod_state = build_pod_state(manifest(container(volumeMounts=mounts), volumes=volumes), observed())
     await manager.prepare_volumes(pod_state.pod(), pod_state.object())
     return pod_state
 

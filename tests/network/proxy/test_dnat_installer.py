@@ -75,3 +75,12 @@ async def test_only_bridges_of_pods_are_changed(tmp_path: Path) -> None:
     endpoints = (FIRST_ENDPOINT, Endpoint("192.0.2.1", 53), Endpoint("10.0.0.3", 53, True))
     await harness.installer.install_rules(DnatPlan([ServicePort(FRONTEND, "default/dns", endpoints)]), {})
     assert harness.bridges.exposed == ("10.0.0.3",)
+
+
+@pytest.mark.parametrize(("before", "after"), [("60\n", "3600"), ("120\n", "120\n")])
+async def test_only_the_default_timeout_of_half_closed_connections_is_extended(tmp_path, before, after):
+    harness, sysctl = InstallerHarness(tmp_path), tmp_path / "sysctl"
+    sysctl.write_text(before)
+    table = NftablesTable("t", tmp_path, harness.load)
+    await NftablesDnatInstaller(table, harness.bridges, close_wait_sysctl=sysctl).install_rules(DnatPlan(), {})
+    assert sysctl.read_text() == after

@@ -47,6 +47,8 @@ from orchestrator.kubelet.runtime.cri.address import is_installed
 from orchestrator.kubelet.runtime.process.firewall import allow_services, disallow_services
 from orchestrator.kubelet.runtime.process.proc_stats import read_machine_info
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.volumes.disks import LocalDisks
+from orchestrator.kubelet.volumes.expansion import VolumeExpander
 from orchestrator.kubelet.volumes.host_path import HostPathProvider, PathCreator, Substitutes
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.image import ImageVolumes
@@ -209,6 +211,7 @@ class HostNodeFactory(ABC):
         csi = claims and CsiVolumes(
             client, config.name, root, sources, self._clock, folder / "csi.json", claims.drivers
         )
+        disks = LocalDisks(root, VolumeExpander(client, sources, self._clock), config.settings.host_paths)
         local = LocalVolumeDirectories(
             data_dir.absolute() / CLAIMS_DIRECTORY,
             list_node_names(self.config),
@@ -225,7 +228,7 @@ class HostNodeFactory(ABC):
             node.remove_tree,
             None if plugins is None else plugins.folder,
             ImageVolumes(node.runtime, folder / "images", folder / "volumes", node.remove_tree, provider),
-            VolumeMounter(root, sources, csi),
+            VolumeMounter(root, sources, csi, disks),
             node.runtime if isinstance(node.runtime, OwnerSetter) else None,
             local=local,
             host_paths=config.settings.host_paths,

@@ -9,4 +9,5 @@
 | ``bridges`` | makes traffic inside a bridge visible to the rules |
 | ``hairpin`` | lets a bridge send a pod's packets back to that pod |
 | ``flows`` | ends UDP flows to endpoints that are gone |
+| ``timeouts`` | keeps half-closed TCP connections translated |
 """

@@ -24,6 +24,14 @@ claims:
         spec.claimRef: &ref {namespace: default, name: c, uid: pvc-c}
       stored: {pvc c: {status.currentVolumeAttributesClassName: fast}}
       then: [{pv v: {spec.volumeAttributesClassName: slow}, expect: []}]
+    a pending expansion survives a new claim:
+      pvc c: *bound
+      pv v: {spec.claimRef: *ref, annotations: {volume.alpha.kubernetes.io/pre-resize-capacity: 5Mi}}
+      stored: {pvc c: {status.capacity.storage: 5Mi}}
+    an invalid earlier capacity is ignored:
+      pvc c: *bound
+      pv v: {spec.claimRef: *ref, annotations: {volume.alpha.kubernetes.io/pre-resize-capacity: small}}
+      stored: {pvc c: {status.phase: Bound}}
     the volume of another claim is not taken:
       pvc c: &naming {spec.volumeName: v}
       pv v: {spec.claimRef: {namespace: default, name: other}}
@@ -75,6 +83,12 @@ volumes:
       pvc c: *elsewhere
       stored: *freed
     a volume waits for the claim that it is reserved for: {pvc c: {}, expect: []}
+    a static CSI volume is left to its provisioner, unless it has failed before:
+      pv v:
+        spec: {persistentVolumeReclaimPolicy: Delete, hostPath: null, csi: {driver: example.com, volumeHandle: h}}
+        annotations: null
+      stored: *released
+      then: [{pv v: {status.phase: Failed}, expect: []}]
     a failed volume stays failed: {pv v: {status.phase: Failed}, expect: []}
 
 provisioning:
