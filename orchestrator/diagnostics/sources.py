@@ -43,7 +43,14 @@ def iter_environment_sources(container: Object) -> Iterator[SourceReference]:
 
 
 def iter_volume_sources(pod: Object) -> Iterator[SourceReference]:
+    """A node ignores the volumes that no container mounts."""
+    groups = (pod["spec"].get(group) or () for group in ("initContainers", "containers", "ephemeralContainers"))
+    mounted = {
+        mount["name"] for group in groups for container in group for mount in container.get("volumeMounts") or ()
+    }
     for volume in pod["spec"].get("volumes") or ():
+        if volume["name"] not in mounted:
+            continue
         for entry in (volume, *((volume.get("projected") or {}).get("sources") or ())):
             for prefix, kind in SOURCE_KINDS.items():
                 if (source := entry.get(prefix)) and not source.get("optional"):

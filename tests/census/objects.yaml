@@ -62,7 +62,7 @@
     priorityClassName: NAME
     resourceClaims: [{name: a, resourceClaimName: NAME}]
     volumes: [{name: a, persistentVolumeClaim: {claimName: NAME}}, {name: b, configMap: {name: NAME}}]
-    containers: [{name: a, image: NAME}]
+    containers: [{name: a, image: NAME, volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]}]
 - apiVersion: v1
   kind: Pod
   metadata: {name: pending, ownerReferences: [{apiVersion: absent.test/v1, kind: OwnerNUMBER, name: a, uid: NAME, controller: true}]}

@@ -246,7 +246,8 @@ def test_a_pass_names_invented_results_and_unused_staging(tmp_path: Path, option
 
 @pytest.mark.parametrize("settings", ["nodes: 1", "faults: true"], ids=["in memory", "daemon"])
 def test_a_missing_csi_driver_is_named_but_fails_no_strict_run(tmp_path: Path, settings: str) -> None:
-    spec = "{containers: [{name: main, image: web}], volumes: [{name: keys, csi: {driver: vault}}]}"
+    container = "{name: main, image: web, volumeMounts: [{name: keys, mountPath: /keys}]}"
+    spec = "{containers: [" + container + "], volumes: [{name: keys, csi: {driver: vault}}]}"
     (tmp_path / "pod.yaml").write_text(f"apiVersion: v1\nkind: Pod\nmetadata: {{name: web}}\nspec: {spec}")
     script = f"podium apply -f {tmp_path / 'pod.yaml'} && podium wait pod/web --for condition=Ready"
     code, _, err = run_with_settings(tmp_path, settings, script, "--strict")

@@ -25,7 +25,8 @@ pytestmark = [
 
 def build_pod(name: str, script: str = "exec sleep 600", secret: str = "db", **spec: Any) -> dict[str, Any]:
     env = [{"name": "PASSWORD", "valueFrom": {"secretKeyRef": {"name": "db", "key": "password"}}}]
-    container = shell("process", script, env=env, volumeMounts=[{"name": "db", "mountPath": "/db"}])
+    mounts = [{"name": "db", "mountPath": "/db"}, {"name": "other", "mountPath": "/other"}]
+    container = shell("process", script, env=env, volumeMounts=mounts)
     volumes = [{"name": "db", "secret": {"secretName": "db"}}, {"name": "other", "secret": {"secretName": secret}}]
     return pod(name, container, volumes=volumes, **spec)
 

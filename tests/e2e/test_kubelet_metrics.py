@@ -19,14 +19,14 @@ metadata: {name: running}
 spec:
   containers:
   - {name: first, image: podium/sh, command: [sleep, '600']}
-  - {name: second, image: podium/sh, command: [sleep, '600']}
+  - {name: second, image: podium/sh, command: [sleep, '600'], volumeMounts: [{name: data, mountPath: /data}]}
   volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
 ---
 apiVersion: v1
 kind: Pod
 metadata: {name: without-volume}
 spec:
-  containers: [{name: main, image: podium/sh}]
+  containers: [{name: main, image: podium/sh, volumeMounts: [{name: key, mountPath: /key}]}]
   volumes: [{name: key, secret: {secretName: missing}}]
 ---
 apiVersion: v1

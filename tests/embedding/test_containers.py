@@ -50,7 +50,13 @@ async def test_a_container_that_ends_at_once_is_never_ready() -> None:
     ("spec", "reason"),
     [
         ({"container": {"envFrom": [{"secretRef": {"name": "later"}}]}}, "CreateContainerConfigError"),
-        ({"volumes": [{"name": "v", "secret": {"secretName": "later"}}]}, "ContainerCreating"),
+        (
+            {
+                "volumes": [{"name": "v", "secret": {"secretName": "later"}}],
+                "container": {"volumeMounts": [{"name": "v", "mountPath": "/v"}]},
+            },
+            "ContainerCreating",
+        ),
     ],
 )
 async def test_a_pod_waits_for_its_secret(spec: Object, reason: str) -> None:

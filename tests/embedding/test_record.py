@@ -158,7 +158,9 @@ async def test_the_pod_of_a_job_with_a_manual_selector_completes(cluster):
 
 async def test_an_inline_volume_without_its_driver_is_named_but_fails_no_strict_run(cluster):
     await cluster.apply({"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": {"name": "a"}, "spec": {}})
-    await run_pod(cluster, volumes=[{"name": f"of-{name}", "csi": {"driver": name}} for name in "ab"])
+    volumes = [{"name": f"of-{name}", "csi": {"driver": name}} for name in "ab"]
+    mounts = [{"name": f"of-{name}", "mountPath": f"/{name}"} for name in "ab"]
+    await run_pod(cluster, volumes=volumes, containers=[{"name": "main", "image": "app", "volumeMounts": mounts}])
     assert list_notices(cluster) == ["the CSI driver b of its volume of-b"]
     assert not get_runtime(cluster).record.read_findings().fails_strict_run()
 

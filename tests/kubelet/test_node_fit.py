@@ -73,3 +73,10 @@ def test_a_neighbour_counts_with_its_current_spec():
     neighbour.rest = build_neighbour("1").rest
     neighbour.drop_decoded_view()
     assert check_fit(spec, NODE, [neighbour]) is None
+
+
+def test_a_claimed_resource_does_not_count_against_a_removed_device_plugin():
+    spec = pod(container(resources={"requests": {"x.io/gpu": "1"}})).spec
+    node = {"metadata": {"name": "n"}, "status": {"allocatable": {"x.io/gpu": "0"}}}
+    assert check_fit(spec, node, []).reason == "OutOfx.io/gpu"
+    assert check_fit(spec, node, [], {"x.io/gpu"}) is None

@@ -13,12 +13,10 @@ from tests.e2e.conftest import containerd, newest_kubectl, runtime  # noqa: F401
 
 MOUNT_FAILS, SANDBOX_FAILS = "event: FailedMount", "event: FailedCreatePodSandBox"
 START_FAILS = "terminated: StartError 128"
-UNMOUNTED = {"config-map-missing-unmounted": MOUNT_FAILS}
-"""Podium also prepares the volumes that no container mounts."""
-REAL = UNMOUNTED | {"medium-unknown-unmounted": MOUNT_FAILS, "host-ip-invalid": SANDBOX_FAILS}
+REAL = {"host-ip-invalid": SANDBOX_FAILS}
 SYSCTLS = dict.fromkeys(("sysctl-number", "sysctl-range", "sysctl-list"), SANDBOX_FAILS)
 STRICTER = {
-    "simulated": UNMOUNTED,
+    "simulated": {},
     "process": REAL | SYSCTLS | {"mount-at-etc-hosts": START_FAILS},
     "docker": REAL | {"mount-at-etc-hosts": START_FAILS, "capability-unknown": "waiting: CreateContainerError"},
     "cri": REAL,

@@ -23,6 +23,7 @@ from orchestrator.kubelet.dra import claims, drivers, plugin
 from orchestrator.kubelet.node.objects import NodeConfig
 from orchestrator.kubelet.runtime.errors import ClaimFailure
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE, SimulatedRuntime
+from orchestrator.kubelet.support import RuntimeSupport
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
@@ -163,13 +164,15 @@ async def test_each_container_gets_the_devices_of_its_requests(node, version):
     assert devices == {"both": ("x.io/gpu=a", "x.io/gpu=b"), "one": ("x.io/gpu=b",), "none": ()}
 
 
-async def test_an_extended_resource_gets_the_devices_of_its_generated_claim(node):
+@pytest.mark.parametrize(("refused", "devices"), [({}, ("x.io/gpu=a",)), ({"resourceClaims": "too old"}, ())])
+async def test_an_extended_resource_gets_the_devices_of_its_claim_if_the_engine_has_cdi(node, refused, devices):
+    node.runtime.support = RuntimeSupport(refused=refused)
     await node.start_driver()
     mappings = [{"containerName": "main", "resourceName": "x.io/gpu", "requestName": "a"}]
     await node.run_pod(
         {"extendedResourceClaimStatus": {"resourceClaimName": "c", "requestMappings": mappings}}, main=[]
     )
-    assert node.runtime.started["main"][0] == ("x.io/gpu=a",)
+    assert node.runtime.started["main"][0] == devices
 
 
 async def test_a_driver_with_an_unknown_version_is_told_why_it_cannot_register(node):

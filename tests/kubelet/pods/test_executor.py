@@ -127,9 +127,9 @@ async def test_only_a_new_image_interrupts_a_pull(node, image, calls):
 
 async def test_a_new_pod_does_not_get_a_cached_config_map(node):
     volumes = [{"name": "data", "configMap": {"name": "late"}}]
-    await node.run(name="early", volumes=volumes)
+    await node.run(container(volumeMounts=MOUNTS), name="early", volumes=volumes)
     await node.client.create(CONFIGMAPS, {"metadata": {"name": "late", "namespace": "default"}})
-    await node.run(volumes=volumes)
+    await node.run(container(volumeMounts=MOUNTS), volumes=volumes)
     assert await node.read_states() == ["running"]
 
 

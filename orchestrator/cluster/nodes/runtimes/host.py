@@ -207,10 +207,10 @@ class HostNodeFactory(ABC):
         sources = VolumeSources(client, self._clock)
         plugins = DevicePlugins(folder / "device-plugins", folder / "devices.json") if is_installed() else None
         root = KubeletRoot(folder)
-        claims = ClaimManager(client, config.name, self._clock, folder) if plugins else None
-        csi = claims and CsiVolumes(
-            client, config.name, root, sources, self._clock, folder / "csi.json", claims.drivers
-        )
+        claims = csi = None
+        if plugins is not None:
+            claims = ClaimManager(client, config.name, self._clock, folder)
+            csi = CsiVolumes(client, config.name, root, sources, self._clock, folder / "csi.json", claims.drivers)
         disks = LocalDisks(root, VolumeExpander(client, sources, self._clock), config.settings.host_paths)
         local = LocalVolumeDirectories(
             data_dir.absolute() / CLAIMS_DIRECTORY,
