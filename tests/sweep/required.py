@@ -27,6 +27,7 @@ REAL_TIME_WRITES = {
     "ingress": ["patch ingresses/status"],
     "gateway": ["patch services", "patch endpointslices", "patch gateways/status"],
     "csi": ["create csinodes", "patch csinodes"],
+    "dra": ["deletecollection resourceslices"],
     "certificate": ["create podcertificaterequests"],
 }
 """The writes that ``test_real_time.py`` fails."""

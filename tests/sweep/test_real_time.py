@@ -3,9 +3,10 @@
 import pytest
 
 from orchestrator.apimachinery import errors
-from orchestrator.client.kinds import CSINODES, ENDPOINTSLICES, SERVICES
+from orchestrator.client.kinds import CSINODES, ENDPOINTSLICES, RESOURCESLICES, SERVICES
 from orchestrator.client.mailbox import MailboxTransport
 from orchestrator.kubelet.csi import drivers
+from orchestrator.kubelet.dra import drivers as dra_drivers
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.network.gateway_api.router import GatewayRouter
 from orchestrator.network.ingress import write_queue
@@ -15,6 +16,7 @@ from tests.kubelet.volumes.signer import signer  # noqa: F401
 from tests.network.gateway_api.harness import KINDS, GatewayHarness
 from tests.network.ingress.harness import start_router
 from tests.network.routers import ALLOWED_NETWORKS
+from tests.support.harness import FakeApiHarness
 from tests.support.polling import wait_until
 from tests.sweep.calls import describe_request
 from tests.sweep.required import REAL_TIME_WRITES
@@ -64,6 +66,21 @@ async def test_a_gateway_gets_its_service_its_endpoints_and_its_status(failures)
 async def test_a_csi_driver_is_recorded_once(failures):
     async with start_node() as node:
         assert [driver["name"] for driver in (await node.client.get(CSINODES, NODE))["spec"]["drivers"]] == [NAME]
+
+
+@pytest.mark.parametrize("operation", REAL_TIME_WRITES["dra"])
+async def test_the_slices_of_a_dra_driver_that_does_not_return_are_deleted(failures, monkeypatch, tmp_path):
+    monkeypatch.setattr(dra_drivers, "CHECK_SECONDS", 0.01)
+    monkeypatch.setattr(dra_drivers, "ABSENCE_SECONDS", 0)
+    (file := tmp_path / "drivers").write_text('{"names": ["gpu"]}')
+    async with FakeApiHarness.start() as harness:
+        spec = {"nodeName": NODE, "driver": "gpu"}
+        await harness.client.create(RESOURCESLICES, {"metadata": {"name": "a"}, "spec": spec})
+        registry = dra_drivers.DraDriverRegistry(harness.client, NODE, harness.system.clock, file, lambda: None)
+        registry.open()
+        await wait_until(lambda: "gpu" not in file.read_text())
+        await registry.close()
+        assert await harness.objects(RESOURCESLICES) == []
 
 
 @pytest.mark.parametrize("operation", REAL_TIME_WRITES["certificate"])

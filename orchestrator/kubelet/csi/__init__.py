@@ -2,6 +2,6 @@
 
 Read ``root`` (the directories that drivers share with the kubelet), ``drivers`` (registration), ``driver`` (calls),
 ``csi_node`` (CSINode), ``volume_spec`` (pure: the requests to a driver), ``volumes`` (the mounts of pods),
-``ledger`` (what pods have asked for, kept across restarts), ``actual_state`` (what drivers have done). Everything needs
-the extra ``cri``; nothing is imported from it before the first driver registers.
+``ledger`` (what pods have asked for, kept across restarts), ``actual_state`` (what drivers have done). ``expansion``
+(larger claims) also serves local disks. Drivers need the extra ``cri``, which is not imported before one registers.
 """

@@ -11,12 +11,12 @@ from orchestrator.extras import format_install_command
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import CsiVolumeSpec, from_inline_volume, from_persistent_volume
 from orchestrator.kubelet.csi.volumes import CsiVolumes
+from orchestrator.kubelet.disks.volumes import LocalDisk, LocalDisks, locate_pod_mounts
 from orchestrator.kubelet.mountinfo import has_writable_labels, read_mounts
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
-from orchestrator.kubelet.volumes.disks import LocalDisk, LocalDisks, locate_pod_mounts
 from orchestrator.kubelet.volumes.metrics import CSI_PLUGIN, LOCAL_PLUGIN, NFS_PLUGIN
 from orchestrator.kubelet.volumes.mount_timeout import run_with_timeout
 from orchestrator.kubelet.volumes.nfs import NfsExport, NfsVolumes, parse_export

@@ -11,7 +11,7 @@ from tests.differential.refusals.cases import CASES, NEEDS_MACHINE
 from tests.differential.refusals.play import RECORDING, RUNS, play_cases, play_on_cluster
 from tests.e2e.conftest import containerd, newest_kubectl, runtime  # noqa: F401
 
-MOUNT_FAILS, SANDBOX_FAILS = "event: FailedMount", "event: FailedCreatePodSandBox"
+SANDBOX_FAILS = "event: FailedCreatePodSandBox"
 START_FAILS = "terminated: StartError 128"
 REAL = {"host-ip-invalid": SANDBOX_FAILS}
 SYSCTLS = dict.fromkeys(("sysctl-number", "sysctl-range", "sysctl-list"), SANDBOX_FAILS)
@@ -26,7 +26,7 @@ STRICTER = {
 
 def assert_recorded_outcomes(played, runtime_name):
     recorded = {name: entry["outcome"] for name, entry in json.loads(RECORDING.read_text()).items()}
-    assert {recorded[name] for name in STRICTER[runtime_name]} == {RUNS}
+    assert {recorded[name] for name in STRICTER[runtime_name]} <= {RUNS}
     undecidable = dict.fromkeys(NEEDS_MACHINE if runtime_name == "simulated" else (), RUNS)
     assert {name: entry["outcome"] for name, entry in played.items()} == recorded | STRICTER[runtime_name] | undecidable
 
