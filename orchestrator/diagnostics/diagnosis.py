@@ -37,6 +37,7 @@ from orchestrator.diagnostics.deletions.deleted import explain_deleted
 from orchestrator.diagnostics.devices import explain_resource_claim
 from orchestrator.diagnostics.node import explain_static_pods
 from orchestrator.diagnostics.other import explain_certificate_request, explain_conditions, explain_quota
+from orchestrator.diagnostics.overwrites import explain_overwrites
 from orchestrator.diagnostics.owners import adapt_advice
 from orchestrator.diagnostics.permissions import report_forbidden_reads
 from orchestrator.diagnostics.pod import explain_pod
@@ -46,6 +47,7 @@ from orchestrator.diagnostics.search import (
     RootCause,
     Search,
     State,
+    Subject,
     get_object,
     is_missing,
     list_objects,
@@ -155,6 +157,8 @@ def _diagnose_object(kind: Kind, name: str, namespace: str, is_named: bool) -> S
         if deletion is None or deletion.state is State.IN_PROGRESS:
             return deletion
         return deletion.with_state((yield from judge_wait(deleted_at, DELETION_SECONDS)))
+    if is_named and (conflict := (yield from explain_overwrites(Subject(kind, namespace, name)))):
+        return conflict
     diagnoser = DIAGNOSERS.get(kind)
     if kind == NAMESPACES and not is_named:
         return None

@@ -21,9 +21,14 @@ IMPLIED_CONDITIONS = frozenset(("PodReadyToStartContainers", "Initialized", "Con
 """Conditions of a pod that follow from the states of its containers."""
 
 
-def changed_fields(before: Object, after: Object) -> tuple[str, ...]:
+def list_all_changes(before: Object, after: Object) -> list[str]:
     """Lines such as ``spec.replicas: 2 -> 3``, those of the spec first."""
-    lines = list(describe_differences(_summarize_object(before), _summarize_object(after), leaves=True))
+    return list(describe_differences(_summarize_object(before), _summarize_object(after), leaves=True))
+
+
+def changed_fields(before: Object, after: Object) -> tuple[str, ...]:
+    """The first lines of ``list_all_changes``."""
+    lines = list_all_changes(before, after)
     more = len(lines) - MAX_LINES
     return tuple(lines) if more <= 1 else (*lines[:MAX_LINES], f"and {more} more fields")
 

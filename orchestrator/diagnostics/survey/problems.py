@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from heapq import nlargest
 from itertools import islice
 
 import msgspec
@@ -16,6 +17,7 @@ from orchestrator.client.view import View
 from orchestrator.diagnostics.deletions.cascade import read_defined_kind
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.node import NO_NODES_ADVICE, has_only_control_plane_taint
+from orchestrator.diagnostics.overwrites import explain_overwrites
 from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS
 from orchestrator.diagnostics.search import RootCause, Search, State, Subject
 from orchestrator.diagnostics.survey.snapshot import MAX_OBJECTS, Snapshot
@@ -37,6 +39,9 @@ NAMESPACED_KINDS = (
 )
 """Causes come before their effects, because an entry is about the first object that has its cause."""
 WORKLOAD_KINDS = NAMESPACED_KINDS[1:8]
+MAX_HISTORIES = 20
+"""A survey reads the histories of this many objects. Managers that overwrite each other keep an object among the last
+written ones."""
 MAX_ENTRIES = 50
 """A survey stops after this many entries of objects that have a problem or are starting."""
 
@@ -72,6 +77,9 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
     idle: list[Subject] = []
     partly_checked: list[Subject] = []
     subjects, checked = list(_iter_subjects(snapshot)), 0
+    for subject in _list_last_written(snapshot, subjects):
+        if overwrites := (yield from snapshot.run(explain_overwrites(subject))):
+            entries.append(Entry(subject, overwrites, (subject.namespace, f"the managers of {subject.title}")))
     for subject in subjects:
         if len(entries) >= MAX_ENTRIES:
             break
@@ -109,6 +117,13 @@ def _iter_subjects(snapshot: Snapshot) -> Iterator[Subject]:
                 continue
             if not _is_provided(kind, view):
                 yield Subject(kind, view.namespace, view.name)
+
+
+def _list_last_written(snapshot: Snapshot, subjects: list[Subject]) -> list[Subject]:
+    def get_revision(subject: Subject) -> int:
+        return snapshot.indexes[subject.kind].by_name[subject.namespace, subject.name].revision
+
+    return nlargest(MAX_HISTORIES, subjects, key=get_revision)
 
 
 def _is_provided(kind: Kind, view: View) -> bool:
