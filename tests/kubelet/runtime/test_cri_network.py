@@ -16,6 +16,7 @@ from orchestrator.kubelet.runtime.cri.network import (
     DISABLING_FILE,
     REQUIRED_PLUGINS,
     CniFolders,
+    has_foreign_configuration,
     read_cni_folders,
     write_configuration,
 )
@@ -106,3 +107,14 @@ def test_the_usual_sockets_are_found_if_usable(tmp_path: Path, monkeypatch: pyte
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(used))
         assert find_socket("", {}) == used
+
+
+@pytest.mark.parametrize(
+    ("name", "delegates", "is_foreign"),
+    [("nerdctl-bridge.conflist", False, False), ("00-multus.conf", True, False), ("10-flannel.conflist", False, True)],
+)
+def test_only_the_file_that_the_runtime_uses_replaces_the_network(folders, name, delegates, is_foreign):
+    assert write_configuration(folders)
+    own = (folders.configuration / CONFIG_FILE).read_text()
+    (folders.configuration / name).write_text(f'{{"delegates": [{own * delegates}]}}')
+    assert has_foreign_configuration(folders) is is_foreign

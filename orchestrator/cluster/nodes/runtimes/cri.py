@@ -24,6 +24,9 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.image_disk import measure_folder_disk
 from orchestrator.network.restorer import RestoreStep
 
+CNI_BRIDGE = BackgroundWork(
+    "cni-bridge", "the bridge of pods is not created", "give the daemon the capability CAP_NET_ADMIN"
+)
 FORMER_BRIDGES = BackgroundWork(
     "former-bridges", "the bridge of a former pod range is not removed", "remove the bridge with `ip link delete`"
 )
@@ -75,7 +78,12 @@ class CriNodeFactory(HostNodeFactory):
 
         yield from list_cri_steps(runtime for runtime, _ in self.runtimes)
         yield RestoreStep(FORMER_BRIDGES, lambda: asyncio.to_thread(self._remove_former_bridges))
+        yield RestoreStep(CNI_BRIDGE, lambda: asyncio.to_thread(self._prepare_bridge))
         yield from super().list_restore_steps()
+
+    def _prepare_bridge(self) -> None:
+        if self._bridge and (own := network.read_own_network(self._folders)):
+            bridges.prepare_bridge(*own)
 
     def _remove_former_bridges(self) -> None:
         own = network.read_own_network(self._folders)

@@ -9,10 +9,11 @@ from __future__ import annotations
 import errno
 import hashlib
 import socket
-from ipaddress import IPv4Network
+from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 
-from orchestrator.kubelet.runtime.process.firewall import remove_egress
+from orchestrator.kubelet.runtime.process.bridge import add_ipv6
+from orchestrator.kubelet.runtime.process.firewall import enable_ipv4_forwarding, remove_egress
 from orchestrator.machine_network.netlink import read_interface_networks
 
 MAX_BRIDGES = 4
@@ -31,6 +32,28 @@ def choose_bridge(folder: Path, network: IPv4Network) -> str:
             if current == wanted:
                 return name
     raise OSError(errno.EBUSY, f"pods still run in {MAX_BRIDGES} former ranges")
+
+
+def prepare_bridge(name: str, ipv4: IPv4Network, ipv6: IPv6Network | None) -> None:
+    """Do what the plugin does for the first pod. A node without pods also forwards the traffic of Services, and its
+    IPv6 address is that of the bridge. Raises ``OSError``."""
+    from pyroute2 import IPRoute
+    from pyroute2.netlink.exceptions import NetlinkError
+
+    if name in dict(socket.if_nameindex()).values():
+        return
+    enable_ipv4_forwarding()
+    try:
+        with IPRoute() as netlink:
+            # Without its own MAC address, a bridge changes that address when pods come and go.
+            netlink.link("add", ifname=name, kind="bridge", address=f"0a:70:{ipv4[1].packed.hex(':')}", state="up")
+            index = socket.if_nametoindex(name)
+            netlink.addr("add", index=index, address=str(ipv4[1]), prefixlen=ipv4.prefixlen)
+            if ipv6 is not None:
+                add_ipv6(netlink, index, str(ipv6[1]), ipv6.prefixlen)
+    except NetlinkError as error:
+        if error.code != errno.EEXIST:  # The plugin has been faster.
+            raise OSError(error.code, f"bridge {name}: {error}") from error
 
 
 def remove_former_bridges(folder: Path, current: str) -> list[IPv4Network]:

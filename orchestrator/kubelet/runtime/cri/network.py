@@ -1,6 +1,6 @@
 """Writes a CNI configuration where the runtime has none: a bridge with ``containernetworking-plugins``.
 
-Its file name sorts behind all others, and runtimes use the first one. So a configuration that Calico, Cilium or a user
+Its file name sorts behind the usual ones, and runtimes use the first file. So a configuration that Calico or Cilium
 writes wins at once, also when it comes later. While ``DISABLING_FILE`` exists, Podium does not create its file.
 """
 
@@ -10,6 +10,7 @@ import ipaddress
 import json
 import subprocess
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -52,8 +53,15 @@ def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
 
 
 def has_foreign_configuration(folders: CniFolders) -> bool:
-    """Whether the runtime has another CNI configuration than Podium's. Blocking."""
-    return any(file.suffix in SUFFIXES and file.name != CONFIG_FILE for file in folders.configuration.glob("*"))
+    """Whether the file that the runtime uses is not Podium's, and does not delegate to it as Multus does. Blocking."""
+    folder = folders.configuration
+    names = [file.name for file in folder.glob("*") if file.suffix in SUFFIXES and not file.is_dir()]
+    if (first := min(names, default=CONFIG_FILE)) == CONFIG_FILE:
+        return False
+    with suppress(OSError):
+        text = (folder / first).read_text(errors="replace")
+        return CONFIG_FILE not in text and f"podium-{bridge_name(str(folder))}" not in text
+    return True
 
 
 def read_own_network(folders: CniFolders) -> CniNetwork | None:
