@@ -47,6 +47,8 @@ __all__ = [
     "validate_object_meta_update",
 ]
 
+STAND_IN_LABEL = "podium.dev/stands-in-for"
+"""Marks an object of kube-system that only represents a part of Podium."""
 BUILT_IN_LABEL = "podium.dev/built-in"
 """Marks the classes that a daemon has added, as opposed to those of the user."""
 MAX_ANNOTATION_BYTES = 256 * 1024

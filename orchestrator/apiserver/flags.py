@@ -12,6 +12,7 @@ from orchestrator.version import DEFAULT_MINOR
 
 if TYPE_CHECKING:
     from orchestrator.api.features.selection import Features
+    from orchestrator.apiserver.authentication.tokens import IssuerSettings
 
 
 class FlagError(ValueError):
@@ -28,9 +29,19 @@ class Flag:
 
     kind: type[Any]
     path: bool = False
+    repeats: bool = False
+    """Whether the flag has several values, separated by commas."""
 
 
+TOKEN_FLAGS = {
+    "api-audiences": Flag(str, repeats=True),
+    "service-account-issuer": Flag(str, repeats=True),
+    "service-account-jwks-uri": Flag(str),
+    "service-account-key-file": Flag(str, path=True, repeats=True),
+    "service-account-signing-key-file": Flag(str, path=True),
+}
 FLAGS = {
+    **TOKEN_FLAGS,
     "admission-control-config-file": Flag(str, path=True),
     "anonymous-auth": Flag(bool),
     "audit-log-compress": Flag(bool),
@@ -87,8 +98,10 @@ def resolve_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any]:
             raise FlagError(name, f"expected {flag.kind.__name__}, found {value!r}")
         if flag.kind is int and value < 0:
             raise FlagError(name, f"expected no negative number, found {value}")
-        is_path = flag.path and value not in ("", "-")
-        resolved[name] = str((folder / Path(value).expanduser()).absolute()) if is_path else value
+        if flag.path and value not in ("", "-"):
+            paths = _split_values(value) if flag.repeats else (value,)
+            value = ",".join(str((folder / Path(path).expanduser()).absolute()) for path in paths)
+        resolved[name] = value
     return resolved
 
 
@@ -102,7 +115,33 @@ def build_server_settings(flags: Mapping[str, Any]) -> dict[str, Any]:
     if NODE_PORT_FLAG in flags:
         ports = parse_node_port_range(flags[NODE_PORT_FLAG])
         settings |= {"node_port_first": ports[0], "node_port_last": ports[-1]}
+    if issuers := _split_values(flags.get("service-account-issuer", "")):
+        settings["issuer"] = issuers[0]
+    if audiences := _split_values(flags.get("api-audiences", "")) or issuers:
+        settings["audiences"] = audiences
     return settings
+
+
+def read_issuer_settings(flags: Mapping[str, Any]) -> IssuerSettings:
+    """Reads the files of the keys. Raises FlagError."""
+    from orchestrator.apiserver.authentication.tokens import IssuerSettings
+
+    issuers, uri = _split_values(flags.get("service-account-issuer", "")), flags.get("service-account-jwks-uri", "")
+    if uri and not uri.startswith("https://"):
+        raise FlagError("service-account-jwks-uri", f"expected an https URL, found {uri!r}")
+    signing_flag, trusted_flag = "service-account-signing-key-file", "service-account-key-file"
+    signing_path, paths = flags.get(signing_flag), _split_values(flags.get(trusted_flag, ""))
+    if not signing_path and not paths:
+        return IssuerSettings(issuers, uri)
+    from orchestrator.apiserver.authentication.key_files import load_signing_key, load_token_keys
+
+    signing_key = _read_flag_file(signing_flag, load_signing_key, signing_path) if signing_path else None
+    trusted_keys = (key for path in paths for key in _read_flag_file(trusted_flag, load_token_keys, path))
+    return IssuerSettings(issuers, uri, signing_key, tuple(trusted_keys))
+
+
+def _split_values(text: str) -> tuple[str, ...]:
+    return tuple(filter(None, map(str.strip, text.split(","))))
 
 
 def parse_node_port_range(text: str) -> range:
@@ -120,6 +159,7 @@ def check_cluster_flags(flags: Mapping[str, Any], folder: Path) -> dict[str, Any
     """
     resolved = resolve_flags(flags, folder)
     build_server_settings(resolved)
+    read_issuer_settings(resolved)
     if "feature-gates" in resolved:
         read_features(resolved, apiserver_only=False)
     return resolved

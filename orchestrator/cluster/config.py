@@ -14,6 +14,7 @@ from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.etcd_settings import format_etcd_settings, parse_etcd_settings
 from orchestrator.cluster.ingress_settings import IngressSettings, parse_ingress_settings
 from orchestrator.cluster.network.port_mappings import PortMapping, parse_port_mapping
+from orchestrator.cluster.nodes.metrics_addresses import check_metrics_addresses
 from orchestrator.store.archive.retention import MIN_BYTES, MIN_SECONDS, ArchiveRetention
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 
@@ -177,6 +178,9 @@ class ClusterConfig:
     """
     system_pods: bool = field(default=False, kw_only=True)
     """Whether kube-system has pods that stand in for the control plane, CoreDNS and kube-proxy."""
+    metrics_addresses: dict[str, str] = field(default_factory=dict, kw_only=True)
+    """The ``IP:PORT`` at which ``kube-scheduler``, ``kube-controller-manager`` and ``kube-proxy`` serve their own
+    metrics. By default, only ``kube-proxy`` has a port, which is 127.0.0.1:10249."""
     cluster_cidr: str = field(default="", kw_only=True)
     """The range of the pod addresses on all machines, with an optional second range for IPv6.
 
@@ -317,6 +321,7 @@ FIELDS_BY_YAML_NAME = {
     "localRegistry": "local_registry",
     "portMappings": "port_mappings",
     "systemPods": "system_pods",
+    "metricsAddresses": "metrics_addresses",
 }
 """Settings whose name in the YAML file differs from the field's."""
 
@@ -422,6 +427,8 @@ def parse_setting(name: str, value: Any, folder: Path) -> Any:
     if name == "portMappings":
         entries = enumerate(expect_type(name, value, list))
         return tuple(parse_port_mapping(f"{name}[{index}]", expect_type(name, entry, dict)) for index, entry in entries)
+    if name == "metricsAddresses":
+        return check_metrics_addresses(expect_type(name, value, dict))
     if name == "tlsSAN":
         return parse_tls_names(value)
     if name == "joins":
@@ -533,6 +540,7 @@ def document(config: ClusterConfig) -> dict[str, Any]:
         "dns": config.dns,
         "portMappings": [mapping.to_document() for mapping in config.port_mappings],
         "systemPods": config.system_pods,
+        "metricsAddresses": config.metrics_addresses,
         "tlsSAN": list(config.tls_names),
         "ingress": config.ingress.to_document(),
         "ingressAllowedNetworks": [str(network) for network in config.ingress_allowed_networks],

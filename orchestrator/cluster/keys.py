@@ -18,7 +18,7 @@ from actors.remoting.reloading import ReloadingContext
 from orchestrator.apimachinery.addresses import parse_networks
 from orchestrator.apiserver.aggregation.front_proxy import CLIENT_NAME, FrontProxy
 from orchestrator.apiserver.authentication.tokens import TokenSigner
-from orchestrator.apiserver.flags import list_alpn_protocols
+from orchestrator.apiserver.flags import list_alpn_protocols, read_issuer_settings
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.early_listener import ADMIN, ADMIN_GROUPS
 from orchestrator.cluster.host import addresses
@@ -131,7 +131,9 @@ def load_or_create_pki(config: ClusterConfig, url: str, now: float) -> Pki:
         return snapshot.tls if pki is None or pki.snapshot is None else pki.snapshot.tls
 
     pki: Pki | None = None
-    tokens = TokenSigner(b"", f"https://kubernetes.default.svc.{config.cluster_domain}")
+    tokens = TokenSigner(
+        b"", f"https://kubernetes.default.svc.{config.cluster_domain}", read_issuer_settings(config.apiserver)
+    )
     pki = Pki("", ReloadingContext(get_tls_context), tokens, "", None, FrontProxy("", b"", b""), url)
     pki.adopt_snapshot(snapshot)
     return pki
@@ -168,6 +170,12 @@ def open_key_directory(config: ClusterConfig) -> KeyDirectory:
 def build_kubelet_tls_context(pki: Pki, node: str, address: str) -> ssl.SSLContext:
     """The TLS context of the port of a kubelet in this process."""
     spec = CertificateSpec("kubelet", "server", f"system:node:{node}", ("system:nodes",), (node, address))
+    return build_renewing_context(TransientCertificate(spec, pki.get_serving_authority), lambda: pki.client_authorities)
+
+
+def build_component_tls_context(pki: Pki, component: str) -> ssl.SSLContext:
+    """The TLS context of the port at which a component of the control plane serves its metrics."""
+    spec = CertificateSpec(component, "server", component, hosts=("localhost", "127.0.0.1"))
     return build_renewing_context(TransientCertificate(spec, pki.get_serving_authority), lambda: pki.client_authorities)
 
 

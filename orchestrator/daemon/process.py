@@ -304,6 +304,10 @@ async def _start_daemon_actors(cluster: ClusterRuntime, directory: Path, control
     await _start_backup_scheduler(cluster, directory)
     await spawn_member_actors(cluster, control)
     await spawn_incarnation_actors(cluster, directory)
+    if cluster.config.metrics_addresses:
+        from orchestrator.cluster.nodes.metrics_ports import open_metrics_ports
+
+        await open_metrics_ports(cluster)
     await apply_startup_objects(cluster)
     await cluster.wait_for_pod_statuses()
 

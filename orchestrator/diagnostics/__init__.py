@@ -11,7 +11,6 @@ In reading order:
 
 - ``search`` (the reads and their drivers), ``diagnosis`` (the entry point and its table of kinds), ``text``
 - ``permissions`` (what follows from a forbidden read), ``suspension`` (objects on which a component fails)
-- ``overwrites`` (two managers that keep changing one field)
 - pods: ``pod``, ``scheduling``, ``containers``, ``sources``, ``storage``, ``devices``, ``remedies/``
 - ``workloads/``, and ``admission`` (why an object cannot be created)
 - other kinds: ``node``, ``service``, ``policy``, ``references``, ``other`` (also the answer for an unknown cause)
@@ -19,5 +18,5 @@ In reading order:
 - ``warning_events`` (causes that show in no status), ``traffic/`` (a connection to a pod, and the address for the user)
 - ``survey/`` (the diagnoses of all objects as one list), ``indexes`` (what these diagnoses share)
 - ``deletions/`` (objects that are being deleted or are gone)
-- ``chain`` and ``fields`` find the writes that led to the state, and ``report`` formats them
+- ``history/`` and ``fields`` find the writes that led to the state, and ``report`` formats them
 """

@@ -35,9 +35,9 @@ from orchestrator.client.kinds import (
 from orchestrator.diagnostics.deletions.cascade import explain_deletion
 from orchestrator.diagnostics.deletions.deleted import explain_deleted
 from orchestrator.diagnostics.devices import explain_resource_claim
+from orchestrator.diagnostics.history.overwrites import explain_overwrites
 from orchestrator.diagnostics.node import explain_static_pods
 from orchestrator.diagnostics.other import explain_certificate_request, explain_conditions, explain_quota
-from orchestrator.diagnostics.overwrites import explain_overwrites
 from orchestrator.diagnostics.owners import adapt_advice
 from orchestrator.diagnostics.permissions import report_forbidden_reads
 from orchestrator.diagnostics.pod import explain_pod

@@ -14,9 +14,9 @@ from orchestrator.apiserver.offloading import Offloader
 from orchestrator.client import kinds
 from orchestrator.client.protocol import Identity, Options
 from orchestrator.client.requests import list_
-from orchestrator.diagnostics.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.facts import summarize_object
+from orchestrator.diagnostics.history.chain import ChainStep, find_cause_subject, trace_chain
 from orchestrator.diagnostics.search import (
     Connect,
     ReadQuery,

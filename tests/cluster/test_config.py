@@ -148,6 +148,7 @@ def test_another_process_gets_every_setting() -> None:
         "name": "dev", "manifests": "deploy", "localRegistry": "localhost:5001",
         "backup": {"schedule": "@daily"}, "etcd": {"compact": False},
         "portMappings": [{"node": "a", "nodePort": 30080, "hostPort": 80}], "systemPods": True, "delays": True,
+        "metricsAddresses": {"kube-proxy": "[::]:10249"},
         "ingress": {"classes": ["nginx"], "httpsPort": 9443}, "dns": {"hosts": {"a.test": "192.0.2.1"}},
     }  # fmt: skip
     config = ClusterConfig(**settings(all_settings))

@@ -41,7 +41,7 @@ APPLIED = {
     "": """
         backup behaviours dataDir delays dns etcd exposeHostPorts faults history images ingress ingressAllowedNetworks
         joins kubeletPorts listen loadBalancerAddresses localRegistry manifests members name nodes place registryMirrors
-        nodeIP portMappings scheduler systemPods tlsSAN
+        metricsAddresses nodeIP portMappings scheduler systemPods tlsSAN
     """,
     "apiserver.": """
         admission-control-config-file anonymous-auth audit-log-compress audit-log-maxage audit-log-maxbackup
@@ -51,7 +51,8 @@ APPLIED = {
         authorization-mode authorization-webhook-cache-authorized-ttl authorization-webhook-cache-unauthorized-ttl
         authorization-webhook-config-file disable-admission-plugins emulated-version enable-admission-plugins
         enable-bootstrap-token-auth enable-priority-and-fairness feature-gates max-mutating-requests-inflight
-        disable-http2-serving max-requests-inflight runtime-config service-node-port-range token-auth-file
+        disable-http2-serving max-requests-inflight runtime-config service-node-port-range token-auth-file api-audiences
+        service-account-issuer service-account-jwks-uri service-account-key-file service-account-signing-key-file
     """,
     "kubelet.": """
         allowedUnsafeSysctls cpu crashLoopBackOff enableSystemLogHandler enableSystemLogQuery evictionHard

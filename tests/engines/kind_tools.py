@@ -4,21 +4,34 @@ import os
 import shutil
 import subprocess
 
-from orchestrator.cli.kind.node.image import NODE
+from orchestrator.cli.kind.node.image import NODE, STORAGE_PACKAGES
 from tests.e2e.binaries import require_binary
 from tests.e2e.separate_engine import build_base_archive
 from tests.engines.root import CACHE
 
 TOOLS = CACHE / "kind-tools"
 GO_PROGRAMS = {"kind": "sigs.k8s.io/kind@v0.33.0", "crictl": "sigs.k8s.io/cri-tools/cmd/crictl@v1.34.0"}
+NODE_TOOLS = TOOLS / "node"
+"""These programs stay out of the tests' PATH, where they would hide those of the engine."""
+NODE_PROGRAMS = {
+    "coredns": "github.com/coredns/coredns@v1.14.6",
+    "runc": "github.com/opencontainers/runc@v1.4.3",
+    **{
+        name: f"github.com/containerd/containerd/v2/cmd/{name}@v2.3.4"
+        for name in ("containerd", "containerd-shim-runc-v2", "ctr")
+    },
+}
 
 
 def prepare_kind_tools():
     """Fill ``TOOLS``, and return the archive of the base image. Only the first call needs the network."""
-    for name, package in GO_PROGRAMS.items():
-        if not (TOOLS / name).exists():
-            environment = os.environ | {"GOBIN": str(TOOLS), "CGO_ENABLED": "0"}
-            subprocess.run(["go", "install", "-ldflags=-s -w", package], env=environment, check=True)
+    for name, package in (GO_PROGRAMS | NODE_PROGRAMS).items():
+        folder = TOOLS if name in GO_PROGRAMS else NODE_TOOLS
+        if not (folder / name).exists():
+            # runc needs a C compiler and libseccomp-dev.
+            environment = os.environ | {"GOBIN": str(folder), "CGO_ENABLED": str(int(name == "runc"))}
+            subprocess.run(["go", "install", "-ldflags=-s -w", "-tags=seccomp", package], env=environment, check=True)
     if not (TOOLS / "kubectl").exists():
         shutil.copy(require_binary("kubectl-1.37"), TOOLS / "kubectl")
-    return build_base_archive(NODE, [TOOLS / "crictl"])
+    recipe = NODE._replace(packages=(*NODE.packages, *STORAGE_PACKAGES))
+    return build_base_archive(recipe, [TOOLS / "crictl", *(NODE_TOOLS / name for name in NODE_PROGRAMS)])

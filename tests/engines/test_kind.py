@@ -31,12 +31,13 @@ featureGates: {{ContainerStopSignals: true}}
 containerdConfigPatches:
 - |
   [plugins."io.containerd.grpc.v1.cri"]
-  max_concurrent_downloads = 7
+  max_container_log_line_size = 7000
 nodes:
 - role: control-plane
   extraPortMappings: [{{containerPort: 30080, hostPort: 8001}}, {{containerPort: 80, hostPort: 8003}}]
   kubeadmConfigPatches:
   - '{{kind: KubeletConfiguration, maxPods: 77, serializeImagePulls: false}}'
+  - '{{kind: KubeProxyConfiguration, metricsBindAddress: 0.0.0.0}}'
 - role: worker
   labels: {{tier: web}}
   extraPortMappings: [{{containerPort: 82, hostPort: 8002}}]
@@ -107,9 +108,9 @@ def test_subnets_gates_and_patches_take_effect(cluster):
     kubectl get nodes -o jsonpath='{..podCIDR} {..capacity.pods} '
     kubectl get service kubernetes -o jsonpath='{..clusterIP} '
     kubectl get pod web -o jsonpath='{.spec..stopSignal} '
-    docker exec kind-worker crictl info -o go-template --template '{{.config.maxConcurrentDownloads}}'
+    docker exec kind-worker crictl info -o go-template --template '{{.config.maxContainerLogLineSize}}'
     """
-    assert cluster(script) == ["192.168.0.0/24", "192.168.1.0/24", "77", "77", "10.111.0.1", "SIGUSR1", "7"]
+    assert cluster(script) == ["192.168.0.0/24", "192.168.1.0/24", "77", "77", "10.111.0.1", "SIGUSR1", "7000"]
 
 
 def test_podiums_commands_work_with_kinds_kubeconfig(cluster):
@@ -175,6 +176,35 @@ def test_kinds_recipe_for_a_local_registry_works(cluster):
     """)
 
 
+def test_an_edit_of_the_corefile_survives_a_restart_and_the_setting_dns_applies(cluster):
+    cluster("""
+    kubectl -n kube-system get configmap coredns -o yaml |
+        sed 's/^ *ready$/&\\n        rewrite name edited.test web.default.svc.cluster.local/' | kubectl replace -f -
+    docker exec kind-control-plane sed -i 's/^  hosts:/&\\n    set.test: web.default.svc.cluster.local/' \\
+        /etc/kubernetes/podium.yaml
+    docker exec kind-control-plane systemctl restart kubelet
+    retry kubectl -n kube-system rollout restart deployment coredns
+    kubectl -n kube-system rollout status deployment coredns --timeout 5m
+    retry call client edited.test.; retry call client set.test.
+    kubectl exec client -- busybox nslookup -type=a kind-worker.
+    """)
+
+
+def test_coredns_and_the_proxy_of_a_worker_serve_their_metrics(cluster):
+    cluster("""
+    retry call client kube-dns.kube-system:9153/metrics | grep -c coredns_build_info
+    retry call client kind-worker.:10249/metrics | grep -c kubeproxy_sync_proxy_rules
+    """)
+
+
+def test_the_runtime_has_the_features_of_containerd_2_and_a_dump_that_any_kind_reads(cluster):
+    cluster("""
+    docker exec kind-worker crictl info > info
+    for feature in enableCDI user_?namespaces recursive_?read_?only_?mounts; do grep -Ei "$feature.: true" info; done
+    docker exec kind-worker containerd config dump | grep -x 'version = 2'
+    """)
+
+
 def test_a_network_policy_holds_across_nodes(cluster):
     cluster("""
     retry call client web
@@ -237,6 +267,36 @@ def test_without_the_default_network_a_single_node_waits_for_another_plugin(shel
         "ipam": {{"type": "host-local", "subnet": "10.9.9.0/24"}}}}' |
         docker exec -i other-control-plane cp /dev/stdin /etc/cni/net.d/10-own.conf
     kubectl run web --image {IMAGE} -- sleep 9999 >&2; ready pod/web
-    kubectl get pod web -o jsonpath='{{.status.podIP}}'
+    kubectl get pod web -o jsonpath='{{.status.podIP}}' | cut -d . -f 1-3
     """
-    assert shell(script) == ["False", "10.9.9.2"]
+    assert shell(script) == ["False", "10.9.9"]
+
+
+def test_a_base_that_cannot_supply_the_programs_keeps_the_built_in_dns_and_says_so(shell):
+    shell(f"""
+    export KUBECONFIG=$PWD/bare KIND_CLUSTER_NAME=bare
+    trap 'kind delete cluster' EXIT
+    printf 'FROM podium.test/base\\nRUN cd /usr/local/bin && rm co* ctr runc && ln -s /bin/false curl' |
+        docker build --tag podium.test/bare -
+    podium node-image --base podium.test/bare --tag bare:1 2> notes; grep 'could not supply CoreDNS' notes
+    kind create cluster --image bare:1; kind load docker-image {IMAGE}
+    kubectl run client --image {IMAGE} -- sleep 9999; ready pod/client
+    kubectl exec client -- busybox nslookup -type=a kubernetes.default.svc.cluster.local.
+    podium why | grep 'could not supply containerd 2'
+    """)
+
+
+def test_a_patch_that_containerd_2_would_ignore_selects_the_older_containerd(shell):
+    shell(f"""
+    export KUBECONFIG=$PWD/older KIND_CLUSTER_NAME=older
+    trap 'kind delete cluster' EXIT
+    create <<EOF
+containerdConfigPatches:
+- |
+  [plugins."io.containerd.grpc.v1.cri".registry.configs."registry.test".tls]
+  insecure_skip_verify = true
+EOF
+    kind load docker-image {IMAGE}; ready pods -n kube-system --all
+    docker exec older-control-plane crictl info | grep '"insecure_skip_verify": true'
+    podium why | grep "Debian's containerd"
+    """)

@@ -36,6 +36,8 @@ ingress: {classes: [nginx, traefik], httpPort: 8080, httpsPort: 8443}
 
 ingressAllowedNetworks: [127.0.0.1/32]
 
+metricsAddresses: {kube-scheduler: "0.0.0.0:10259", kube-proxy: "0.0.0.0:10249"}
+
 kubelet:
   maxPods: 50
   systemReserved: {cpu: 100m, memory: 256Mi}

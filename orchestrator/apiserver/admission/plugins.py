@@ -154,6 +154,12 @@ def build_builtin_plugins(
     if config.find_policy_gap is not None:
         warn_of_gap = partial(warn_of_unenforced_policy, config.find_policy_gap)
         always.append(Plugin("PolicyWarnings", warn_of_gap, make_write_filter("NetworkPolicy"), thread_safe=True))
+    if config.node_runtime not in ("", "simulated"):
+        from orchestrator.apiserver.admission.stand_ins import may_change_stand_in, warn_of_stand_in
+
+        # The caches of repeatable plugins hold no write that changes one of these kinds.
+        stand_ins = partial(warn_of_stand_in, mirror)
+        always.append(Plugin("StandInWarnings", stand_ins, may_change_stand_in, repeatable=True, thread_safe=True))
     if config.kind_mounts:
         from orchestrator.apiserver.admission.shared_machine import may_reach_machine, warn_of_sharing
 

@@ -6,7 +6,7 @@
 | ``request_authenticator`` | tries the methods below for a request, and checks impersonation |
 | ``impersonation`` | the permissions that impersonation needs, with and without constraints |
 | ``authenticator`` | client certificates, ServiceAccount tokens and anonymous access |
-| ``tokens`` | signs and verifies the tokens of ServiceAccounts |
+| ``tokens``, ``key_files`` | sign and verify the tokens of ServiceAccounts |
 | ``node_recovery`` | lets a node whose certificate has expired request a new certificate |
 | ``bootstrap_tokens`` | tokens in Secrets, with which new nodes request their certificate |
 | ``sessions`` | login links and sessions of the web page |

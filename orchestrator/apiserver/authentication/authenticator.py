@@ -141,7 +141,7 @@ class TokenAuthenticator:
                 if identity is not None:
                     return identity, server_audiences
         claims = _read_unverified_claims(token)
-        if self._tokens is not None and claims.get("iss") == self._tokens.issuer:
+        if self._tokens is not None and claims.get("iss") in self._tokens.issuers:
             reasons.insert(0, f"ServiceAccount token for {claims.get('sub')!r}: {account_error}")
         elif not reasons and "iss" in claims:
             reasons.append(f"the token's issuer {claims['iss']!r} is not configured")

@@ -13,8 +13,8 @@ from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import Object
 
 if TYPE_CHECKING:
-    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
-    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
+    from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey, EllipticCurvePublicKey
+    from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey, RSAPublicKey
 
 ALGORITHMS = {"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}
 """The signature algorithm for each curve of the key."""
@@ -64,31 +64,49 @@ class TokenKey:
         return key
 
     @cached_property
+    def public_key(self) -> EllipticCurvePublicKey | RSAPublicKey:
+        return self.private_key.public_key()
+
+    @cached_property
     def public_jwk(self) -> dict[str, str]:
         """The public key as a JSON Web Key."""
-        from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
+        from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey
         from jwt.algorithms import ECAlgorithm, RSAAlgorithm
 
-        key = self.private_key
-        if isinstance(key, RSAPrivateKey):
-            jwk = RSAAlgorithm.to_jwk(key.public_key(), as_dict=True)
+        key = self.public_key
+        if isinstance(key, RSAPublicKey):
+            jwk = RSAAlgorithm.to_jwk(key, as_dict=True)
             return {"kty": "RSA", "alg": "RS256", "n": jwk["n"], "e": jwk["e"]}
-        jwk = ECAlgorithm.to_jwk(key.public_key(), as_dict=True)
+        jwk = ECAlgorithm.to_jwk(key, as_dict=True)
         return {"kty": "EC", "alg": ALGORITHMS[jwk["crv"]], "crv": jwk["crv"], "x": jwk["x"], "y": jwk["y"]}
 
     @cached_property
     def key_id(self) -> str:
         numbers = [self.public_jwk[name] for name in ("x", "y", "n", "e") if name in self.public_jwk]
-        return _encode_base64url(hashlib.sha256(".".join(numbers).encode()).digest())
+        return encode_base64url(hashlib.sha256(".".join(numbers).encode()).digest())
+
+
+@dataclass(frozen=True, slots=True)
+class IssuerSettings:
+    """What the flags of kube-apiserver add to the cluster's own keys."""
+
+    issuers: tuple[str, ...] = ()
+    """The accepted issuers. New tokens name the first."""
+    jwks_uri: str = ""
+    signing_key: TokenKey | None = None
+    trusted_keys: tuple[TokenKey, ...] = ()
 
 
 class TokenSigner:
     """Signs tokens with the private key ``pem``, and verifies them. During a rotation it has several keys."""
 
-    def __init__(self, pem: bytes, issuer: str) -> None:
+    def __init__(self, pem: bytes, issuer: str, settings: IssuerSettings = IssuerSettings()) -> None:
+        self._settings = settings
         self._keys = [TokenKey(pem)]
         self._verified: BoundedDict[str, tuple[TokenClaims, float]] = BoundedDict(MAX_VERIFIED, PART_BYTES)
-        self.issuer = issuer
+        self.issuers = settings.issuers or (issuer,)
+        self.issuer = self.issuers[0]
+        self._jwks_uri = settings.jwks_uri or f"{issuer}/openid/v1/jwks"
 
     def replace_keys(self, pems: Sequence[bytes]) -> None:
         """Accept the tokens of these keys only, and sign with the last key."""
@@ -98,7 +116,15 @@ class TokenSigner:
 
     @property
     def key_id(self) -> str:
-        return self._keys[-1].key_id
+        return self._signing_key.key_id
+
+    @property
+    def _signing_key(self) -> TokenKey:
+        return self._settings.signing_key or self._keys[-1]
+
+    @property
+    def _keys_by_id(self) -> dict[str, TokenKey]:
+        return {key.key_id: key for key in (*self._keys, *self._settings.trusted_keys, self._signing_key)}
 
     def derive_secret(self, purpose: str) -> bytes:
         """A secret for another purpose, which changes when a rotation finishes. Each server derives the same one."""
@@ -131,7 +157,7 @@ class TokenSigner:
             "nbf": int(issued),
             "sub": f"system:serviceaccount:{claims.namespace}:{claims.account}",
         }
-        key = self._keys[-1]
+        key = self._signing_key
         return jwt.encode(body, key.private_key, algorithm=key.public_jwk["alg"], headers={"kid": key.key_id})
 
     def verify_token(self, token: str, now: float) -> TokenClaims:
@@ -156,16 +182,17 @@ class TokenSigner:
         options: Any = {"verify_aud": False, "verify_exp": False, "verify_nbf": False, "verify_iat": False}
         try:
             key_id = jwt.get_unverified_header(token).get("kid")
-            key = next((key for key in self._keys if key.key_id == key_id), self._keys[-1])
+            key = self._keys_by_id.get(key_id or "", self._signing_key)
             body = jwt.decode(
                 token,
-                key.private_key.public_key(),
+                key.public_key,
                 algorithms=[key.public_jwk["alg"]],
-                issuer=self.issuer,
                 options=options,
             )
         except jwt.PyJWTError as error:
             raise InvalidToken(str(error)) from error
+        if body.get("iss") not in self.issuers:
+            raise InvalidToken("Invalid issuer")
         bound = body.get("kubernetes.io") or {}
         account, pod, secret, node = (bound.get(kind) or {} for kind in ("serviceaccount", "pod", "secret", "node"))
         claims = TokenClaims(
@@ -184,17 +211,19 @@ class TokenSigner:
         return claims, body.get("exp", 0)
 
     def jwks(self) -> Object:
-        return {"keys": [{"use": "sig", "kid": key.key_id, **key.public_jwk} for key in self._keys]}
+        return {"keys": [{"use": "sig", "kid": key.key_id, **key.public_jwk} for key in self._keys_by_id.values()]}
 
     def discovery_document(self) -> Object:
         return {
             "issuer": self.issuer,
-            "jwks_uri": f"{self.issuer}/openid/v1/jwks",
+            "jwks_uri": self._jwks_uri,
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
-            "id_token_signing_alg_values_supported": sorted({key.public_jwk["alg"] for key in self._keys}),
+            "id_token_signing_alg_values_supported": sorted(
+                {key.public_jwk["alg"] for key in self._keys_by_id.values()}
+            ),
         }
 
 
-def _encode_base64url(data: bytes) -> str:
+def encode_base64url(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()

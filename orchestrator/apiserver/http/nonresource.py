@@ -17,7 +17,6 @@ from orchestrator.apiserver.frontend_messages import FetchServerInfo
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.documents.server_documents import (
-    METRICS_TEXT,
     Document,
     collect_process_metrics,
     find_api_document,
@@ -46,7 +45,7 @@ from orchestrator.apiserver.http.query import parse_boolean
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.routing import Exchange, ServerState
 from orchestrator.client.metrics.components import ComponentMetrics, collect_local_metrics
-from orchestrator.client.metrics.exposition import encode_metrics, list_process_families
+from orchestrator.client.metrics.exposition import METRICS_TEXT, encode_metrics, list_process_families
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.aggregation.openapi import OpenApiAggregator

@@ -38,6 +38,26 @@ async def check_kubelet_access(
     client: Client, node: str, request: web.BaseRequest, connections: ConnectionTable
 ) -> web.Response | None:
     """The error response if the request is not allowed, else None. ``client`` is the kubelet's API client."""
+    verb = VERBS.get(request.method, "")
+    subresources = SUBRESOURCES.get(request.path.strip("/").partition("/")[0], ("proxy",))
+    attributes = {"verb": verb, "version": "v1", "resource": "nodes", "name": node}
+    reviews = [{"resourceAttributes": attributes | {"subresource": name}} for name in subresources]
+    description = f"verb={verb}, resource=nodes, subresource(s)=[{' '.join(subresources)}]"
+    return await _check_access(client, request, connections, reviews, description)
+
+
+async def check_path_access(
+    client: Client, request: web.BaseRequest, connections: ConnectionTable
+) -> web.Response | None:
+    """The error response unless the client has the permission for the request's path at the API server."""
+    verb = request.method.lower()
+    review = {"nonResourceAttributes": {"verb": verb, "path": request.path}}
+    return await _check_access(client, request, connections, [review], f"verb={verb}, path={request.path}")
+
+
+async def _check_access(
+    client: Client, request: web.BaseRequest, connections: ConnectionTable, reviews: list[Object], description: str
+) -> web.Response | None:
     user = await _authenticate_user(client, request)
     if user is None:
         return web.Response(status=401, text="Unauthorized")
@@ -45,13 +65,10 @@ async def check_kubelet_access(
         refusal = web.Response(status=429, text="Too many open connections\n")
         refusal.force_close()
         return refusal
-    verb = VERBS.get(request.method, "")
-    subresources = SUBRESOURCES.get(request.path.strip("/").partition("/")[0], ("proxy",))
-    for subresource in subresources:
-        if await _is_allowed(client, user, verb, node, subresource):
+    for review in reviews:
+        if await _is_allowed(client, user, review):
             return None
-    description = f"user={user['username']}, verb={verb}, resource=nodes, subresource(s)=[{' '.join(subresources)}]"
-    return web.Response(status=403, text=f"Forbidden ({description})\n")
+    return web.Response(status=403, text=f"Forbidden (user={user['username']}, {description})\n")
 
 
 async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object | None:
@@ -75,8 +92,7 @@ async def _authenticate_user(client: Client, request: web.BaseRequest) -> Object
     return user
 
 
-async def _is_allowed(client: Client, user: Object, verb: str, node: str, subresource: str) -> bool:
-    attributes = {"verb": verb, "version": "v1", "resource": "nodes", "subresource": subresource, "name": node}
-    spec = {"resourceAttributes": attributes, "user": user["username"], "groups": user.get("groups") or []}
+async def _is_allowed(client: Client, user: Object, review: Object) -> bool:
+    spec = review | {"user": user["username"], "groups": user.get("groups") or []}
     spec |= {name: user[name] for name in ("uid", "extra") if user.get(name)}
     return bool((await client.create(ACCESSREVIEWS, {"spec": spec}))["status"]["allowed"])

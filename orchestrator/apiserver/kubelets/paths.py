@@ -19,7 +19,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.frontend_messages import Backend, PodLocation
-from orchestrator.apiserver.http.documents.server_documents import METRICS_TEXT, collect_process_metrics
+from orchestrator.apiserver.http.documents.server_documents import collect_process_metrics
 from orchestrator.apiserver.http.encoding.responses import add_warning_headers
 from orchestrator.apiserver.kubelets import images
 from orchestrator.apiserver.kubelets.container_metrics import build_cadvisor_metrics
@@ -32,7 +32,7 @@ from orchestrator.apiserver.streaming.logs import stream_log
 from orchestrator.apiserver.streaming.ports import stream_port_forward
 from orchestrator.apiserver.streaming.remote import stream_remote_command
 from orchestrator.apiserver.streaming.sink import translate_kubelet_error
-from orchestrator.client.metrics.exposition import MetricFamily, encode_metrics
+from orchestrator.client.metrics.exposition import METRICS_TEXT, MetricFamily, encode_metrics
 from orchestrator.client.nodes.configuration import CONFIGURATION_KEY, CONFIGURATION_PATH, ReadConfiguration
 from orchestrator.client.nodes.frames import SESSION_PATH, USAGE_PATH
 from orchestrator.client.nodes.usage import NodeStats, NodeUsage

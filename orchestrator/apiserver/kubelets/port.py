@@ -38,23 +38,13 @@ class _FirstConnection(Tell, wire_name="orchestrator.apiserver.kubelets.port._Ca
     """A message that says that the first client has connected to the listening socket."""
 
 
-class KubeletPort(Actor):
-    """Serves one kubelet's HTTPS API on the socket ``listener``, which stays open when the actor stops.
+class LazyHttpsPort(Actor):
+    """Serves HTTPS on the socket ``listener``, which stays open when the actor stops.
 
-    ``client`` is the kubelet's API client. ``make_tls`` builds the TLS context and may be slow.
+    ``make_tls`` builds the TLS context and may be slow.
     """
 
-    def __init__(
-        self,
-        api: Ref[ApiRequest],
-        client: Client,
-        backend: Backend,
-        listener: socket.socket,
-        make_tls: Callable[[], ssl.SSLContext],
-    ) -> None:
-        self._api = api
-        self._client = client
-        self._backend = backend
+    def __init__(self, listener: socket.socket, make_tls: Callable[[], ssl.SSLContext]) -> None:
         self._listener = listener
         self._make_tls = make_tls
         self._server: LimitedWebServer | None = None
@@ -92,6 +82,26 @@ class KubeletPort(Actor):
         asyncio.get_running_loop().remove_reader(self._listener)
         if self._server is not None:
             await self._server.close(STOP_SECONDS)
+
+    async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
+        raise NotImplementedError
+
+
+class KubeletPort(LazyHttpsPort):
+    """Serves one kubelet's HTTPS API. ``client`` is the kubelet's API client."""
+
+    def __init__(
+        self,
+        api: Ref[ApiRequest],
+        client: Client,
+        backend: Backend,
+        listener: socket.socket,
+        make_tls: Callable[[], ssl.SSLContext],
+    ) -> None:
+        self._api = api
+        self._client = client
+        self._backend = backend
+        super().__init__(listener, make_tls)
 
     async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
         assert self._server is not None

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 from typing import Any
 
 from orchestrator.apiserver.flags import FLAGS
@@ -18,6 +19,11 @@ Document = dict[str, Any]
 SUBJECT = "kubeadmConfigPatches"
 OBSOLETE_VERSIONS = tuple(f"kubeadm.k8s.io/{version}" for version in ("v1alpha2", "v1alpha3", "v1beta1", "v1beta2"))
 LIST_FLAGS = ("runtime-config", "enable-admission-plugins", "disable-admission-plugins")
+DEFAULT_KEY_FILES = {
+    "service-account-key-file": "/etc/kubernetes/pki/sa.pub",
+    "service-account-signing-key-file": "/etc/kubernetes/pki/sa.key",
+}
+"""kubeadm creates these files unless they are mounted. Podium's own key takes the place of the created files."""
 KUBELET_MAPPING_FLAGS = {
     "system-reserved": "systemReserved",
     "kube-reserved": "kubeReserved",
@@ -95,7 +101,11 @@ def dismiss_settings(plan: ClusterPlan, subject: str, value: Any) -> None:
 def read_mapping(plan: ClusterPlan, subject: str, value: Any) -> Document:
     """A copy of a mapping. Since kubeadm's v1beta4, arguments are a list of names and values instead."""
     if isinstance(value, list) and all(isinstance(item, dict) and "name" in item for item in value):
-        return {str(item["name"]): item.get("value") for item in value}
+        mapping: Document = {}
+        for name, item in ((str(entry["name"]), entry.get("value")) for entry in value):
+            is_repeated = name in mapping and name in FLAGS and FLAGS[name].repeats
+            mapping[name] = f"{mapping[name]},{item}" if is_repeated else item
+        return mapping
     if value is not None and not isinstance(value, dict):
         plan.refuse(f"{SUBJECT} {subject}", f"expected a mapping, found {value!r}", "correct the patch")
         return {}
@@ -183,7 +193,8 @@ def _translate_api_server(plan: ClusterPlan, section: Document) -> None:
         for volume in (volumes if isinstance(volumes, list) else ())
         if isinstance(volume, dict)
     ]
-    for flag, value in read_mapping(plan, "apiServer.extraArgs", section.pop("extraArgs", None)).items():
+    defaults = {flag: path for flag, path in DEFAULT_KEY_FILES.items() if flag not in plan.apiserver}
+    for flag, value in (defaults | read_mapping(plan, "apiServer.extraArgs", section.pop("extraArgs", None))).items():
         subject, text = f"apiServer.extraArgs.{flag}", format_scalar(value)
         if flag.startswith("oidc-"):
             plan.refuse(
@@ -196,7 +207,9 @@ def _translate_api_server(plan: ClusterPlan, section: Document) -> None:
         elif flag in LIST_FLAGS:
             plan.extend_flag(flag, text)
         elif FLAGS[flag].path and text not in ("", "-"):
-            _translate_file_flag(plan, flag, map_node_path(mounts, text))
+            plan.apiserver.pop(flag, None)
+            for path in text.split(",") if FLAGS[flag].repeats else [text]:
+                _translate_file_flag(plan, flag, map_node_path(mounts, path))
         elif FLAGS[flag].kind is bool and text in ("true", "false"):
             plan.apiserver[flag] = text == "true"
         else:
@@ -206,8 +219,12 @@ def _translate_api_server(plan: ClusterPlan, section: Document) -> None:
 def _translate_file_flag(plan: ClusterPlan, flag: str, node_path: str) -> None:
     """A path outside the node's mounts is in kind's container, and must not be taken for a path of the machine."""
     mounts, subject = plan.nodes[0].mounts, f"{SUBJECT} apiServer.extraArgs.{flag}"
-    if find_mapping(mounts, node_path):
-        plan.apiserver[flag] = map_node_path(mounts, node_path)
+    path = map_node_path(mounts, node_path) if find_mapping(mounts, node_path) else ""
+    is_default_key = flag in DEFAULT_KEY_FILES and node_path in DEFAULT_KEY_FILES.values()
+    if is_default_key and not (path and Path(path).exists()):
+        return
+    if path:
+        plan.extend_flag(flag, path)
     elif flag == "audit-log-path":
         plan.apiserver[flag] = "-"
         plan.note(subject, "no extraMounts entry has this path, so the audit log goes to `podium logs --daemon`")

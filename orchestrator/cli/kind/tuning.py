@@ -11,10 +11,10 @@ from orchestrator.cli.kind.plan import ClusterPlan
 
 PATTERNS_BY_REASON = {
     "Podium has one log, which `podium logs --daemon` prints": "v vmodule logging logging-format log-flush-frequency",
-    "Podium's API server serves the metrics of all components": "bind-address listen-metrics-urls metricsBindAddress",
+    "Podium's API server serves the metrics of all components": "bind-address metricsBindAddress",
     "Podium has a store of its own": """
         unsafe-no-fsync dataDir quota-backend-bytes snapshot-count heartbeat-interval election-timeout backend-batch-*
-        watch-cache watch-cache-sizes default-watch-cache-size
+        watch-cache watch-cache-sizes default-watch-cache-size listen-metrics-urls
     """,
     "the container engine manages the cgroups": "cgroupDriver cgroup-driver cgroupRoot failCgroupV1",
     "Podium's nodes run on machines with swap": "failSwapOn fail-swap-on",

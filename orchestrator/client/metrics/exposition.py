@@ -11,6 +11,8 @@ if TYPE_CHECKING:
 
     from orchestrator.client.metrics.components import Histogram
 
+METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
+TEXT_HEADERS = {"Content-Type": METRICS_TEXT}
 NANO = 1e9
 INODES = "container_fs_inodes_total"
 """This metric is a gauge, although its name ends with ``_total``."""

@@ -33,6 +33,7 @@ from orchestrator.cluster.network.nftables_rules import (
     list_table_steps,
 )
 from orchestrator.cluster.network.service_range import derive_loopback_address
+from orchestrator.cluster.nodes.metrics_addresses import split_address
 from orchestrator.cluster.owner_labels import compute_owner_hash
 from orchestrator.network.dns.resolv import MachineNameservers
 from orchestrator.network.kernel_changes import KernelChanges
@@ -127,6 +128,7 @@ class NetworkBuilder:
             resolver_address=self._network.resolver_address,
         )
         create_installer = partial(_create_dnat_installer, describe_pod_origin(self._pods.runtime, place.pod_ranges))
+        metrics_host, metrics_port = split_address(self._config.metrics_addresses.get("kube-proxy", "127.0.0.1:10249"))
 
         def create_forwarding() -> KernelForwarding | RouterForwarding | None:
             if self._contained is not None:
@@ -144,7 +146,9 @@ class NetworkBuilder:
                 self._network.addresses,
                 self._config.balancer_pool,
                 self._sockets,
-                StatusPorts() if self._config.kubelet_ports or self._config.node_name else None,
+                StatusPorts(mode=metrics_port, mode_host=metrics_host)
+                if self._config.kubelet_ports or self._config.node_name
+                else None,
             )
 
         return create_proxy

@@ -7,6 +7,6 @@ In reading order:
   and ``kubelet_ports``
 - ``fleet`` (a kubelet for each Node object of a simulated cluster), ``kwok_stages``
 - ``joined_nodes``, ``remote_nodes``, ``join_record`` (nodes of other machines)
-- ``system_pods`` (the stand-ins in kube-system)
+- ``system_pods`` (the stand-ins in kube-system), with their ``metrics_ports`` at the ``metrics_addresses``
 - ``stopping`` (when the cluster stops), ``shutdown`` (when the machine shuts down), ``orphans`` (pods without a daemon)
 """

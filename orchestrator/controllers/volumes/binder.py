@@ -30,6 +30,7 @@ from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES, Kind
+from orchestrator.client.metrics.components import Sample
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import patch
 from orchestrator.client.subscription import IdleFilteredKeys
@@ -54,6 +55,7 @@ from orchestrator.controllers.volumes.matching import (
     is_reserved_for,
     list_pod_claim_keys,
 )
+from orchestrator.controllers.volumes.metrics import count_volumes_and_claims
 from orchestrator.controllers.volumes.unbound import FreeVolumes, WaitingClaims
 
 PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity"
@@ -323,6 +325,12 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self._lookups = Lookups()
         self._offers: dict[str, str] = {}
         """By the key of a queued claim: the free volume that goes to the next claim unless this claim takes it."""
+
+    def collect_samples(self) -> Iterable[Sample]:
+        yield from super().collect_samples()
+        volumes, claims = self.caches.get(PERSISTENTVOLUMES.label), self.caches.get(PERSISTENTVOLUMECLAIMS.label)
+        if volumes is not None and claims is not None:
+            yield from count_volumes_and_claims(volumes.list(), claims.list())
 
     def watches(self) -> list[WatchedKind]:
         return [

@@ -71,7 +71,7 @@ async def _create_addons(cluster: ClusterRuntime, client: Client) -> None:
     if cluster.config.system_pods and (nodes := list_node_names(cluster.config)):
         if is_real := cluster.node_factory.runtime != "simulated":
             await cluster.start_stand_in_monitor()
-        addons.append((partial(create_workloads, client, nodes, is_real=is_real), SYSTEM_PODS))
+        addons.append((partial(create_workloads, client, nodes, is_real=is_real, config=cluster.config), SYSTEM_PODS))
     attempts = []
     for create, work in addons:
         attempts.append(asyncio.Event())

@@ -16,8 +16,8 @@ from orchestrator.client.nodes.joining import SETUP_NOTES_ANNOTATION
 from orchestrator.client.view import View
 from orchestrator.diagnostics.deletions.cascade import read_defined_kind
 from orchestrator.diagnostics.diagnosis import explain_object
+from orchestrator.diagnostics.history.overwrites import explain_overwrites
 from orchestrator.diagnostics.node import NO_NODES_ADVICE, has_only_control_plane_taint
-from orchestrator.diagnostics.overwrites import explain_overwrites
 from orchestrator.diagnostics.references import BINDING_KINDS, WEBHOOK_KINDS
 from orchestrator.diagnostics.search import RootCause, Search, State, Subject
 from orchestrator.diagnostics.survey.snapshot import MAX_OBJECTS, Snapshot

@@ -15,6 +15,14 @@ from actors.log import Log
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import NODES
+from orchestrator.client.metrics.components import Histogram
+from orchestrator.client.metrics.exposition import (
+    TEXT_HEADERS,
+    HistogramFamily,
+    MetricFamily,
+    encode_metrics,
+    list_process_families,
+)
 from orchestrator.client.view import View
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.limits.web_server import LimitedWebServer
@@ -34,7 +42,8 @@ class StatusPorts(NamedTuple):
     health: int = 10256
     """The port of ``/healthz`` and ``/livez``, at all addresses of the nodes."""
     mode: int = 10249
-    """The port of ``/proxyMode``, at the loopback address."""
+    """The port of ``/proxyMode`` and ``/metrics``, at ``mode_host``."""
+    mode_host: str = LOOPBACK
 
 
 class ProxyStatusServer:
@@ -47,6 +56,7 @@ class ProxyStatusServer:
         self._clock = clock
         self._server = LimitedWebServer(self._handle_request)
         self._mode = ""
+        self._sync_durations = Histogram.exponential(0.001, 2, 15)
         self._last_sync_time = 0.0
         self._sync_deadline: float | None = None
         """The monotonic time by which the running update must end; None between updates."""
@@ -54,7 +64,7 @@ class ProxyStatusServer:
     async def open(self) -> None:
         """Listen wherever the ports are free. Another cluster on this machine may have the loopback address."""
         sites = [(address, self._ports.health) for address in self._location.node_addresses]
-        for address, port in (*sites, (LOOPBACK, self._ports.mode)):
+        for address, port in (*sites, (self._ports.mode_host, self._ports.mode)):
             try:
                 self._server.listen(await bind_sockets(**build_listen_arguments(address, port)))
             except OSError as error:
@@ -68,12 +78,16 @@ class ProxyStatusServer:
 
     def finish_sync(self, *, uses_nftables: bool) -> None:
         self._mode = "nftables" if uses_nftables else "userspace"
+        if self._sync_deadline is not None:
+            self._sync_durations.observe(max(0, self._clock.monotonic() + MAX_SYNC_SECONDS - self._sync_deadline))
         self._last_sync_time, self._sync_deadline = self._clock.time(), None
 
     async def _handle_request(self, request: web.BaseRequest) -> web.Response:
         address, port = (request.transport.get_extra_info("sockname") if request.transport else ("", 0))[:2]
         if port == self._ports.mode and request.path == "/proxyMode":
             response = web.Response(text=self._mode, status=200 if self._mode else 503)
+        elif port == self._ports.mode and request.path == "/metrics":
+            response = web.Response(body=self._encode_metrics(), headers=TEXT_HEADERS)
         elif port == self._ports.health and request.path == "/healthz":
             response = self._build_health_response(nodeEligible=await self._is_node_eligible(address))
         elif port == self._ports.health and request.path == "/livez":
@@ -82,6 +96,19 @@ class ProxyStatusServer:
             response = web.Response(status=404, text="404 page not found\n")
         response.force_close()  # No keep-alive: a load balancer asks only every few seconds.
         return response
+
+    def _encode_metrics(self) -> bytes:
+        prefix = "kubeproxy_sync_proxy_rules"
+        durations = HistogramFamily(
+            f"{prefix}_duration_seconds", "Duration of an update of the rules.", (), [((), self._sync_durations)]
+        )
+        last = MetricFamily(
+            f"{prefix}_last_timestamp_seconds",
+            "Time of the last update of the rules.",
+            (),
+            [((), self._last_sync_time)],
+        )
+        return encode_metrics([durations, last, *list_process_families()])
 
     def _build_health_response(self, **conditions: bool) -> web.Response:
         is_late = self._sync_deadline is not None and self._clock.monotonic() > self._sync_deadline

@@ -8,10 +8,19 @@ from pathlib import Path
 from typing import Any
 
 from orchestrator.apimachinery.durations import parse_go_duration
-from orchestrator.apiserver.flags import FLAGS, NODE_PORT_FLAG, FlagError, parse_node_port_range, resolve_flags
+from orchestrator.apiserver.flags import (
+    FLAGS,
+    NODE_PORT_FLAG,
+    TOKEN_FLAGS,
+    FlagError,
+    parse_node_port_range,
+    resolve_flags,
+)
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError
 
+SHARED_FLAGS = FLAGS.keys() - TOKEN_FLAGS.keys()
+"""The flags that mean the same as in a daemon, which has keys for tokens of its own."""
 SUPPORTED_FLAGS = (
     *("bind-address", "cert-dir", "client-ca-file", "event-ttl", "secure-port", "service-account-issuer"),
     *(
@@ -102,7 +111,7 @@ def build_settings(flags: Mapping[str, str], folder: Path) -> ApiServerFlags:
             listen=(flags.get("bind-address", "127.0.0.1"), _parse_port(flags, "secure-port", 6443)),
             service_cidr=flags.get("service-cluster-ip-range", DEFAULT_RANGE),
             apiserver=resolve_flags(
-                {name: _convert_flag_value(name, flags[name]) for name in flags if name in FLAGS}, folder
+                {name: _convert_flag_value(name, flags[name]) for name in flags if name in SHARED_FLAGS}, folder
             ),
         )
     except ConfigError as error:
@@ -118,7 +127,7 @@ def build_settings(flags: Mapping[str, str], folder: Path) -> ApiServerFlags:
         ignored=tuple(
             name
             for name in flags
-            if name not in (*SUPPORTED_FLAGS, *SILENTLY_IGNORED_FLAGS, *UNSUPPORTED_FLAGS, *FLAGS)
+            if name not in (*SUPPORTED_FLAGS, *SILENTLY_IGNORED_FLAGS, *UNSUPPORTED_FLAGS, *SHARED_FLAGS)
         ),
     )
 

@@ -6,6 +6,8 @@ import pytest
 import yaml
 
 from orchestrator.cli.kind.node.image import FOLDER, NODE
+from orchestrator.cli.kind.node.objects import render_coredns
+from orchestrator.cli.kind.node.preloaded_images import SANDBOX_IMAGE
 from orchestrator.cli.kind.node.settings import translate_node
 from orchestrator.kubelet.runtime.cri.network import CONFIG_FILE, DISABLING_FILE
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
@@ -85,6 +87,8 @@ def test_tuning_gets_a_note():
         ("JoinConfiguration.discovery.bootstrapToken.caCertHashes", ["sha256:00"], "caCertHashes"),
         ("KubeletConfiguration.authorization.mode", "AlwaysAllow", "authorization.mode"),
         ("KubeletConfiguration.readOnlyPort", 10255, "readOnlyPort"),
+        ("KubeProxyConfiguration.metricsBindAddress", "all", "metricsAddresses.kube-proxy"),
+        ("ClusterConfiguration.apiServer.extraArgs.service-account-key-file", "/missing.pub", "cannot read"),
         ("KubeProxyConfiguration.nodePortAddresses", ["10.0.0.0/8"], "nodePortAddresses"),
     ],
 )
@@ -99,6 +103,39 @@ def test_the_files_of_the_image_agree_with_the_source():
         PAUSE_IMAGE,
         CONFIG_FILE,
     )
+    assert SANDBOX_IMAGE in (FOLDER / "root/etc/containerd/config.toml").read_text()
     assert DISABLING_FILE in NODE.steps.read_text()
     locked = (Path(__file__).parents[3] / "requirements-test.lock").read_text().split()
     assert set((FOLDER / "requirements.lock").read_text().split()) <= set(locked)
+
+
+def test_issuers_may_repeat_and_kubeadms_own_key_files_need_not_exist():
+    flags = [("issuer", "https://a"), ("issuer", "https://b"), ("key-file", "/etc/kubernetes/pki/sa.pub")]
+    arguments = [{"name": f"service-account-{name}", "value": value} for name, value in flags]
+    plan = plan_with("ClusterConfiguration.apiServer.extraArgs", arguments)
+    assert (plan.refusals, plan.apiserver["service-account-issuer"]) == ([], "https://a,https://b")
+
+
+@pytest.mark.parametrize(
+    ("path", "value", "expected"),
+    [
+        ("KubeProxyConfiguration.metricsBindAddress", "0.0.0.0", {"kube-proxy": "0.0.0.0:10249"}),
+        ("KubeProxyConfiguration.metricsBindAddress", "0.0.0.0:9000", {"kube-proxy": "0.0.0.0:9000"}),
+        ("ClusterConfiguration.scheduler.extraArgs", {"bind-address": "::"}, {"kube-scheduler": "[::]:10259"}),
+    ],
+)
+def test_a_patch_opens_only_the_metrics_port_of_its_component(path, value, expected):
+    plan = plan_with(path, value)
+    addresses = plan.settings["metricsAddresses"]
+    assert {name: text for name, text in addresses.items() if not text.startswith("127.0.0.1:")} == expected
+    assert plan.notes + plan.refusals == []
+
+
+@pytest.mark.parametrize(
+    ("server", "policy", "config"),
+    [("127.0.0.11", "Default", None), ("10.89.0.1", "None", {"nameservers": ["10.96.0.1"]})],
+)
+def test_coredns_forwards_to_the_node_resolver_on_every_engine(server, policy, config):
+    *_, deployment = yaml.safe_load_all(render_coredns(plan_with(), "coredns:1", f"nameserver {server}"))
+    spec = deployment["spec"]["template"]["spec"]
+    assert (spec["dnsPolicy"], spec.get("dnsConfig")) == (policy, config)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import socket
 from functools import partial
 
@@ -64,6 +65,8 @@ async def test_a_node_that_is_being_removed_is_alive_but_gets_no_traffic(ports):
         assert '"nodeEligible": false' in responses[2][1]
         assert (await fetch(NODE_B, ports.health, "/livez"))[0] == 200
         assert (await fetch(NODE_A, ports.health, "/proxyMode"))[0] == 404
+        assert (await fetch(NODE_A, ports.health, "/metrics"))[0] == 404
+        assert re.search("rules_duration_seconds_count [1-9]", (await fetch(MACHINE, ports.mode, "/metrics"))[1])
 
 
 async def test_the_proxy_is_unhealthy_before_its_first_update_and_while_an_update_hangs(ports):

@@ -18,11 +18,10 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.http.encoding.negotiation import parse_accept
 from orchestrator.apiserver.http.encoding.responses import ResponseFormat, build_document_response
-from orchestrator.client.metrics.exposition import MetricFamily, encode_metrics
+from orchestrator.client.metrics.exposition import METRICS_TEXT, MetricFamily, encode_metrics
 from orchestrator.version import OLDEST_MINOR
 
 AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
-METRICS_TEXT = "text/plain; version=0.0.4; charset=utf-8"
 CHECKS = ("ping", "log", "etcd", "poststarthook/rbac/bootstrap-roles")
 """The health checks that ``?verbose`` lists. All but ``ping`` report whether the store answers."""
 

@@ -19,12 +19,15 @@ from orchestrator.cli import join
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.kind.delegation import run_podium
 from orchestrator.cli.kind.kubeadm import Document
+from orchestrator.cli.kind.node.image import NOTES_FILE
+from orchestrator.cli.kind.node.objects import WORKER_CONFIGURATIONS, list_objects, render_coredns
+from orchestrator.cli.kind.node.preloaded_images import COREDNS_NAME_FILE
 from orchestrator.cli.kind.node.settings import NodeSetup, translate_node
 from orchestrator.cli.kind.preparation import NODES, poll, prepare_cluster
 from orchestrator.cli.remote.access import load_access
 from orchestrator.cli.remote.connection import MERGE, ApiConnection
 from orchestrator.client.kubeconfig import ClusterAccess
-from orchestrator.client.nodes.joining import JOINING_GROUP, SETUP_NOTES_ANNOTATION, compute_ca_hash
+from orchestrator.client.nodes.joining import SETUP_NOTES_ANNOTATION, compute_ca_hash
 from orchestrator.cluster.host.addresses import is_loopback_host, resolve_host
 from orchestrator.cluster.membership import NODE_NAMES_FILE
 from orchestrator.daemon import datadir
@@ -42,7 +45,6 @@ VOLUMES_DIRECTORY = Path("/var/local-path-provisioner")
 """Users of kind mount a folder here to reach the files of their claims."""
 EXIT_MARKER = Path("/run/podium-exited")
 CONFIGMAPS = "/api/v1/namespaces/kube-system/configmaps"
-RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-system"
 MACHINE_NAME = "host.docker.internal"
 TOKEN_LIFETIME = "5m"
 """kind's token is the same in every cluster, and its workers join within seconds."""
@@ -83,27 +85,35 @@ def start_control_plane(documents: Document, data_dir: Path) -> None:
     _write_settings(plan)
     write_private_file(data_dir / NODE_NAMES_FILE, f"{plan.nodes[0].name}\n".encode())
     _link_usual_paths(data_dir, plan.nodes[0].name)
+    manifest = data_dir / "manifests/coredns.yaml"  # The daemon applies this file before it creates stand-ins.
+    if COREDNS_NAME_FILE.exists():
+        create_private_directory(manifest.parent)
+        text = render_coredns(plan, COREDNS_NAME_FILE.read_text(), Path("/etc/resolv.conf").read_text())
+        write_private_file(manifest, text.encode())
     _start_service(data_dir)
     prepare_cluster(data_dir, plan.nodes, 0)
+    manifest.unlink(missing_ok=True)  # A restart must not undo the user's edits.
     kubeconfig = datadir.find_admin_kubeconfig(data_dir)
     access = load_access(str(kubeconfig), None, {}, data_dir)
     _write_admin_kubeconfig(kubeconfig, plan.endpoint)
     Path("/etc/kubernetes/pki/ca.crt").write_bytes(access.authority)
     with closing(ApiConnection(access)) as api:
-        _publish_configuration(api, documents)
+        for path, obj in list_objects(plan, documents, access.authority):
+            api.request("POST", path, body=obj)
     for token in plan.tokens:
         run_podium("token", "create", token, f"--ttl={TOKEN_LIFETIME}", "--quiet", f"--kubeconfig={kubeconfig}")
     _complete_node(plan, access, data_dir)
 
 
 def start_worker(documents: Document, data_dir: Path) -> None:
-    """As with kubeadm, a worker takes the KubeletConfiguration of the control plane, and kind pins no authority."""
-    plan = _plan_node(documents | {"KubeletConfiguration": {}}, is_worker=True)
+    """As with kubeadm, a worker takes the configurations of the control plane, and kind pins no authority."""
+    plan = _plan_node(documents | {kind: {} for kind in WORKER_CONFIGURATIONS}, is_worker=True)
     url, [token] = f"https://{plan.endpoint}", plan.tokens
     authority = fetch_unverified_authority(url)
     with closing(ApiConnection(ClusterAccess(url, authority=authority.encode(), token=token))) as api:
-        kubelet = yaml.safe_load(api.get(f"{CONFIGMAPS}/kubelet-config")["data"]["kubelet"])
-    plan = _plan_node(documents | {"KubeletConfiguration": kubelet}, is_worker=True)
+        for kind, (name, key) in WORKER_CONFIGURATIONS.items():
+            documents[kind] = yaml.safe_load(api.get(f"{CONFIGMAPS}/{name}")["data"][key])
+    plan = _plan_node(documents, is_worker=True)
     _write_settings(plan)
     join.arguments(parser := argparse.ArgumentParser())
     words = [url, f"--token={token}", f"--ca-hash={compute_ca_hash(authority)}", f"--node-name={plan.nodes[0].name}"]
@@ -120,6 +130,7 @@ def _plan_node(documents: Document, *, is_worker: bool) -> NodeSetup:
     plan = translate_node(documents, socket.gethostname(), version, is_worker=is_worker)
     if plan.refusals:
         raise CommandError("\n  ".join(["these settings cannot work:", *dict.fromkeys(plan.refusals)]))
+    plan.notes += Path(NOTES_FILE).read_text().splitlines()
     return plan
 
 
@@ -148,21 +159,6 @@ def _write_admin_kubeconfig(source: Path, endpoint: str) -> None:
         entry[section].pop("extensions", None)
     document["clusters"][0]["cluster"]["server"] = f"https://{endpoint}"
     write_private_file(ADMIN_KUBECONFIG, yaml.safe_dump(document).encode())
-
-
-def _publish_configuration(api: ApiConnection, documents: Document) -> None:
-    """Create kubeadm's ConfigMaps. The installers of CNI plugins read the first, and joining workers the second."""
-    for name, key, kind in (
-        ("kubeadm-config", "ClusterConfiguration", "ClusterConfiguration"),
-        ("kubelet-config", "kubelet", "KubeletConfiguration"),
-    ):
-        data = {key: yaml.safe_dump(documents[kind])}
-        api.request("POST", CONFIGMAPS, body={"metadata": {"name": name}, "data": data})
-    metadata = {"name": "kubeadm:kubelet-config"}
-    rule = {"apiGroups": [""], "resources": ["configmaps"], "resourceNames": ["kubelet-config"], "verbs": ["get"]}
-    api.request("POST", f"{RBAC}/roles", body={"metadata": metadata, "rules": [rule]})
-    binding = {"roleRef": {"kind": "Role", **metadata}, "subjects": [{"kind": "Group", "name": JOINING_GROUP}]}
-    api.request("POST", f"{RBAC}/rolebindings", body={"metadata": metadata, **binding})
 
 
 def _complete_node(plan: NodeSetup, access: ClusterAccess, data_dir: Path) -> None:

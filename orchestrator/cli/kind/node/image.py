@@ -14,6 +14,10 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.version import DEFAULT_MINOR, NEWEST_MINOR, OLDEST_MINOR, RELEASES
 
 FOLDER = Path(__file__).parent
+STORAGE_PACKAGES = ("e2fsprogs", "nfs-common", "open-iscsi")
+"""Storage drivers run these programs of the node, and kind's own image has them."""
+NOTES_FILE = "/kind/notes"
+"""Has a line for each part that the image lacks."""
 NODE = Recipe(
     FOLDER / "node.Dockerfile",
     (*COMMON_PACKAGES, "containerd", "containernetworking-plugins", "kmod", "procps", "runit"),
@@ -38,6 +42,12 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError(f"podium node-image: {error}", code=2) from error
     name, version = options.tag or f"podium-node:v1.{minor}", RELEASES.get(minor, f"1.{minor}.0")
     variables = NODE.list_build_arguments(options.base) | {"KUBERNETES_VERSION": f"v{version}"}
-    build_image(Engine.from_environment(), name, NODE.collect_context(), variables, partial(print, file=sys.stderr))
+    variables["STORAGE_PACKAGES"] = " ".join(STORAGE_PACKAGES)
+    variables["IS_DEFAULT_BASE"] = "true" if variables["BASE_IMAGE"] == DEFAULT_BASE_IMAGE else ""
+    engine, report = Engine.from_environment(), partial(print, file=sys.stderr)
+    build_image(engine, name, NODE.collect_context(), variables, report)
+    if not variables["IS_DEFAULT_BASE"]:
+        for note in engine.run("run", "--rm", "--network=none", "--entrypoint=cat", name, NOTES_FILE).splitlines():
+            report(f"note: {note}")
     print(name)
     return 0

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass, field
+from ipaddress import ip_address
 from typing import Any
 from urllib.parse import urlsplit
 
@@ -12,6 +14,7 @@ from orchestrator.cli.kind.kubeadm import Document
 from orchestrator.cli.kind.plan import ClusterPlan, NodePlan
 from orchestrator.cli.kind.translation import CONTROL_PLANE_LABEL, EXCLUDE_LABEL, check_plan, set_service_range
 from orchestrator.cluster.config import DEFAULT_PORT
+from orchestrator.cluster.nodes.metrics_addresses import USUAL_PORTS
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.version import DEFAULT_MINOR
 
@@ -39,6 +42,14 @@ class NodeSetup(ClusterPlan):
     endpoint: str = ""
     """The ``HOST:PORT`` at which the nodes reach the API."""
 
+    @property
+    def domain(self) -> str:
+        return str(self.settings.get("clusterDomain", "cluster.local"))
+
+    @property
+    def service_range(self) -> str:
+        return str(self.settings["serviceCIDR"])
+
     def build_settings(self) -> Document:
         kubelet = {"staticPodPath": "/etc/kubernetes/manifests", "seccompDefault": False} | self.nodes[0].kubelet
         return {"runtime": "cri", "apiserver": self.apiserver, "kubelet": kubelet, **self.settings}
@@ -51,12 +62,13 @@ def translate_node(documents: Document, host_name: str, version: str, *, is_work
     if (minor := parse_version(version.partition("-")[0])) != DEFAULT_MINOR:
         plan.apiserver["emulated-version"] = f"1.{minor}"
     own = documents.get("JoinConfiguration" if is_worker else "InitConfiguration", {})
+    proxy = documents.get("KubeProxyConfiguration", {})
+    _set_metrics_address(plan, "kube-proxy", _pop(proxy, "metricsBindAddress"))
     if is_worker:
         plan.endpoint = str(_pop(own, "discovery.bootstrapToken.apiServerEndpoint"))
         plan.tokens = [str(_pop(own, "discovery.bootstrapToken.token"))]
     else:
         _translate_control_plane(plan, own, documents.get("ClusterConfiguration", {}), version)
-        proxy = documents.get("KubeProxyConfiguration", {})
         kubeadm.translate_kubelets(plan, {"featureGates": proxy.pop("featureGates", None)})
         kubeadm.dismiss_settings(plan, "KubeProxyConfiguration", proxy)
     kubeadm.translate_kubelets(plan, documents.get("KubeletConfiguration", {}))
@@ -89,6 +101,14 @@ def _pop(section: Any, path: str) -> Any:
     return _pop(section.get(key), rest) if rest else section.pop(key, "")
 
 
+def _set_metrics_address(plan: NodeSetup, component: str, address: Any, port: Any = "") -> None:
+    """``address`` may include a port. As with kubeadm, the default is the node's loopback address."""
+    text, port = str(address or "127.0.0.1"), port or USUAL_PORTS[component]
+    with suppress(ValueError):
+        text = f"[{text}]:{port}" if ip_address(text).version == 6 else f"{text}:{port}"
+    plan.settings.setdefault("metricsAddresses", {})[component] = f"0.0.0.0{text}" if text.startswith(":") else text
+
+
 def _translate_control_plane(plan: NodeSetup, init: Document, cluster: Document, version: str) -> None:
     plan.endpoint = str(_pop(cluster, "controlPlaneEndpoint"))
     host = urlsplit(f"//{plan.endpoint}").hostname or plan.nodes[0].name
@@ -111,6 +131,9 @@ def _translate_control_plane(plan: NodeSetup, init: Document, cluster: Document,
     set_service_range(plan, str(_pop(cluster, "networking.serviceSubnet")))
     if ":" in pods.partition(",")[0]:
         plan.refuse("networking.ipFamily", "Podium's clusters have IPv4 as their first family", "use ipv4 or dual")
+    for component, section in (("kube-controller-manager", "controllerManager"), ("kube-scheduler", "scheduler")):
+        address, port = (_pop(cluster, f"{section}.extraArgs.{flag}") for flag in ("bind-address", "secure-port"))
+        _set_metrics_address(plan, component, address, port)
     kubeadm.translate_cluster(plan, cluster)
 
 

@@ -5,7 +5,7 @@ kind: DaemonSet
 metadata:
   name: kindnet
   namespace: kube-system
-  labels: {app: kindnet, k8s-app: kindnet, tier: node}
+  labels: {app: kindnet, k8s-app: kindnet, tier: node, podium.dev/stands-in-for: kindnet}
   annotations:
     kubernetes.io/description: Turns on Podium's pod network on each node, and runs nothing.
 spec:
