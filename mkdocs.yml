@@ -167,6 +167,7 @@ nav:
       - development/kubernetes-releases.md
       - development/simulations.md
       - development/failed-calls.md
+      - development/caches.md
       - Design decisions:
           - designs/0001-interfaces.md
           - designs/0002-what-mail-costs.md

@@ -409,7 +409,7 @@ class ApiServer(Actor):
                 storage_for_reading(
                     self._get_past_storage(call) if call.options.at else storage,
                     self._converter,
-                    call.resource,
+                    call,
                 ),
                 *more,
                 call,

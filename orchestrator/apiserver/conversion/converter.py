@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 from collections.abc import Iterator, Sequence
 
@@ -37,6 +38,8 @@ MiB."""
 MAX_CACHED_BYTES = 32 * 1024 * 1024
 """The size limit of the cache of converted objects, which saves watches and repeated reads from converting a revision
 twice. The oldest entries are evicted first."""
+CACHE_SECONDS = 5.0
+"""How long a conversion is reused. Nothing tells the server that a webhook's program has been corrected."""
 
 
 class WebhookConverter:
@@ -46,8 +49,9 @@ class WebhookConverter:
         self._client = client
         self._kinds = kinds
         self._random = source
-        self._cache: dict[tuple[str, int, str], EncodedObject] = {}
-        """The converted objects by key, revision and apiVersion. The cache is cleared when a definition changes."""
+        self._cache: dict[tuple[str, int, str], tuple[EncodedObject, float]] = {}
+        """The converted objects and the times of their conversions, by key, revision and apiVersion."""
+        self._loop = asyncio.get_running_loop()  # A webhook runs in real time, even if the cluster's clock is virtual.
         self._cached_bytes = 0
         self._generation = kinds.generation
 
@@ -87,9 +91,11 @@ class WebhookConverter:
 
     # Stored values
 
-    def get_without_webhook(self, resource: CustomResource, value: Value) -> Object | None:
+    def get_without_webhook(
+        self, resource: CustomResource, value: Value, max_age_seconds: float = CACHE_SECONDS
+    ) -> Object | None:
         """The object of a stored value in the version of ``resource``; None if that needs a call of the webhook."""
-        cached = self._get_current_cache().get((value.key, value.mod_revision, resource.api_version))
+        cached = self._get_cached(value, resource.api_version, max_age_seconds)
         if cached is not None:
             return cached.decode()
         obj = resource.normalize_stored(to_encoded_object(value).decode())
@@ -100,13 +106,15 @@ class WebhookConverter:
         converted = await self.convert_values(resource, [value])
         return to_encoded_object(converted[0]).decode()
 
-    async def convert_values(self, resource: CustomResource, values: Sequence[Value]) -> list[Value]:
+    async def convert_values(
+        self, resource: CustomResource, values: Sequence[Value], max_age_seconds: float = CACHE_SECONDS
+    ) -> list[Value]:
         """Stored values with their objects in the version of ``resource``. Those that need the webhook share a call."""
         results: list[EncodedObject | None] = []
         sources: dict[int, Object] = {}
-        cache, api_version = self._get_current_cache(), resource.api_version
+        api_version = resource.api_version
         for place, value in enumerate(values):
-            result = cache.get((value.key, value.mod_revision, api_version))
+            result = self._get_cached(value, api_version, max_age_seconds)
             if result is None:
                 obj = resource.normalize_stored(to_encoded_object(value).decode())
                 if obj["apiVersion"] == api_version:
@@ -126,7 +134,11 @@ class WebhookConverter:
             for value, result in zip(values, results, strict=True)
         ]
 
-    def _get_current_cache(self) -> dict[tuple[str, int, str], EncodedObject]:
+    def _get_cached(self, value: Value, api_version: str, max_age_seconds: float) -> EncodedObject | None:
+        entry = self._get_current_cache().get((value.key, value.mod_revision, api_version))
+        return entry[0] if entry is not None and self._loop.time() - entry[1] < max_age_seconds else None
+
+    def _get_current_cache(self) -> dict[tuple[str, int, str], tuple[EncodedObject, float]]:
         """The cache of converted objects. It is cleared after a definition changed, since the webhook may have
         changed."""
         if self._generation != self._kinds.generation:
@@ -138,10 +150,10 @@ class WebhookConverter:
     def _add_to_cache(self, key: tuple[str, int, str], encoded: EncodedObject) -> None:
         cache = self._get_current_cache()
         before = cache.pop(key, None)
-        self._cached_bytes += _count_encoded_bytes(encoded) - (0 if before is None else _count_encoded_bytes(before))
-        cache[key] = encoded
+        self._cached_bytes += _count_encoded_bytes(encoded) - (0 if before is None else _count_encoded_bytes(before[0]))
+        cache[key] = encoded, self._loop.time()
         while self._cached_bytes > MAX_CACHED_BYTES:
-            self._cached_bytes -= _count_encoded_bytes(cache.pop(next(iter(cache))))
+            self._cached_bytes -= _count_encoded_bytes(cache.pop(next(iter(cache)))[0])
 
 
 def split_into_reviews(sizes: Sequence[int]) -> Iterator[range]:

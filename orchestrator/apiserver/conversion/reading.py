@@ -5,21 +5,26 @@ So selectors, pages and responses need not know of the conversion.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping, Sequence
 
 import msgspec
 
 from orchestrator.api.custom.definition import CustomResource
-from orchestrator.api.schema import Resource
+from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apiserver.call import Call
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.storage import StoreClient
+from orchestrator.client.protocol import Verb
 from orchestrator.store.protocol import GetReply, RangeReply, Value
 
 
-def storage_for_reading(storage: StoreClient, converter: WebhookConverter, resource: Resource) -> StoreClient:
-    """What reads of ``resource`` use: the store itself, unless a webhook converts its objects."""
+def storage_for_reading(storage: StoreClient, converter: WebhookConverter, call: Call) -> StoreClient:
+    """What the read ``call`` uses: the store itself, unless a webhook converts its objects."""
+    resource = call.resource
     if isinstance(resource, CustomResource) and resource.webhook is not None:
-        return ConvertingStoreClient(storage, converter, resource)
+        uses_cache = call.verb in (Verb.LIST, Verb.WATCH) or bool(call.options.resource_version)  # as kube-apiserver
+        return ConvertingStoreClient(storage, converter, resource, uses_cache=uses_cache)
     return storage
 
 
@@ -28,11 +33,14 @@ class ConvertingStoreClient(StoreClient):
 
     converts = True
 
-    def __init__(self, storage: StoreClient, converter: WebhookConverter, resource: CustomResource) -> None:
+    def __init__(
+        self, storage: StoreClient, converter: WebhookConverter, resource: CustomResource, *, uses_cache: bool
+    ) -> None:
         super().__init__(storage.store)
         self._stored = storage
         self._converter = converter
         self._resource = resource
+        self._uses_cache = uses_cache
 
     async def get(self, keys: Sequence[str], revision: int = 0) -> GetReply:
         reply = await self._stored.get(keys, revision)
@@ -55,4 +63,12 @@ class ConvertingStoreClient(StoreClient):
         return msgspec.structs.replace(reply, values=await self.convert_values(reply.values))
 
     async def convert_values(self, values: Sequence[Value]) -> list[Value]:
-        return await self._converter.convert_values(self._resource, values)
+        converter, resource = self._converter, self._resource
+        if not self._uses_cache:
+            return await converter.convert_values(resource, values, 0)
+        try:
+            return await converter.convert_values(resource, values)
+        except StatusError:  # kube-apiserver serves these reads from its watch cache while the webhook is down.
+            if any(converter.get_without_webhook(resource, value, math.inf) is None for value in values):
+                raise
+            return await converter.convert_values(resource, values, math.inf)

@@ -10,6 +10,7 @@ from orchestrator.apiserver.flags import build_server_settings
 from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import start_api_server
+from tests.apiserver.http.secured_server import start_secured_server
 
 pytestmark = pytest.mark.real_loop
 
@@ -35,3 +36,15 @@ async def test_a_service_outside_knows_tokens(tmp_path: Path) -> None:
             assert "the response is invalid" in (await review_token(api, "odd"))["error"]
             service.answers.clear()
             assert "the server answered 404" in (await review_token(api, "worse"))["error"]
+
+
+async def test_a_revoked_token_is_refused_when_its_answer_has_expired(tmp_path: Path) -> None:
+    async with run_external_service(tmp_path) as service:
+        service.answers["/authenticate"] = handle_token_review
+        path = str(service.kubeconfig(tmp_path, "/authenticate"))
+        settings = build_server_settings({"authentication-token-webhook-config-file": path})
+        async with start_secured_server(ServerConfig(**settings)) as server:
+            assert (await server.call("good", "/api"))[0] == 200
+            service.answers["/authenticate"] = lambda _: {"status": {"authenticated": False}}
+            await server.time.advance(121)
+            assert (await server.call("good", "/api"))[0] == 401

@@ -15,6 +15,7 @@ from tests.apiserver.authorization.callers import as_remote_user, config_with_we
 from tests.apiserver.authorization.rules import parse_request
 from tests.apiserver.external_service import run_external_service
 from tests.apiserver.harness import body_of, request, start_api_server
+from tests.apiserver.http.secured_server import start_secured_server
 from tests.apiserver.registry.claims import GPU, create_allocated_claim, device_entry, patch_claim_status
 
 pytestmark = pytest.mark.real_loop
@@ -150,3 +151,15 @@ async def test_a_webhook_is_not_asked_about_components_or_after_a_decision(tmp_p
             assert (await as_remote_user(api, "system:kube-scheduler").list("pods")).code == 200
             assert (await api.as_("component").list("pods")).code == 403
         assert not service.asked
+
+
+async def test_a_changed_decision_applies_when_the_old_decision_has_expired(tmp_path: Path) -> None:
+    async with (
+        run_external_service(tmp_path) as service,
+        start_secured_server(config_with_webhook(service, tmp_path, RBAC)) as server,
+    ):
+        jane, get = as_remote_user(server.api, "jane"), request(Verb.GET, "serviceaccounts", "default")
+        for allowed, code in ((True, 200), (False, 403), (True, 200)):
+            service.answers["/authorize"] = lambda _, allowed=allowed: {"status": {"allowed": allowed}}
+            assert (await jane.ask(get)).code == code
+            await server.time.advance(301)

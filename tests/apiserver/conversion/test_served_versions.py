@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from orchestrator.apiserver.conversion.converter import CACHE_SECONDS
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.client.protocol import Options, PatchType, Response, Verb
 from orchestrator.store.protocol import Get, WatchEnded
@@ -29,6 +30,7 @@ from tests.apiserver.conversion.conversion_webhook import (
     widget_definition,
 )
 from tests.apiserver.harness import ApiServerHarness, body_of, install_crd, start_api_server
+from tests.http.limits.clients import ManualTime
 
 pytestmark = pytest.mark.real_loop
 
@@ -351,3 +353,28 @@ async def test_admission_policies_see_the_version_of_their_rules(
     assert (await v1.patch("a", {"spec": {"hostPort": "bad:2"}})).code == 422
     assert (await v2.create("c", host="bad")).code == 422
     assert (await v1.patch("a", {"spec": {"hostPort": "good:2"}})).code == 200
+
+
+@pytest.mark.parametrize("verb", [Verb.GET, Verb.LIST, Verb.WATCH, Verb.PATCH])
+async def test_a_corrected_webhook_is_asked_again(api, v1, v2, program, verb):
+    time = ManualTime()
+    await v1.create("a", hostPort="h:1")
+    program.answer = lambda review: program.converted(review | {"objects": [review["objects"][0] | {"spec": {}}]})
+    assert spec_of(await v2.get("a"))["host"] == ""
+    program.answer = program.converted
+    await time.advance(0 if verb is Verb.GET else CACHE_SECONDS)
+    if verb is Verb.PATCH:
+        response = await v2.patch("a", {"spec": {"port": "2"}})
+    else:
+        response = await api.watch_with(v2.request(verb, "a" if verb is Verb.GET else ""), asyncio.Queue())
+    assert (response.object or response.items[0]).decode()["spec"]["host"] == "h"
+
+
+async def test_a_list_outlasts_a_failure_of_the_webhook_but_a_get_does_not(v1, v2, program):
+    time = ManualTime()
+    await v1.create("a", hostPort="h:1")
+    listed = await v2.list()
+    program.answer = lambda review: {"result": {"status": "Failure"}}
+    await time.advance(CACHE_SECONDS)
+    assert (await v2.list()).items == listed.items
+    assert (await v2.get("a")).code == 500
