@@ -26,6 +26,7 @@ from orchestrator.client.errors import KubeconfigError, TransportError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.connector import create_connector
 from orchestrator.client.protocol import ClientRequest, Options, Request, Response, Target, Verb
+from orchestrator.client.watch_timeouts import STREAM_ENDED, WATCH_SLACK_SECONDS
 from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnded, WatchFrame
 
 REQUEST_SECONDS = 60.0
@@ -48,7 +49,6 @@ READ_VERBS = (Verb.GET, Verb.LIST)
 NOT_SENT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
 UNAVAILABLE = 503
 """HTTP code of a server that cannot reach its store or is stopping. Later requests go to another server."""
-NO_TIMEOUT = aiohttp.ClientTimeout(total=None, sock_connect=REQUEST_SECONDS)
 
 R = TypeVar("R")
 
@@ -209,8 +209,11 @@ class HttpTransport:
     async def _open_watch_stream(self, access: ClusterAccess, request: Request) -> aiohttp.ClientResponse:
         """Only the events of the stream may take longer than a request."""
         url = _build_url(access.server, request, watch=True)
+        seconds = request.options.timeout_seconds
+        silence_seconds = seconds + WATCH_SLACK_SECONDS if seconds else None
+        timeout = aiohttp.ClientTimeout(total=None, sock_connect=REQUEST_SECONDS, sock_read=silence_seconds)
         async with asyncio.timeout(self._timeout.total):
-            response = await self._get_session().get(url, headers=_build_headers(access, request), timeout=NO_TIMEOUT)
+            response = await self._get_session().get(url, headers=_build_headers(access, request), timeout=timeout)
             if response.status >= 400:
                 await response.read()
         access.note_response(response.status)
@@ -250,7 +253,7 @@ class HttpTransport:
         self, response: aiohttp.ClientResponse, target: Target, subscriber: Ref[WatchFrame], number: int, tag: str
     ) -> None:
         """Send the subscriber the events of the stream until it ends; those that arrive together make one frame."""
-        reason, message = Refusal.STOPPED, "the server ended the stream"
+        reason, message = Refusal.STOPPED, STREAM_ENDED
         try:
             async for lines in _iter_line_batches(response):
                 frame, ended = _parse_watch_frame(lines, target, number, tag)
@@ -337,7 +340,7 @@ def build_query_string(options: Options, *, watch: bool = False) -> str:
         "continue": options.continue_token,
         "resourceVersion": options.resource_version,
         "resourceVersionMatch": options.resource_version_match,
-        "sendInitialEvents": "true" if options.send_initial_events else "",
+        "sendInitialEvents": {True: "true", False: "false", None: ""}[options.send_initial_events],
         "allowWatchBookmarks": "true" if options.allow_bookmarks else "",
         "timeoutSeconds": options.timeout_seconds,
         "dryRun": "All" if options.dry_run else "",

@@ -61,7 +61,7 @@ class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):
     continue_token: str = ""
     resource_version: str = ""
     resource_version_match: str = ""
-    send_initial_events: bool = False
+    send_initial_events: bool | None = None
     allow_bookmarks: bool = False
     timeout_seconds: int = 0
     dry_run: bool = False

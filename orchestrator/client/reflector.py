@@ -15,6 +15,8 @@ from __future__ import annotations
 from collections.abc import Awaitable
 from typing import Any, NamedTuple, assert_never
 
+from msgspec.structs import replace
+
 from actors import Actor, Down, ReceiveTimeout, Tell
 from actors.exit import Exit
 from actors.remoting.errors import DISCONNECTED
@@ -25,6 +27,7 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind
 from orchestrator.client.transport import Subscription
+from orchestrator.client.watch_timeouts import STREAM_ENDED, WATCH_SECONDS
 from orchestrator.health import BackgroundWork, report_missed_events
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded, WatchFrame
@@ -165,6 +168,8 @@ class Reflector(Actor):
                 fields=fields,
                 progress=transport.may_fall_silent,
             )
+            if transport.server is None:
+                request = replace(request, options=replace(request.options, timeout_seconds=WATCH_SECONDS))
             self._watch = await transport.watch(request, self.context.ref, self._tag)
         except TransportError as failure:
             WATCH.report_failure(failure, subject=self.context.path)
@@ -247,7 +252,8 @@ class Reflector(Actor):
 
     def _schedule_watch_retry(self, reason: str) -> None:
         delay = self._next_watch_backoff()
-        self.context.log.info("watch opens again", reason=reason, attempt=self._failures)
+        if reason != STREAM_ENDED:
+            self.context.log.info("watch opens again", reason=reason, attempt=self._failures)
         self.context.send_after(delay, OpenWatch(self._attempt))
 
     def _next_watch_backoff(self) -> float:

@@ -20,11 +20,13 @@ from orchestrator.client import requests
 from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport, _parse_watch_frame, build_query_string, build_request_body
+from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import CONFIGMAPS, DEPLOYMENTS, NODES, Kind
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.reader import parse_kubeconfig
 from orchestrator.client.protocol import Options, Request, Verb
 from orchestrator.store.protocol import Changes, Refusal, WatchEnded
+from tests.http.limits.clients import ManualTime, run_until
 from tests.support.object_names import PUNCTUATED_NAMES, ROUTE_WORDS, build_role
 from tests.support.polling import wait_until
 
@@ -271,3 +273,32 @@ async def test_new_credentials_end_the_open_watches() -> None:
             has_finished.set()
             await transport.close()
             await runner.cleanup()
+
+
+@pytest.mark.real_loop
+async def test_an_informer_replaces_a_stalled_watch_within_a_minute() -> None:
+    time, watches, has_finished = ManualTime(), [], asyncio.Event()
+
+    async def stall_watches(request: web.Request) -> web.StreamResponse:
+        if "watch" not in request.query:
+            return web.json_response({"metadata": {"resourceVersion": "7"}})
+        response = web.StreamResponse()
+        await response.prepare(request)
+        watches.append((request.query["resourceVersion"], int(request.query["timeoutSeconds"])))
+        await has_finished.wait()
+        return response
+
+    app = web.Application()
+    app.router.add_get("/{path:.*}", stall_watches)
+    runner, url = await serve(app)
+    transport = HttpTransport(ClusterAccess(url))
+    async with System() as system:
+        await Informers(Client(transport), lambda make, name: system.spawn(make, name=name)).cache(NODES)
+        await run_until(lambda: watches)
+        for _ in range(59):
+            await time.advance(1)
+        await run_until(lambda: len(watches) > 1)
+        assert watches == [("7", 45)] * 2
+    await transport.close()
+    has_finished.set()
+    await runner.cleanup()

@@ -6,6 +6,7 @@ import http.client
 import selectors
 import ssl
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any
 from urllib.parse import urlencode, urlsplit
@@ -19,6 +20,7 @@ from orchestrator.client.credentials import create_tls_context, list_identity_he
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.proxy import build_proxy_arguments
+from orchestrator.client.watch_timeouts import WATCH_SECONDS, WATCH_SLACK_SECONDS
 
 Object = dict[str, Any]
 Query = Mapping[str, str | int | bool | None]
@@ -115,9 +117,11 @@ class ApiConnection:
             return self._read_body(response).decode(errors="replace")
 
     def open_stream(self, path: str, query: Query | None = None, *, accept: str = JSON) -> http.client.HTTPResponse:
-        """GET a streamed response without a timeout; the caller closes it. Raises the same errors as ``request``."""
-        headers = self._build_headers(accept, JSON)
-        connection = self._connect_with_failover(None)
+        """GET a streamed response that only ``timeoutSeconds`` limits; the caller closes it. Raises as ``request``."""
+        headers, seconds = self._build_headers(accept, JSON), (query or {}).get("timeoutSeconds")
+        connection = self._connect_with_failover(
+            max(int(seconds), WATCH_SECONDS) + WATCH_SLACK_SECONDS if seconds else None
+        )
         response = self._send_request(connection, "GET", self.prefix + path + format_query(query), None, headers)
         self.access.note_response(response.status)
         if connection.sock is not None:
@@ -128,8 +132,11 @@ class ApiConnection:
         return response
 
     def watch_events(self, path: str, query: Query | None = None, *, accept: str = JSON) -> Iterator[Object]:
-        """Watch events until the server ends the watch. An ERROR event raises ``ApiError``."""
-        with self.open_stream(path, {**(query or {}), "watch": True}, accept=accept) as response:
+        """Watch events until the server ends the watch or the connection stalls. An ERROR event raises ``ApiError``."""
+        with (
+            self.open_stream(path, {**(query or {}), "watch": True}, accept=accept) as response,
+            suppress(TimeoutError),
+        ):
             for line in iter_response_lines(response):
                 event: Object = decode(line)
                 if event["type"] == "ERROR":

@@ -17,6 +17,7 @@ from orchestrator.cli.remote.connection import TABLE, ApiError
 from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
+from orchestrator.client.watch_timeouts import WATCH_SECONDS
 from orchestrator.terminal.table import compute_column_widths, format_row
 
 Object = dict[str, Any]
@@ -213,10 +214,11 @@ def watch_and_print(
     if not options.watch_only:
         printer.print_listing(listing)
     revision = listing["metadata"]["resourceVersion"]
+    renewal = {"timeoutSeconds": WATCH_SECONDS, "allowWatchBookmarks": True}
     while True:
         try:
             for event in session.connection.watch_events(
-                path, {**watch_query, "resourceVersion": revision}, accept=accept
+                path, {**watch_query, **renewal, "resourceVersion": revision}, accept=accept
             ):
                 revision = printer.print_event(event) or revision
         except ApiError as error:
