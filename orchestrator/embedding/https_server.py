@@ -37,6 +37,7 @@ from orchestrator.embedding.virtual_time.guest import GuestGroup
 from orchestrator.embedding.virtual_time.idle import IdleHeartbeats
 from orchestrator.embedding.virtual_time.pace import ADVANCE_PATH, TimePacer
 from orchestrator.http.server import get_http2_stream
+from orchestrator.kubelet.runtime.notices import MAX_TEXT_CHARACTERS, Cause, RunRecord
 from orchestrator.store.protocol import Changes, WatchFrame
 
 STREAMING_SUBRESOURCES = (*SESSION_SUBRESOURCES, "proxy")
@@ -127,6 +128,8 @@ class EmbeddedServer(HttpServer):
         """Records each request, if clients set the pace of virtual time."""
         self.idle: IdleHeartbeats | None = None
         """The pause of the heartbeats, which each request ends."""
+        self.record = RunRecord()
+        """Gets the mistakes of clients."""
         self._in_flight = 0
         self._request_log = asked
         self._start_time = began
@@ -264,6 +267,10 @@ class EmbeddedServer(HttpServer):
                     self._state.pending_writes.release(request)
 
         return await links.call_with_faults(client_call, lambda: links.clients.perform(client_call, call, send))
+
+    def warn_of_ignored_options(self, request: web.BaseRequest, names: str, response: Response) -> Response:
+        self.record.add(Cause.QUERY, f"{names} for {request.path}"[:MAX_TEXT_CHARACTERS])
+        return super().warn_of_ignored_options(request, names, response)
 
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         links, kind = self._links, resource.plural

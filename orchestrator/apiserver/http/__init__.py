@@ -9,6 +9,7 @@ in one process the GET of an object needs none (``reads.local``).
 | ``server``, ``routing`` | the actor, with its routing table and its list of middleware; the router |
 | ``middleware``, ``identity``, ``audit`` | the middleware; authentication and audit events of a request |
 | ``paths``, ``verbs``, ``query``, ``deadline`` | parse the path, the method and the query |
+| ``delete_query`` | what remains of the query of a DELETE that has a body |
 | ``resolution`` | checks the scope, subresource and verb of a request against its resource |
 | ``definitions``, ``deprecations`` | the served resources, and warnings for deprecated ones |
 | ``limits/`` | authorization before a body is read; the memory that one user may hold |

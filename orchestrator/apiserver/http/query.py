@@ -3,27 +3,26 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery import errors
-from orchestrator.apimachinery.field import FieldError, Path, invalid, not_supported
+from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported
 from orchestrator.apimachinery.limits import is_decimal
 from orchestrator.apimachinery.meta import validate_field_manager
 from orchestrator.apimachinery.quoting import quote
-from orchestrator.client.protocol import Options
+from orchestrator.client.protocol import Options, PatchType, Verb
 
-TRUE = frozenset(("1", "t", "T", "TRUE", "true", "True", ""))
-FALSE = frozenset(("0", "f", "F", "FALSE", "false", "False"))
+if TYPE_CHECKING:
+    from multidict import MultiMapping
+
 MAX_MANAGER = 128
 VALIDATIONS = ("", "Ignore", "Strict", "Warn")
 NO_OPTIONS = Options()
-WRITING = frozenset(("CreateOptions", "UpdateOptions", "PatchOptions"))
-"""The options of requests that have a field manager."""
 
 
 def parse_boolean(text: str) -> bool:
     """Parse a boolean. As in Kubernetes, every value except ``0`` and the spellings of ``false`` is true."""
-    return text not in FALSE
+    return text.lower() not in ("0", "false")
 
 
 def parse_integer(text: str) -> int:
@@ -32,69 +31,72 @@ def parse_integer(text: str) -> int:
     return int(text)
 
 
-def parse_limit(text: str) -> int:
-    """Parse a limit. A negative value becomes 0, which means no limit."""
+def _parse_limit(text: str) -> int:
+    """A negative value becomes 0, which means no limit."""
     return max(parse_integer(text), 0)
 
 
-def parse_string(text: str) -> str:
-    return text
+def _parse_orphaning(text: str) -> str:
+    return "Orphan" if parse_boolean(text) else "Background"
 
 
-FIELDS: dict[str, tuple[str, Callable[[str], Any]]] = {
-    "labelSelector": ("label_selector", parse_string),
-    "fieldSelector": ("field_selector", parse_string),
-    "limit": ("limit", parse_limit),
-    "continue": ("continue_token", parse_string),
-    "resourceVersion": ("resource_version", parse_string),
-    "resourceVersionMatch": ("resource_version_match", parse_string),
-    "sendInitialEvents": ("send_initial_events", parse_boolean),
-    "allowWatchBookmarks": ("allow_bookmarks", parse_boolean),
-    "timeoutSeconds": ("timeout_seconds", parse_integer),
-    "fieldManager": ("field_manager", parse_string),
-    "fieldValidation": ("field_validation", parse_string),
-    "force": ("force", parse_boolean),
-    "gracePeriodSeconds": ("grace_period_seconds", parse_integer),
-    "propagationPolicy": ("propagation_policy", parse_string),
+LISTS = (Verb.LIST, Verb.WATCH, Verb.DELETECOLLECTION)
+WRITES = (Verb.CREATE, Verb.UPDATE, Verb.PATCH)
+DELETES = (Verb.DELETE, Verb.DELETECOLLECTION)
+FIELDS: dict[str, tuple[str, Callable[[str], Any], tuple[Verb, ...]]] = {
+    "labelSelector": ("label_selector", str, LISTS),
+    "fieldSelector": ("field_selector", str, LISTS),
+    "limit": ("limit", _parse_limit, LISTS),
+    "continue": ("continue_token", str, LISTS),
+    "resourceVersion": ("resource_version", str, (Verb.GET, *LISTS)),
+    "resourceVersionMatch": ("resource_version_match", str, LISTS),
+    "sendInitialEvents": ("send_initial_events", parse_boolean, LISTS),
+    "allowWatchBookmarks": ("allow_bookmarks", parse_boolean, LISTS),
+    "timeoutSeconds": ("timeout_seconds", parse_integer, LISTS),
+    "dryRun": ("dry_run", bool, WRITES + DELETES),
+    "fieldManager": ("field_manager", str, WRITES),
+    "fieldValidation": ("field_validation", str, WRITES),
+    "force": ("force", parse_boolean, (Verb.PATCH,)),
+    "gracePeriodSeconds": ("grace_period_seconds", parse_integer, DELETES),
+    "propagationPolicy": ("propagation_policy", str, DELETES),
+    "orphanDependents": ("propagation_policy", _parse_orphaning, DELETES),
+    "uid": ("precondition_uid", str, DELETES),
 }
+"""For each parameter: its field of ``Options``, its parser, and the verbs that read it. Other verbs ignore it."""
 
 
-def parse_query_options(query: Mapping[str, str], kind: str) -> Options:
-    """Parse the query. ``kind`` names the options in error messages. Raises BadRequest or Invalid."""
+def parse_query_options(query: MultiMapping[str], verb: Verb, patch_type: PatchType | None = None) -> Options:
+    """Parse the query. The first value of a repeated parameter counts. Raises BadRequest or Invalid."""
     if not query:
         return NO_OPTIONS
-    values: dict[str, Any] = {}
-    for name, text in query.items():
-        option = FIELDS.get(name)
-        if option is not None and (text or option[1] is parse_string):
-            values[option[0]] = option[1](text)
-    if "dryRun" in query:
-        values["dry_run"] = True
-    if query.get("orphanDependents"):
-        values.setdefault("propagation_policy", "Orphan" if parse_boolean(query["orphanDependents"]) else "Background")
-    field_errors = _validate_write_options(query) if kind in WRITING else _validate_dry_run(query)
-    if kind == "DeleteOptions" and query.get("orphanDependents") and (policy := query.get("propagationPolicy")):
-        field_errors.append(
-            invalid("propagationPolicy", policy, "orphanDependents and deletionPropagation cannot be both set")
-        )
-    if field_errors:
+    values = {
+        field: parse(query[name]) for name, (field, parse, verbs) in FIELDS.items() if name in query and verb in verbs
+    }
+    if verb in DELETES:
+        values["precondition_resource_version"] = query.get("resourceVersion", "")
+    if field_errors := _validate_options(query, values, patch_type):
+        kind = "DeleteOptions" if verb in DELETES else f"{verb.title()}Options"
         raise errors.invalid("meta.k8s.io", kind, "", field_errors)
     return Options(**values)
 
 
-def _validate_write_options(query: Mapping[str, str]) -> list[FieldError]:
-    """The errors in the options that create, update and patch share."""
-    field_errors = validate_field_manager(query.get("fieldManager", ""), Path("fieldManager"))
-    field_errors.extend(_validate_dry_run(query))
-    validation = query.get("fieldValidation", "")
-    if validation not in VALIDATIONS:
+def _validate_options(
+    query: MultiMapping[str], values: Mapping[str, Any], patch_type: PatchType | None
+) -> list[FieldError]:
+    field_errors = []
+    if "force" in values and patch_type is not PatchType.APPLY:
+        field_errors.append(forbidden("force", "may not be specified for non-apply patch"))
+    if "field_manager" in values:
+        field_errors += validate_field_manager(values["field_manager"], Path("fieldManager"))
+    if "propagation_policy" in values and "orphanDependents" in query and (policy := query.get("propagationPolicy")):
+        field_errors.append(
+            invalid("propagationPolicy", policy, "orphanDependents and deletionPropagation cannot be both set")
+        )
+    if "dry_run" in values and set(query.getall("dryRun")) != {"All"}:
+        field_errors.append(not_supported("dryRun", query.getall("dryRun"), ("All",)))
+    if (validation := values.get("field_validation", "")) not in VALIDATIONS:
         field_errors.append(not_supported("fieldValidation", validation, VALIDATIONS))
     return field_errors
-
-
-def _validate_dry_run(query: Mapping[str, str]) -> list[FieldError]:
-    value = query.get("dryRun", "All")
-    return [] if value == "All" else [not_supported("dryRun", [value], ("All",))]
 
 
 def default_manager(user_agent: str) -> str:

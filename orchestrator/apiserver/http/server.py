@@ -30,6 +30,7 @@ from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.apiserver.http.cluster_info import serve_cluster_info
 from orchestrator.apiserver.http.deadline import parse_timeout
 from orchestrator.apiserver.http.definitions import CatalogReplica
+from orchestrator.apiserver.http.delete_query import IGNORED_QUERY_WARNING, drop_ignored_options
 from orchestrator.apiserver.http.deprecations import get_deprecation_warning
 from orchestrator.apiserver.http.encoding.bodies import (
     body_to_msgpack,
@@ -95,7 +96,7 @@ from orchestrator.apiserver.http.routing import (
     ServerState,
 )
 from orchestrator.apiserver.http.session_requests import SessionRequests
-from orchestrator.apiserver.http.verbs import OPTIONS_OF, body_kind
+from orchestrator.apiserver.http.verbs import body_kind
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.http.websocket_streams import is_websocket
@@ -339,6 +340,11 @@ class HttpServer(Actor):
         self, exchange: Exchange, api_request: Request, resource: Resource, view: ResponseFormat, moment: str | None
     ) -> web.StreamResponse:
         request, who, verb = exchange.request, exchange.user, api_request.verb
+        ignored_options: Sequence[str] = ()
+        if request.method == "DELETE":
+            api_request, ignored_options = drop_ignored_options(api_request)
+            if not api_request.body and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):
+                api_request = msgspec.structs.replace(api_request, body=encode_part({UNSAFE_OPTION: True}))
         if verb in (Verb.LIST, Verb.WATCH):
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
         past = None if moment is None else await find_revision(exchange, moment)
@@ -366,9 +372,14 @@ class HttpServer(Actor):
             result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
+        if ignored_options:
+            response = self.warn_of_ignored_options(request, ", ".join(ignored_options), response)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if past is None else past.at, entry)
+
+    def warn_of_ignored_options(self, request: web.BaseRequest, names: str, response: Response) -> Response:
+        return msgspec.structs.replace(response, warnings=(*response.warnings, IGNORED_QUERY_WARNING + names))
 
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""
@@ -414,7 +425,7 @@ class HttpServer(Actor):
         kind = parse_patch_type(request.headers.get("Content-Type", "")) if verb == Verb.PATCH else None
         if kind is PatchType.STRATEGIC and isinstance(resource, CustomResource):
             raise errors.unsupported_media_type(CUSTOM_PATCH_TYPES)
-        options = parse_query_options(request.query, OPTIONS_OF.get(request.method, "ListOptions"))
+        options = parse_query_options(request.query, verb, kind)
         if not options.field_manager and verb in (Verb.CREATE, Verb.UPDATE, Verb.PATCH) and kind is not PatchType.APPLY:
             options = with_field_manager(options, default_manager(request.headers.get("User-Agent", "")))
         bodiless = Request(verb, path.target, b"", kind, options)
@@ -432,8 +443,6 @@ class HttpServer(Actor):
                     body_to_msgpack, raw, content_type, body_kind(request.method, path, resource), resource.minor
                 )
         encoded, problems, order = body
-        if request.method == "DELETE" and not encoded and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):
-            encoded = encode_part({UNSAFE_OPTION: True})
         return Request(verb, path.target, encoded, kind, options, problems=problems, order=order)
 
 

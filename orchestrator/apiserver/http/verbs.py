@@ -14,8 +14,6 @@ from orchestrator.client.protocol import Verb
 if TYPE_CHECKING:
     from aiohttp import web
 
-OPTIONS_OF = {"POST": "CreateOptions", "PUT": "UpdateOptions", "PATCH": "PatchOptions", "DELETE": "DeleteOptions"}
-"""The options that a query of each HTTP method has; "ListOptions" for others."""
 PROXIED_METHODS = ("DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT")
 """The HTTP methods that ``proxy`` subresources accept. OPTIONS has no verb, so only ``*`` permits it."""
 METHODS = {

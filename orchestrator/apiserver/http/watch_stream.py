@@ -75,7 +75,7 @@ async def stream_watch(
                 frames,
                 api,
                 options.allow_bookmarks,
-                options.send_initial_events and options.allow_bookmarks,
+                bool(options.send_initial_events) and options.allow_bookmarks,
                 options.timeout_seconds or WATCH_SECONDS * (1 + context.random.random()),
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
                 end_initial_events,

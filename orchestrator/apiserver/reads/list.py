@@ -41,7 +41,7 @@ async def list_objects(storage: StoreClient, call: Call) -> Response:
 def validate_list_options(call: Call) -> None:
     """Check the options that exclude each other. Raises BadRequest, Invalid."""
     options = call.options
-    if options.send_initial_events:
+    if options.send_initial_events is not None:
         raise invalid_options_error("sendInitialEvents: Forbidden: sendInitialEvents is forbidden for list")
     text, match = options.resource_version, options.resource_version_match
     if text and not is_decimal(text):

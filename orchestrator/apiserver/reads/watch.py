@@ -48,22 +48,26 @@ async def start_watch(storage: StoreClient, spawn: Spawn, call: Call) -> Respons
         raise errors.bad_request(format_unparsable_version(version))
     if _starts_with_current_state(call):
         return await _watch_with_initial_state(storage, spawn, call, selectors)
-    granted = await _start_store_watch(storage, spawn, call, selectors, int(version))
+    granted = await _start_store_watch(storage, spawn, call, selectors, int(version or 0))
     return Response(200, granted[1], watch=granted[0])
 
 
 def _starts_with_current_state(call: Call) -> bool:
-    return call.options.send_initial_events or call.options.resource_version in ("", "0")
+    requested = call.options.send_initial_events
+    return call.options.resource_version in ("", "0") if requested is None else requested
 
 
 def validate_watch_options(call: Call) -> None:
     options = call.options
-    if options.send_initial_events and options.resource_version_match != "NotOlderThan":
-        raise invalid_options_error(
-            "resourceVersionMatch: Forbidden: sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
-        )
-    if options.resource_version_match and not options.send_initial_events:
-        raise invalid_options_error("resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden for watch")
+    match, reason = options.resource_version_match, ""
+    if options.send_initial_events is not None and match != "NotOlderThan":
+        reason = "sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"
+    elif match and options.send_initial_events is None:
+        reason = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided"
+    elif match and options.continue_token:
+        reason = "resourceVersionMatch is forbidden when continue is provided"
+    if reason:
+        raise invalid_options_error(f"resourceVersionMatch: Forbidden: {reason}")
 
 
 async def _watch_with_initial_state(

@@ -31,6 +31,7 @@ class Cause(StrEnum):
     FAILURE = "failure"
     FAULT = "fault"
     PROGRAM = "program"
+    QUERY = "query"
     HANDLER = "handler"
     VOLUME = "volume"
 
@@ -45,6 +46,7 @@ LINES = {
     Cause.FAILURE: "no container failed by {}. Give the rule before the container starts, and wait for the failure.",
     Cause.FAULT: "{}. Inject a fault before the action that it must hit, and check its patterns.",
     Cause.PROGRAM: "a program beside the test ended by itself: {}. See its output with `pytest -rP`.",
+    Cause.QUERY: "Kubernetes ignores the query of a DELETE that has a body: {}. Set the options in the body.",
     Cause.HANDLER: "the operator had an exception that no fault explains: {}. See the traceback with `pytest -rP`.",
     Cause.VOLUME: "a pod started without {}. On Kubernetes, the pod would wait for the driver.",
 }

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
 
-from tests.oracle.generated.compare import SAMPLE, compare_responses, prepare, read_recording
+from tests.oracle.generated import options
+from tests.oracle.generated.compare import SAMPLE, compare_responses, find_differences, prepare, read_recording
 from tests.oracle.generated.endurance import send_and_count
 from tests.oracle.generated.episodes import generate_requests
 from tests.oracle.podium import serve_podium
@@ -32,3 +34,9 @@ def test_no_generated_request_fails_the_server(tmp_path: Path) -> None:
 
 def test_a_seed_makes_the_same_requests_again() -> None:
     assert list(generate_requests(seed=3, amount=50)) == list(generate_requests(seed=3, amount=50))
+
+
+def test_generated_options_have_the_recorded_effects(tmp_path: Path) -> None:
+    with serve_podium(tmp_path) as server:
+        outcomes = options.collect_outcomes(server)
+    assert list(find_differences(json.loads(options.RECORDING.read_text())["outcomes"], outcomes)) == []

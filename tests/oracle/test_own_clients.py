@@ -1,0 +1,105 @@
+"""Podium's client, ``Controller`` and verbs work alike on Podium and, with KUBE_APISERVER and ETCD, on Kubernetes."""
+
+import asyncio
+import json
+import os
+from contextlib import suppress
+
+import pytest
+
+from examples.controllers import certificates
+from orchestrator import Cluster, run_controllers
+from orchestrator.cli.main import main
+from orchestrator.client.https import HttpTransport
+from orchestrator.client.kinds import CONFIGMAPS
+from orchestrator.client.kubeconfig import load_kubeconfig
+from orchestrator.client.protocol import Options, Request, Verb
+from tests.oracle.record import TOKEN, run_kubernetes
+
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
+SERVERS = ["podium", "kubernetes"] if os.environ.get("KUBE_APISERVER") else ["podium"]
+
+
+@pytest.fixture(scope="module", params=SERVERS)
+def kubeconfig(request, tmp_path_factory):
+    path = tmp_path_factory.mktemp(request.param) / "config"
+    if request.param == "podium":
+        with Cluster.start(nodes=0, serve=True) as cluster:
+            path.write_text(cluster.kubeconfig())
+            yield path
+        return
+    with run_kubernetes(os.environ["KUBE_APISERVER"], os.environ["ETCD"]) as server:
+        server.close()
+        document = {
+            "current-context": "a",
+            "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+            "clusters": [{"name": "a", "cluster": {"server": server.url, "insecure-skip-tls-verify": True}}],
+            "users": [{"name": "a", "user": {"token": TOKEN}}],
+        }
+        path.write_text(json.dumps(document))
+        yield path
+
+
+@pytest.fixture
+def podium(kubeconfig, monkeypatch, capfd):
+    monkeypatch.setenv("KUBECONFIG", str(kubeconfig))
+    monkeypatch.setenv("XDG_CACHE_HOME", str(kubeconfig.parent))
+
+    def run(command):
+        assert main(command.split()) == 0, command
+        return capfd.readouterr().out
+
+    return run
+
+
+@pytest.mark.parametrize("verb", [Verb.DELETE, Verb.DELETECOLLECTION])
+async def test_the_options_of_the_clients_deletes_take_effect(kubeconfig, podium, verb):
+    podium(f"create configmap {verb}")
+    transport = HttpTransport(load_kubeconfig(kubeconfig))
+    target = CONFIGMAPS.target("default", verb.value if verb is Verb.DELETE else "")
+    for options, code in (
+        ({"dry_run": True}, 200),
+        ({"precondition_uid": "other"}, 409),
+        ({"precondition_resource_version": "1"}, 409),
+        ({}, 200),
+    ):
+        request = Request(verb, target, options=Options(field_selector=f"metadata.name={verb}", **options))
+        assert (await transport.request(request)).code == code
+        assert (f"configmap/{verb}" in podium("get configmaps -o name").split()) == bool(options)
+    await transport.close()
+
+
+def test_a_verb_changes_its_object_except_in_a_dry_run(podium):
+    read = "get deployments,services -l app=web -o jsonpath={..spec}{..labels}{..annotations.a}"
+    for command in (
+        "create deployment web --image web:1",
+        "label deployment web a=b",
+        "annotate deployment web a=b",
+        "set image deployment/web web=web:2",
+        'patch deployment web -p {"spec":{"paused":true}}',
+        "scale deployment web --replicas 3",
+        "expose deployment web --port 80",
+        "delete deployment web",
+    ):
+        before = podium(read)
+        podium(f"{command} --dry-run=server")
+        assert podium(read) == before, command
+        podium(command)
+        assert podium(read) != before, command
+
+
+async def test_a_controller_reconciles_under_a_lease(kubeconfig, podium, tmp_path):
+    certificate = {"apiVersion": "example.com/v1", "kind": "Certificate", "metadata": {"name": "web"}}
+    certificate["spec"] = {"host": "www.example.com"}
+    for document in (certificates.DEFINITION, certificate):
+        (tmp_path / "a.yaml").write_text(document if isinstance(document, str) else json.dumps(document))
+        podium(f"apply -f {tmp_path}/a.yaml")
+        podium("wait crd/certificates.example.com --for condition=Established")
+    running = asyncio.create_task(run_controllers(certificates.Certificates, lease="default/examples"))
+    try:
+        await asyncio.to_thread(podium, "wait certificate/web --for condition=Valid --timeout 120s")
+        assert "secret/web" in podium("get secrets -o name")
+    finally:
+        running.cancel()
+        with suppress(asyncio.CancelledError):
+            await running
