@@ -56,7 +56,7 @@ def draw_objects(random):
         },
         "pods": pod() | {"metadata": metadata},
         "widgets": {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": metadata},
-        "roles": {"metadata": {"name": "a"}, "rules": [everything | {"verbs": [choose(("*", "*", "*", "get"))]}]},
+        "roles": {"metadata": {"name": "a"}, "rules": [everything | {"verbs": [choose(["*"] * 7 + ["get"])]}]},
         "rolebindings": {
             "metadata": {"name": "a"},
             "subjects": [account | {"kind": "ServiceAccount"}],
@@ -71,7 +71,7 @@ def draw_objects(random):
 
 async def change_object(api, random, resource, obj):
     name, is_definition = obj["metadata"]["name"], resource == "customresourcedefinitions"
-    if not is_definition and random.random() < 0.15:
+    if not is_definition and random.random() < 0.08:
         await api.delete(resource, name)
     elif (await api.patch(resource, name, {"metadata": obj["metadata"]} if resource == "pods" else obj)).code != 200:
         assert (await api.create(resource, obj)).code == 201, resource
@@ -108,12 +108,16 @@ async def simulate(seed):
         token, reads = await server.create_user("user"), random.sample(READS, len(READS) // 2)
         for step in range(STEPS):
             for resource, obj in draw_objects(random).items():
-                if not step or random.random() < 0.35:
+                if not step or resource.startswith("role") or random.random() < 0.35:
                     await change_object(server.api, random, resource, obj)
             async with start_fresh_server(server) as fresh:
+                for session in (server.session, fresh):  # A request makes flow control write its conditions.
+                    await read_answer(session, token, reads[0])
+                    await settle()
                 for read in reads:
                     expected = await read_answer(fresh, token, read)
                     assert await read_answer(server.session, token, read) == expected, (step, read)
+                    assert expected[0] < 500, expected
                     counts[str(expected[0])] += 1
     return counts
 

@@ -176,6 +176,8 @@ def _encode_object(
     if view.media.as_kind == "Table":
         return TableEncoder(resource, form, view.include, cache.encode_objects).encode_table(encoded, now)
     if view.media.as_kind == "PartialObjectMetadataList":
+        if view.media.type == PROTOBUF and isinstance(resource, CustomResource):
+            raise errors.not_acceptable((JSON, YAML))
         form = select_json_form(resource, MediaType(JSON))
     return cache.encode_objects(form, [encoded])[0]
 
