@@ -45,7 +45,7 @@ class Http2WebServer(LimitedWebServer):
 
     def __init__(self, handle: RequestHandler, *, cuts_stalled_readers: bool = False) -> None:
         super().__init__(ignore_disconnects(handle), cuts_stalled_readers=cuts_stalled_readers)
-        self.handle_stream = handle
+        self._handle_stream = handle
         self._http2_usage: WeakValueDictionary[str | None, AddressUsage] = WeakValueDictionary()
         self._undetected: set[ProtocolDetector] = set()
         """Connections that have sent nothing yet."""
@@ -72,7 +72,8 @@ class Http2WebServer(LimitedWebServer):
             return http1_connection
         from orchestrator.http.http2.server import ServerConnection  # imported late: many servers never need h2
 
-        return ServerConnection(self, self._http2_connections, self._identify_address(address))
+        caller = self._identify_address(address)
+        return ServerConnection(self, self._handle_stream, self._http2_connections, self.get_usage, caller)
 
     def drain_stale_tls_connections(self, contexts: Collection[ssl.SSLContext]) -> None:
         """Ask HTTP/2 clients to reconnect if the TLS context of their connection is no longer in ``contexts``."""

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import math
+from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Any, ClassVar, cast
+from typing import Any, ClassVar, cast
 
 from aiohttp import EMPTY_PAYLOAD, web
 from aiohttp.http_parser import RawRequestMessage
@@ -22,10 +23,8 @@ from orchestrator.http.http2.request_head import parse_request_head
 from orchestrator.http.http2.server_stream import Http2ResponseWriter, StreamProtocolAdapter
 from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, RESERVED_STREAMS, AddressUsage
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
-from orchestrator.http.limits.web_server import LARGE_HEAD_BYTES, MAX_HEAD_BYTES, MAX_LARGE_HEADS
-
-if TYPE_CHECKING:
-    from orchestrator.http.server import Http2WebServer
+from orchestrator.http.limits.web_server import LARGE_HEAD_BYTES, MAX_HEAD_BYTES, MAX_LARGE_HEADS, LimitedWebServer
+from orchestrator.http.proxying import RequestHandler
 
 MAX_STREAM_ID = 2**31 - 1
 DRAIN_PING = b"leaving."
@@ -45,13 +44,22 @@ log = Log(name="orchestrator.http2")
 class ServerConnection(Http2Connection):
     client: ClassVar[bool] = False
 
-    def __init__(self, server: Http2WebServer, connections: set[ServerConnection], caller: str | None) -> None:
+    def __init__(
+        self,
+        server: LimitedWebServer,
+        handle: RequestHandler,
+        connections: set[ServerConnection],
+        get_usage: Callable[[str | None], AddressUsage],
+        caller: str | None,
+    ) -> None:
         """The connection adds itself to ``connections`` for as long as it is open. If ``caller`` is None, the server's
         handler identifies each stream."""
         super().__init__()
         self.server = server
+        self._handle = handle
+        self._get_usage = get_usage
         self._caller = caller
-        self._usage = self._initial_usage = server.get_usage(caller)
+        self._usage = self._initial_usage = get_usage(caller)
         self._has_user = False
         self._idle_deadline = Deadline(self._close_idle_connection)
         self._backlog = b""
@@ -111,7 +119,7 @@ class ServerConnection(Http2Connection):
             self.frames.update_settings({SettingCodes.MAX_HEADER_LIST_SIZE: MAX_HEAD_BYTES})
         if user != self._caller:
             self._usage.unread_bytes -= self._unread
-            self._caller, self._usage = user, self.server.get_usage(user)
+            self._caller, self._usage = user, self._get_usage(user)
             self._usage.unread_bytes += self._unread
         return self._usage
 
@@ -202,7 +210,7 @@ class ServerConnection(Http2Connection):
         try:
             if message.headers.get("Expect", "").lower() == "100-continue":
                 stream.send_headers([(b":status", b"100")])
-            response = await self.server.handle_stream(request := _build_request(exchange, message, has_body))
+            response = await self._handle(request := _build_request(exchange, message, has_body))
             stream.may_pause_reading = False
             if not response.prepared:
                 if exchange.has_responded:  # The handler has failed in the middle of another response.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING, Any, Self, cast
+from typing import Any, Protocol, Self, cast
 
 from aiohttp.abc import AbstractStreamWriter
 from h2.errors import ErrorCodes
@@ -11,19 +11,30 @@ from multidict import CIMultiDict
 
 from orchestrator.http.http2.connection import Http2Stream, encode_headers
 from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, AddressUsage
+from orchestrator.http.limits.web_server import LimitedWebServer
 
-if TYPE_CHECKING:
-    from orchestrator.http.http2.server import ServerConnection
+
+class StreamOwner(Protocol):
+    """The server's side of a connection."""
+
+    server: LimitedWebServer
+    socket_info: list[Any]
+    """The TLS context, the client's address and the server's address."""
+
+    def identify(self, user: str) -> AddressUsage: ...
+
+    def refuse_new_streams(self) -> None: ...
 
 
 class StreamProtocolAdapter:
     """The protocol and the transport of a request. Closing or aborting the adapter ends only its stream."""
 
-    def __init__(self, stream: Http2Stream, connection: ServerConnection, usage: AddressUsage) -> None:
+    def __init__(self, stream: Http2Stream, owner: StreamOwner, usage: AddressUsage) -> None:
         self.stream = stream
-        self.connection = connection
-        self.server = connection.server
-        self.ssl_context, self.peername, self.sockname = connection.socket_info
+        self.connection = stream.connection
+        self.owner = owner
+        self.server = owner.server
+        self.ssl_context, self.peername, self.sockname = owner.socket_info
         self.usage = usage
         """Where the stream is counted."""
         self.caller: str | None = None
@@ -43,7 +54,7 @@ class StreamProtocolAdapter:
         """Count the stream for ``user``. Returns False if the user has too many streams and is not ``exempt``."""
         self.caller = user
         self.usage.streams -= 1
-        self.usage = self.connection.identify(user)
+        self.usage = self.owner.identify(user)
         self.usage.streams += 1
         return exempt or self.usage.streams <= MAX_ADDRESS_STREAMS
 
@@ -104,7 +115,7 @@ class Http2ResponseWriter(AbstractStreamWriter):
         if self._exchange.response_bytes is None:
             asyncio.get_running_loop().call_soon(self._send_headers)
         if self._exchange.is_last:
-            asyncio.get_running_loop().call_soon(self._exchange.connection.refuse_new_streams)
+            asyncio.get_running_loop().call_soon(self._exchange.owner.refuse_new_streams)
 
     def _send_headers(self, *, end: bool = False) -> None:
         headers, self._headers = self._headers, None
