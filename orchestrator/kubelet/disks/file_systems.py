@@ -57,9 +57,11 @@ async def format_and_mount(
     option_text = ",".join(("defaults", *options))
     read_only = "ro" in option_text.split(",")
     if await is_blank(device):
-        if read_only or not may_format:
-            cause = "in read-only mode" if read_only else "for a pod that may have used it as a raw device"
-            raise RuntimeFailure("FailedMount", f"cannot mount unformatted disk {device} {cause}")
+        if read_only:
+            raise RuntimeFailure("FailedMount", f"cannot mount unformatted disk {device} in read-only mode")
+        if not may_format:
+            text = f"the pod may have used the unformatted disk {device} as a raw device; only a new pod formats it"
+            raise RuntimeFailure("FailedMount", text)
         await run_checked(f"mkfs.{fs_type}", *FORMAT_OPTIONS.get(fs_type, ()), str(device), seconds=REWRITE_SECONDS)
     elif not read_only and shutil.which("fsck"):
         code, output = await run_program("fsck", "-a", str(device), seconds=REWRITE_SECONDS)
