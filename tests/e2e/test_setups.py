@@ -100,7 +100,8 @@ def test_a_port_forward_comes_from_the_localhost_of_the_pod(web):
     count = FIRST_BATCH + 2
     with forward_port(web, 80) as (_, fetch):
         assert [fetch() for _ in range(count)] == ["hello\n"] * count
-    assert {line.partition(":")[0] for line in web("logs", "web").splitlines() if "url:" in line} == {"127.0.0.1"}
+    log = web("logs", "web")
+    assert {line.partition(":")[0] for line in log.splitlines() if "response:200" in line} == {"127.0.0.1"}, log
 
 
 @pytest.mark.parametrize("port", [81, 82])
