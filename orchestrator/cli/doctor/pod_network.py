@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import json
-import os
-import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from importlib.resources import files
 from ipaddress import ip_address
-from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, report_warning
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
-from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES
+from orchestrator.kubelet.runtime.docker.tool import locate_python
 from orchestrator.machine_network.netlink import read_interface_networks
 
 Object = dict[str, Any]
@@ -109,9 +106,7 @@ def _measure_connections(
 
 
 def _build_pod(name: str, node: str, argument: str) -> Object:
-    python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
-    paths = [path for path in SYSTEM_DIRECTORIES if os.path.exists(path)]
-    paths += [path for path in (prefix, python) if not any(map(Path(path).is_relative_to, paths))]
+    python, prefix, paths = locate_python()
     volumes = {f"host-{number}": path for number, path in enumerate(paths)}
     container = {
         "name": name,

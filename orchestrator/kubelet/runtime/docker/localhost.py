@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from orchestrator.kubelet.runtime.docker.engine import translate_engine_errors, wait_for_exit
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
-from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount
+from orchestrator.kubelet.runtime.docker.tool import bind_mount, locate_python
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 
 if TYPE_CHECKING:
@@ -116,9 +116,7 @@ async def _run_sender(docker: aiodocker.Docker, spec: dict[str, Any]) -> None:
 
 
 def _build_sender_spec(network_mode: str, folder: str, count: int) -> dict[str, Any]:
-    python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
-    borrowed = [directory for directory in SYSTEM_DIRECTORIES if os.path.exists(directory)]
-    borrowed += [directory for directory in (prefix, python) if not any(map(Path(directory).is_relative_to, borrowed))]
+    python, prefix, borrowed = locate_python()
     host = {
         "AutoRemove": True,  # Podman removes no sandbox whose network another container has joined.
         "NetworkMode": network_mode,

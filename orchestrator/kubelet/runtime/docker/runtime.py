@@ -374,7 +374,7 @@ class DockerRuntime:
         return await self._socket_pools.take(sandbox_id)
 
     async def _fetch_sockets(self, sandbox_id: str, count: int) -> list[socket.socket]:
-        if self._engine.address.socket is None:
+        if self._engine.address.socket is None and self._info.get("Name") != os.uname().nodename:
             raise RuntimeFailure("PortForwardFailed", "the engine runs on another machine")
         sandbox = await self._inspect_container(sandbox_id)
         folder = self._root / sandbox["Config"]["Labels"][POD_UID]

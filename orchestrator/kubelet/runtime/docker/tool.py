@@ -9,6 +9,7 @@ import asyncio
 import os
 import shutil
 import signal
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -80,6 +81,14 @@ async def run_tool(
                 return ExecResult(code, "".join(await container.log(stdout=True)).encode())
             finally:
                 await container.delete(force=True)
+
+
+def locate_python() -> tuple[str, str, list[str]]:
+    """This process's interpreter, its prefix, and the paths that a container must mount to run that interpreter."""
+    python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
+    paths = [path for path in SYSTEM_DIRECTORIES if os.path.exists(path)]
+    paths += [path for path in (prefix, python) if not any(map(Path(path).is_relative_to, paths))]
+    return python, prefix, paths
 
 
 def bind_mount(path: str, *, read_only: bool = True) -> dict[str, Any]:

@@ -12,7 +12,6 @@ import hashlib
 import ipaddress
 import json
 import os
-import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol
@@ -26,9 +25,10 @@ from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.network.pod_network import DockerNetwork, ensure_network
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, publish_ports
-from orchestrator.kubelet.runtime.docker.tool import SYSTEM_DIRECTORIES, bind_mount
+from orchestrator.kubelet.runtime.docker.tool import bind_mount, locate_python
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import HostPort
+from orchestrator.kubelet.support import parse_engine_version
 
 if TYPE_CHECKING:
     import aiodocker
@@ -42,6 +42,10 @@ SYSCTLS = {
     "net.ipv4.ip_unprivileged_port_start": "0",
     "net.ipv4.ip_forward": "0",  # The program begins to forward when it has the policies.
     "net.ipv4.conf.all.send_redirects": "0",
+}
+CONNTRACK_SYSCTLS = {
+    "net.netfilter.nf_conntrack_tcp_timeout_close_wait": "3600",  # As with kube-proxy, late replies still arrive.
+    "net.netfilter.nf_conntrack_tcp_be_liberal": "1",  # A segment outside the window does not reset its connection.
 }
 PROTOCOLS_FILE = "/etc/protocols"
 """libnftables looks up the names of protocols there."""
@@ -85,6 +89,8 @@ class NetworkContainer:
         self._spec = network_container_spec(owner, network, services, path, program)
         publish_ports(self._spec, tuple(ports))
         self._spec["Labels"][SPEC_LABEL] = hashlib.sha256(json.dumps(self._spec).encode()).hexdigest()
+        if _can_tune_conntrack():  # This is no reason to replace a container, and so no part of the digest.
+            self._spec["HostConfig"]["Sysctls"] = SYSCTLS | CONNTRACK_SYSCTLS
         self._setup = setup
         self._engine = docker_engine
         self._network = network
@@ -198,6 +204,12 @@ class NetworkContainerKeeper(Actor):
         self.context.task(self._container.keep_running(), "network container")
 
 
+def _can_tune_conntrack() -> bool:
+    """The settings exist once the module is loaded. Older kernels hide them from a rootless engine."""
+    is_loaded = os.path.exists("/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal")
+    return is_loaded and parse_engine_version(os.uname().release) >= (5, 10)
+
+
 def network_container_spec(
     owner: str,
     network: DockerNetwork,
@@ -206,9 +218,8 @@ def network_container_spec(
     program: tuple[str, Mapping[str, str]],
 ) -> dict[str, Any]:
     """The request that creates the container. Its label is that of a node without a name, which no kubelet adopts."""
-    python, prefix = os.path.realpath(sys.executable), os.path.realpath(sys.base_prefix)
-    borrowed = [directory for directory in (*SYSTEM_DIRECTORIES, PROTOCOLS_FILE) if os.path.exists(directory)]
-    borrowed += [directory for directory in (prefix, python) if not any(map(Path(directory).is_relative_to, borrowed))]
+    python, prefix, borrowed = locate_python()
+    borrowed += filter(os.path.exists, [PROTOCOLS_FILE])
     source, environment = program
     # Pods cache the MAC address, so every replacement container gets the same one.
     hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
