@@ -134,7 +134,7 @@ def _generate_field(field: Field, names: dict[str, Any], *, reuses: bool = True)
             " for key, item in sorted(item.items()):",
             f"  key = key.encode(); item = {_generate_content(number, type.items, names)}",
             f"  item = {_generate_header(1, 'key', names)} + key + {_generate_header(2, 'item', names)} + item",
-            f"  out.append({_generate_header(number, 'item', names)}); out.append(item)",
+            f"  out += ({_generate_header(number, 'item', names)}, item)",
         ]
     elif type.kind == "list" and not type.wrapped:
         assert type.items is not None
@@ -150,7 +150,7 @@ def _generate_item(number: int, type: Type, names: dict[str, Any]) -> str:
     wire = _WIRES.get(type.kind, BYTES)
     if wire == BYTES:
         content = _generate_content(number, type, names)
-        return f"item = {content}; out.append({_generate_header(number, 'item', names)}); out.append(item)"
+        return f"item = {content}; out += ({_generate_header(number, 'item', names)}, item)"
     tag = encode_varint(number << 3 | wire)
     if type.kind == "boolean":
         return f"out.append({tag + bytes([1])!r} if item else {tag + bytes([0])!r})"
