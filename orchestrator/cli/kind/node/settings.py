@@ -31,6 +31,12 @@ KIND_DEFAULTS: Document = {
     "KubeProxyConfiguration": {"mode": "iptables", "iptables": {"minSyncPeriod": "1s"}, "conntrack": {"maxPerCore": 0}},
 }
 """What kind writes for every cluster, and Podium needs no setting for. Only other values get a note or a refusal."""
+KUBELET_DEFAULTS = {
+    "staticPodPath": "/etc/kubernetes/manifests",
+    "seccompDefault": False,
+    "enableSystemLogHandler": True,
+}
+"""The settings in which a kubelet on kind differs from Podium's defaults."""
 
 
 @dataclass
@@ -51,7 +57,7 @@ class NodeSetup(ClusterPlan):
         return str(self.settings["serviceCIDR"])
 
     def build_settings(self) -> Document:
-        kubelet = {"staticPodPath": "/etc/kubernetes/manifests", "seccompDefault": False} | self.nodes[0].kubelet
+        kubelet = KUBELET_DEFAULTS | self.nodes[0].kubelet
         return {"runtime": "cri", "apiserver": self.apiserver, "kubelet": kubelet, **self.settings}
 
 
