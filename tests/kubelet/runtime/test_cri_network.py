@@ -111,7 +111,12 @@ def test_the_usual_sockets_are_found_if_usable(tmp_path: Path, monkeypatch: pyte
 
 @pytest.mark.parametrize(
     ("name", "delegates", "is_foreign"),
-    [("nerdctl-bridge.conflist", False, False), ("00-multus.conf", True, False), ("10-flannel.conflist", False, True)],
+    [
+        ("nerdctl-bridge.conflist", False, False),
+        ("00-multus.conf", True, False),
+        ("00-multus.conf", False, True),
+        ("10-other.conflist", True, True),
+    ],
 )
 def test_only_the_file_that_the_runtime_uses_replaces_the_network(folders, name, delegates, is_foreign):
     assert write_configuration(folders)

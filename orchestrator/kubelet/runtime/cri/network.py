@@ -53,14 +53,14 @@ def read_cni_folders(info: Mapping[str, str]) -> CniFolders:
 
 
 def has_foreign_configuration(folders: CniFolders) -> bool:
-    """Whether the file that the runtime uses is not Podium's, and does not delegate to it as Multus does. Blocking."""
+    """Whether the file that the runtime uses is neither Podium's nor one of Multus that delegates to it. Blocking."""
     folder = folders.configuration
     names = [file.name for file in folder.glob("*") if file.suffix in SUFFIXES and not file.is_dir()]
     if (first := min(names, default=CONFIG_FILE)) == CONFIG_FILE:
         return False
     with suppress(OSError):
         text = (folder / first).read_text(errors="replace")
-        return CONFIG_FILE not in text and f"podium-{bridge_name(str(folder))}" not in text
+        return not ("multus" in first and (CONFIG_FILE in text or f"podium-{bridge_name(str(folder))}" in text))
     return True
 
 
