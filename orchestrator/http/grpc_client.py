@@ -16,7 +16,7 @@ from urllib.parse import unquote, urlsplit
 
 import hpack
 
-from orchestrator.http.http1_client import CONNECT_SECONDS, RequestNotSent
+from orchestrator.http.http1_client import RequestNotSent, get_connect_seconds
 from orchestrator.http.http2.errors import REFUSED_STREAM
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
@@ -338,7 +338,7 @@ async def open_grpc_connection(url: str, build_tls_context: Callable[[], ssl.SSL
             tls = build_tls_context()
             tls.set_alpn_protocols(["h2", "http/1.1"])  # Without a common protocol, a server may end the handshake.
         host, port = address.hostname or "", address.port or (443 if tls else 80)
-        async with asyncio.timeout(CONNECT_SECONDS):
+        async with asyncio.timeout(get_connect_seconds(url)):
             await asyncio.get_running_loop().create_connection(lambda: connection, host, port, ssl=tls)
     except (OSError, ValueError) as error:
         raise RequestNotSent(f"cannot connect to {url}: {error!r}") from error

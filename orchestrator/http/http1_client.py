@@ -14,6 +14,8 @@ from urllib.parse import urlsplit
 import httptools
 
 CONNECT_SECONDS = 2.0
+TLS_CONNECT_SECONDS = 8.0
+"""The kernel accepts a connection, but a handshake needs CPU time in both processes, which may be busy."""
 MAX_CONNECTIONS = 64
 """The most concurrent requests to one endpoint. Others wait."""
 IDLE_SECONDS = 15.0
@@ -22,7 +24,11 @@ REQUEST_TEMPLATE = b"POST %s%s HTTP/1.1\r\nHost: %s\r\n%sContent-Type: applicati
 
 
 class RequestNotSent(Exception):
-    """No connection could be made, so the server has not seen the request."""
+    """No connection could be made, or the server takes no requests. The request has had no effect."""
+
+
+def get_connect_seconds(url: str) -> float:
+    return TLS_CONNECT_SECONDS if url.startswith("https:") else CONNECT_SECONDS
 
 
 class ConnectionPool:
@@ -76,7 +82,7 @@ class ConnectionPool:
         try:
             host, port = self._address.hostname or "", self._address.port or (443 if secure else 80)
             tls = self._get_tls_context() if secure else None
-            async with asyncio.timeout(CONNECT_SECONDS):
+            async with asyncio.timeout(get_connect_seconds(self.url)):
                 return (await loop.create_connection(Http1ClientConnection, host, port, ssl=tls))[1]
         except (OSError, ValueError) as error:
             raise RequestNotSent(f"cannot connect to {self.url}: {error!r}") from error

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import ssl
+import time
 from contextlib import aclosing
+from datetime import UTC, datetime
 
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from actors.durable import etcd_client as of_actors
-from orchestrator.http.http1_client import ConnectionPool, RequestNotSent
+from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
+from orchestrator.pki import certificates
 from orchestrator.pki.client_context import create_client_context
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
 from tests.store.etcd import free_ports
@@ -120,3 +124,42 @@ async def test_the_watch_leaves_a_member_at_which_a_call_failed(client):
             await client.call("cut", {})
         with pytest.raises(EtcdUnavailable):
             await anext(watch)
+
+
+@pytest.mark.parametrize(
+    ("body", "safe"),
+    [
+        ('{"code":9,"message":"etcdserver: rpc not supported for learner"}', False),
+        ('{"code":14,"message":"etcdserver: rpc not supported for learner"}', False),
+        ('{"code":9,"message":"etcdserver: not capable"}', False),
+        ("<h1>503 Service Unavailable</h1>", True),
+    ],
+)
+async def test_a_call_that_an_endpoint_cannot_serve_goes_to_the_next_endpoint(url, body, safe):
+    async def refuse(request):
+        return web.Response(text=body, status=503)
+
+    async with RawTestServer(refuse) as server:
+        client = EtcdClient([f"127.0.0.1:{server.port}", url])
+        try:
+            assert "port" in await client.call("kv/txn", {}, safe=safe)
+        finally:
+            await client.close()
+
+
+@pytest.mark.slow
+async def test_a_tls_handshake_may_take_longer_than_a_plain_connection(tmp_path):
+    authority = certificates.make_ca(now := datetime.now(UTC))
+    authority.save(tmp_path, "ca")
+    certificates.make_member_cert(authority, now, "localhost").save(tmp_path, "server")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    context.load_cert_chain(tmp_path / "server.crt", tmp_path / "server.key")
+    context.sni_callback = lambda *_: time.sleep(CONNECT_SECONDS + 0.1)  # The machine is busy.
+    server = RawTestServer(handle_request)
+    await server.start_server(ssl=context)
+    pool = ConnectionPool(f"https://localhost:{server.port}", lambda: create_client_context(tmp_path / "ca.crt"))
+    try:
+        assert await pool.post("/echo", b"text", 30) == b"text"
+    finally:
+        pool.close()
+        await server.close()

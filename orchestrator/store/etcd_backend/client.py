@@ -19,7 +19,7 @@ import orjson
 
 from actors.log import Log
 from orchestrator.http.grpc_client import NOT_PROCESSED, OK, GrpcCall, GrpcConnection, open_grpc_connection
-from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
+from orchestrator.http.http1_client import ConnectionPool, RequestNotSent, get_connect_seconds
 from orchestrator.store.etcd_backend import messages
 from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX, encode_key
 from orchestrator.store.etcd_backend.messages import WatchResponse
@@ -43,6 +43,8 @@ NO_LEASE = "etcdserver: requested lease not found"
 LEASE_EXISTS = "etcdserver: lease already exists"
 TOKEN_ERRORS = ("etcdserver: invalid auth token", "etcdserver: revision of auth store is old")
 """The errors for a token that has expired, or that was issued before a restart of etcd or a change of its users."""
+ENDPOINT_ERRORS = ("etcdserver: rpc not supported for learner", "etcdserver: not capable")
+"""The errors with which a member refuses a call that another member would serve. Their codes vary between versions."""
 ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 
 Json = dict[str, Any]
@@ -56,6 +58,10 @@ class EtcdRefused(Exception):
     def __init__(self, message: str) -> None:
         super().__init__(message)
         self.message = message
+
+
+class ForeignResponse(EtcdRefused):
+    """Another server than etcd has answered, such as a proxy whose member is down."""
 
 
 class EtcdUnavailable(Exception):
@@ -129,7 +135,9 @@ class EtcdClient:
                 return cast("Json", shift_document(response, self.revision_offset))
             except RequestNotSent as error:
                 self._switch_endpoint(endpoint, error)
-            except (OSError, EtcdOutcomeUnknown) as error:
+            except (OSError, EtcdOutcomeUnknown, ForeignResponse) as error:
+                if isinstance(error, ForeignResponse) and len(self._endpoints) == 1:
+                    raise
                 self._switch_endpoint(endpoint, error)
                 if not safe:
                     raise EtcdOutcomeUnknown(f"{path} at {endpoint.url}: {error!r}") from error
@@ -229,7 +237,7 @@ class EtcdClient:
                     async with aclosing(open_watch(endpoint, start_revision, token)) as responses:
                         async for response in responses:
                             yield _check_watch_response(shift_watch_response(response, self.revision_offset))
-        except (aiohttp.ClientError, OSError, RequestNotSent, EtcdOutcomeUnknown) as error:
+        except (aiohttp.ClientError, OSError, RequestNotSent, EtcdOutcomeUnknown, ForeignResponse) as error:
             self._switch_endpoint(endpoint, error)
             raise EtcdUnavailable(f"watching {endpoint.url}: {error!r}") from error
         finally:
@@ -271,7 +279,7 @@ class EtcdClient:
     ) -> AsyncGenerator[WatchResponse, None]:
         assert self._session is not None, "the client is open"
         body = orjson.dumps({"create_request": {**ALL_KEYS, "start_revision": start_revision}})
-        timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_SECONDS)
+        timeout = aiohttp.ClientTimeout(total=None, sock_connect=get_connect_seconds(endpoint.url))
         url, headers = f"{endpoint.url}/v3/watch", {"Authorization": token} if token else {}
         tls = self._load_tls_context() if url.startswith("https:") else True
         async with asyncio.timeout(CALL_SECONDS):
@@ -322,12 +330,14 @@ def _parse_response(body: bytes) -> Json:
     try:
         response: Json = orjson.loads(body)
     except orjson.JSONDecodeError as error:
-        raise EtcdRefused(f"expected JSON, found {body[:120]!r}") from error
+        raise ForeignResponse(f"expected JSON, found {body[:120]!r}") from error
     if "error" not in response and not ("code" in response and "message" in response):
         return response
     # "error" is an object in streams. In other responses it is text, and missing since etcd 3.6.
     error_body = response["error"] if isinstance(response.get("error"), dict) else response
     message = str(error_body.get("message") or response.get("error"))
+    if message in ENDPOINT_ERRORS:
+        raise RequestNotSent(message)
     if error_body.get("code", error_body.get("grpc_code")) in INDETERMINATE_CODES:
         raise EtcdOutcomeUnknown(message)
     raise EtcdRefused(message)
