@@ -190,7 +190,10 @@ class HistoryRecorder(Actor):
     async def _matches_store_at(self, revision: int) -> bool:
         reply: ChangesSinceReply = await self._ask_store(GetChangesSince(revision - 1))
         changes = [change for change in decode_changes(reply.encoded) if change.revision == revision]
-        recorded = await self._run_on_files(self._files.get, [change.value.key for change in changes], revision)
+        try:
+            recorded = await self._run_on_files(self._files.get, [change.value.key for change in changes], revision)
+        except NotRecorded:  # The store has gone back to before the recorded history, or into a gap.
+            return False
         return recorded == [None if change.deleted else change.value for change in changes]
 
     async def _fetch_changes(self, min_revisions: int) -> bool:

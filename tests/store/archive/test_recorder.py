@@ -287,3 +287,14 @@ async def test_changes_that_cannot_be_recorded_are_a_degradation_until_they_are(
             await store.ask(Batch([Change("key", (b"value",))]))
             assert await wait_until(lambda: read_causes(system)) == {"history": "No space left on device"}
         await wait_until(lambda: not read_causes(system))
+
+
+async def test_the_history_begins_again_if_the_store_goes_back_to_before_its_start(tmp_path: Path) -> None:
+    later, earlier = MemoryLog(), MemoryLog()
+    async with System() as system:
+        await put(await system.spawn(child(Store, earlier, name="earlier")), "a/x", "kept")
+        store = await system.spawn(child(Store, later, name="later"))
+        await store.ask(Compact([await put(store, "a/x", text) for text in "123"][-1]))
+    for log, values in (later, [b"3"]), (earlier, [b"kept"]):
+        async with start_recorded_store(log, tmp_path) as (_, recorder):
+            assert [change.value.parts[0] for change in await recorder.ask(GetKeyChanges("a/x"))] == values
