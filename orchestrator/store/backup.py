@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 import msgspec
 
@@ -125,15 +125,16 @@ def read_snapshot_values(source: Path) -> tuple[list[Value], float]:
 
 
 async def restore_snapshot(
-    path: str, source: Path, bump_revision: int = 0, keys: Keyring | None = None
+    path: str, source: Path, bump_revision: int = 0, keys: Keyring | None = None, *, members: Collection[int] = ()
 ) -> SnapshotSummary:
     """Creates a log at ``path``, where there must be none, with the state of the snapshot, as a group of one.
 
     With ``bump_revision`` its revisions begin that much later, and the skipped ones are compacted. So a watch that
     began after the snapshot was taken is told to list again, instead of waiting for revisions that occur a second time.
+    The numbers in ``members`` are not used again. A snapshot itself names neither founders nor members on etcd.
     """
     machine = _load_snapshot(source)
-    machine.config = Membership(addresses=machine.config.reduce_to(1).addresses)
+    machine.config = Membership(addresses=machine.config.reduce_to(1).addresses | dict.fromkeys(members, ""))
     if bump_revision:
         machine.skip_to_revision(machine.revision + bump_revision)
     log = EncryptedLog(SqliteLog(path), keys)

@@ -20,6 +20,7 @@ from orchestrator.cluster.incarnation.fence import list_succession_protocols
 from orchestrator.cluster.incarnation.gate import ID_KEY, decode_cluster_id
 from orchestrator.cluster.incarnation.record import read_incarnation_record
 from orchestrator.cluster.keys import ensure_member_certificate
+from orchestrator.cluster.members.etcd_group import GROUP
 from orchestrator.cluster.members.location import parse_peer_address
 from orchestrator.cluster.members.roster import ROSTER_KEY, Roster
 from orchestrator.cluster.membership import load_member_tls
@@ -39,10 +40,12 @@ class OriginalCluster(NamedTuple):
     members: dict[str, tuple[str, int]]
     """The host and the port at which each member accepts other members, by the URL of its API server."""
     service_range: str = ""
+    numbers: frozenset[int] = frozenset()
+    """The numbers that members have or had, except for 1, which the restored server takes."""
 
 
 def read_original_cluster(snapshot: Path) -> OriginalCluster:
-    keys = (ID_KEY, ROSTER_KEY, DEFAULT_RANGE_KEY)
+    keys = (ID_KEY, ROSTER_KEY, GROUP.key, DEFAULT_RANGE_KEY)
     values = {value.key: value for value in read_snapshot_values(snapshot)[0] if value.key in keys}
     roster = msgspec.json.decode(values[ROSTER_KEY].parts[0], type=Roster) if ROSTER_KEY in values else {}
     members = {}
@@ -53,9 +56,10 @@ def read_original_cluster(snapshot: Path) -> OriginalCluster:
                 members[record.url or f"https://{format_url_host(host)}:{DEFAULT_PORT}"] = host, port
     cluster_id = decode_cluster_id(values.get(ID_KEY))
     ranges = values.get(DEFAULT_RANGE_KEY)
-    return OriginalCluster(
-        cluster_id, members, to_encoded_object(ranges).decode()["spec"]["cidrs"][0] if ranges else ""
-    )
+    service_range = to_encoded_object(ranges).decode()["spec"]["cidrs"][0] if ranges else ""
+    group = GROUP.decode(values.get(GROUP.key))
+    numbers = frozenset((*roster, *group.members, *group.removed)) - {1}
+    return OriginalCluster(cluster_id, members, service_range, numbers)
 
 
 def check_original_members(data_dir: Path, original: OriginalCluster, *, stop: bool) -> list[str]:

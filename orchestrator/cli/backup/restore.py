@@ -116,6 +116,9 @@ def restore_backup(
             _remove_staging(staging)
             if is_new and not any(data_dir.iterdir()):
                 data_dir.rmdir()
+    store_keys = load_settings(inspect_data_dir(data_dir)).store_key_file
+    if store_keys and store_keys.is_relative_to(data_dir):
+        notes.append(f"the key of the Secrets is now in {store_keys}; move it elsewhere, and update encryptionKeys")
     if not manifest.volumes:
         notes.append(f"the backup has no volumes; a pod starts only if its volume is in {data_dir / CLAIMS_DIRECTORY}")
     timestamp = datetime.fromtimestamp(manifest.created, UTC)
@@ -198,10 +201,10 @@ def _create_store(staging: Path, manifest: Manifest) -> tuple[str, OriginalClust
     bump = compute_revision_bump(manifest.created, time.time())
     try:
         keys = load_keys(key_file) if key_file and key_file.is_relative_to(staging / RESTORED_SETTINGS) else None
-        summary = asyncio.run(restore_snapshot(str(staging / LOG_FILE), snapshot, bump, keys))
+        original = read_original_cluster(snapshot)
+        summary = asyncio.run(restore_snapshot(str(staging / LOG_FILE), snapshot, bump, keys, members=original.numbers))
     except (LogError, SnapshotDamaged, UnreadableSnapshot) as error:
         raise BackupError(f"cannot restore the store: {error}") from error
-    original = read_original_cluster(snapshot)
     snapshot.unlink()
     if original.service_range not in ("", DEFAULT_RANGE) and not (staging / RANGE_FILE).exists():  # As for a group.
         write_private_file(staging / RANGE_FILE, f"{original.service_range}\n".encode(), mode=0o644)

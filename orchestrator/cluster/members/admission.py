@@ -24,7 +24,13 @@ from orchestrator.cluster.keys import read_shared_files
 from orchestrator.cluster.members.admission_route import CONFLICT, PROOF_REQUIRED, AdmitMember
 from orchestrator.cluster.members.documents import ASK_SECONDS
 from orchestrator.cluster.members.location import choose_peer_address, format_api_url
-from orchestrator.cluster.members.roster import Roster, read_roster, replace_record_fields, update_roster
+from orchestrator.cluster.members.roster import (
+    Roster,
+    read_roster,
+    replace_record_fields,
+    resolve_addresses,
+    update_roster,
+)
 from orchestrator.cluster.members.state_file import (
     SHARED_SETTINGS,
     build_first_state,
@@ -113,12 +119,9 @@ class MemberAdmission(Actor):
         if has_foreign_record(roster, self._config):
             raise Refused("unavailable", "the server has not updated the roster of members yet")
         await self._check_node_name(request, roster)
-        addresses = {
-            entry.member: (roster[entry.member].address if entry.member in roster else "")
-            or entry.address
-            or self._config.members.get(entry.member, "")
-            for entry in await self._store.ask(MemberList(), ASK_SECONDS)
-        }
+        entries = await self._store.ask(MemberList(), ASK_SECONDS)
+        members = {entry.member: entry.address or self._config.members.get(entry.member, "") for entry in entries}
+        addresses = resolve_addresses(members, roster)
         replaced_members = find_replaced_members(request, addresses, roster)
         removed_members = await self._store.ask(RemovedMemberList(), ASK_SECONDS)
         for member in replaced_members:

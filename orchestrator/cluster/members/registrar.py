@@ -96,12 +96,22 @@ class MemberRegistrar(Actor):
         if own_number in removed_members:
             return
         roster = await update_roster(self._store, partial(replace_record_fields, member=own_number, **self._own_fields))
+        if not self._applied_roster:
+            removed_members = [*removed_members, *await self._list_former_members(roster)]
         if not roster.keys().isdisjoint(removed_members):
             await self._delete_removed_nodes(roster, removed_members)
             roster = await update_roster(self._store, partial(drop_records, members=removed_members))
         if roster != self._applied_roster:
             await self._apply_roster(roster)
             self._applied_roster = roster
+
+    async def _list_former_members(self, roster: Roster) -> set[int]:
+        """The records that belong to no member of the store, because a restore has brought them from another store.
+
+        Only the first sync looks for such records, because the list of members also reflects uncommitted removals.
+        """
+        members = {entry.member for entry in await self._store.ask(MemberList(), ASK_SECONDS)}
+        return roster.keys() - members - {self._config.member}
 
     async def _delete_removed_nodes(self, roster: Roster, removed_members: Collection[int]) -> None:
         """Delete the Nodes of removed members, so that their pods are replaced. A successor may have taken a name."""

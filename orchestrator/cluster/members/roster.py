@@ -1,8 +1,11 @@
-"""The roster: the address, the nodes and the address ranges of every member."""
+"""The roster: the address, the nodes and the address ranges of every member.
+
+The roster only describes members. Raft's configuration, or the group in etcd, decides who is a member.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 import msgspec
@@ -40,6 +43,11 @@ async def update_roster(store: Ref[StoreRequest], change: Callable[[Roster], Ros
     ``change`` is called again if another member has changed the roster meanwhile.
     """
     return await _ROSTER.update(store, change)
+
+
+def resolve_addresses(members: Mapping[int, str], roster: Roster) -> dict[int, str]:
+    """The latest address of each of the store's ``members``. The store has none for founders and moved members."""
+    return {member: roster.get(member, MemberRecord()).address or address for member, address in members.items()}
 
 
 def replace_record_fields(roster: Roster, member: int, **fields: Any) -> Roster:

@@ -68,11 +68,13 @@ def read_member_state(data_dir: Path) -> MemberState | None:
     """The state of the member in ``data_dir``; None if there is none. Raises ``StartError`` for a damaged file."""
     path = data_dir / MEMBER_FILE
     try:
-        return msgspec.json.decode(path.read_bytes(), type=MemberState)
+        state = msgspec.json.decode(path.read_bytes(), type=MemberState)
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (OSError, msgspec.DecodeError) as error:
         raise StartError(f"cannot read {path}: {error}") from error
+    members = {member: address for member, address in state.members.items() if address}  # 0.5.0 wrote empty addresses.
+    return msgspec.structs.replace(state, members=members)
 
 
 def write_member_state(data_dir: Path, state: MemberState) -> None:

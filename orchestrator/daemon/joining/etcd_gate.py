@@ -22,7 +22,7 @@ from orchestrator.cluster.members.documents import ASK_SECONDS
 from orchestrator.cluster.members.etcd_group import GROUP, Group
 from orchestrator.cluster.members.key_record import KEY_RECORD, KeyRecord
 from orchestrator.cluster.members.location import choose_peer_address
-from orchestrator.cluster.members.roster import replace_record_fields, update_roster
+from orchestrator.cluster.members.roster import read_roster, replace_record_fields, resolve_addresses, update_roster
 from orchestrator.cluster.members.state_file import build_first_state, read_member_state, write_member_state
 from orchestrator.cluster.membership import MAX_MEMBERS, list_node_names
 from orchestrator.cluster.network.builder import get_advertise_address, listens_on_all_addresses
@@ -173,9 +173,10 @@ class EtcdGate(Actor):
             if len(group.members) >= MAX_MEMBERS:
                 raise Refused("full", f"the control plane has {MAX_MEMBERS} members, which is the limit")
             number = choose_member_number(group.members, group.removed)
-            address = choose_peer_address(get_advertise_address(config), on_etcd=True, taken=group.members.values())
+            addresses = resolve_addresses(group.members, await read_roster(self._store))
+            address = choose_peer_address(get_advertise_address(config), on_etcd=True, taken=addresses.values())
             await self._store.ask(MemberAdd(number, address), ASK_SECONDS)
-            members = group.members | {number: address}
+            members = {member: known for member, known in addresses.items() if known} | {number: address}
             state = build_first_state(config, number, members, keeps_node_names=self._has_run_nodes())
             write_member_state(self._data_dir, state)
             self._restart_daemon()
