@@ -59,23 +59,22 @@ class BackupScheduler(Actor):
         self._data_dir = data_dir
         self._recorder = recorder
         self._run_podium = run_podium
-        parent = inspect_data_dir(data_dir.parent)
-        is_in_group = parent.kind is DataDirKind.GROUP and data_dir in parent.daemon_dirs
-        self._cluster_dir = parent.path if is_in_group else data_dir
+        self._cluster_dir = find_cluster_dir(data_dir)
         self._last_backup = 0.0
         """The Unix time of the last backup, or of the first start with a schedule."""
         self._next_attempt = 0.0
         """The monotonic time before which no backup starts; infinite while one runs."""
 
     async def start(self) -> None:
-        self._last_backup = self._read_last_backup() or self._record_backup(self.context.clock.time())
+        self._last_backup = read_last_backup(self._cluster_dir) or self._record_backup(self.context.clock.time())
         self.context.send_every(CHECK_SECONDS, CheckSchedule())
 
     async def receive(self, message: CheckSchedule) -> None:
         clock = self.context.clock
         if clock.monotonic() < self._next_attempt or not self._is_due(clock.time()):
             return
-        self._last_backup = max(self._last_backup, self._read_last_backup())  # Another member may have made it.
+        # Another member may have made the backup.
+        self._last_backup = max(self._last_backup, read_last_backup(self._cluster_dir))
         if self._is_due(clock.time()) and self._is_first_running_member():
             self._next_attempt = math.inf
             self.context.task(self._create_backup(), "backup")
@@ -114,17 +113,24 @@ class BackupScheduler(Actor):
             _report_retention(output)
         self._next_attempt = clock.monotonic() + (RETRY_SECONDS if code else 0.0)
 
-    def _read_last_backup(self) -> float:
-        """The stored time of the last backup; 0 if the file is missing or damaged."""
-        try:
-            return float(int((self._cluster_dir / LAST_BACKUP_FILE).read_text()))
-        except (OSError, ValueError):
-            return 0.0
-
     def _record_backup(self, timestamp: float) -> float:
         with suppress(OSError):  # On a full disk, the time in memory keeps the schedule.
             (self._cluster_dir / LAST_BACKUP_FILE).write_text(f"{int(timestamp)}\n")
         return timestamp
+
+
+def find_cluster_dir(data_dir: Path) -> Path:
+    """The directory that is backed up: that of the daemon's group on this machine, or else the daemon's own."""
+    parent = inspect_data_dir(data_dir.parent)
+    return parent.path if parent.kind is DataDirKind.GROUP and data_dir in parent.daemon_dirs else data_dir
+
+
+def read_last_backup(cluster_dir: Path) -> float:
+    """The stored time of the last backup; 0 if the file is missing or damaged."""
+    try:
+        return float(int((cluster_dir / LAST_BACKUP_FILE).read_text()))
+    except (OSError, ValueError):
+        return 0.0
 
 
 def _report_retention(output: str) -> None:

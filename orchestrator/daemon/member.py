@@ -206,7 +206,7 @@ def _leave_group(data_dir: Path, control: RunControl) -> None:
 
 
 async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> None:
-    """Start the actors that admit members, keep the roster and follow the machine's address."""
+    """Start the actors that admit members, keep the roster, monitor backups and follow the machine's address."""
     from orchestrator.cluster.members.admission import MemberAdmission
     from orchestrator.cluster.members.admission_route import ADMISSION_ACTOR
     from orchestrator.cluster.members.registrar import MemberRegistrar
@@ -216,10 +216,16 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
     config, spawn = cluster.config, cluster.system.spawn
     store, client = cluster.store, cluster.client
     if cluster.peers is not None:
+        from orchestrator.daemon.backup_monitor import BackupMonitor
+
+        assert config.data_dir is not None
         registrar = partial(
             MemberRegistrar, store, client, config=config, peers=cluster.peers, proxies=cluster.member_nodes
         )
         await spawn(build_component_spec(registrar, "roster"))
+        schedule = config.backup.schedule if config.backup else ""
+        monitor = partial(BackupMonitor, store, config.member, config.data_dir, schedule)
+        await spawn(build_component_spec(monitor, "backup-monitor"))
     admission = partial(MemberAdmission, store, client, config=config, restart_daemon=control.request_restart)
     await spawn(build_component_spec(admission, ADMISSION_ACTOR))
     if listens_on_all_addresses(config):

@@ -333,7 +333,12 @@ async def test_each_background_task_of_a_restored_member_restarts_its_actor(fold
         await member.spawn_incarnation_actors(cluster, folder)
         await check_supervision(
             cluster.system,
-            ["MemberRegistrar._sync_forever", "VolumeAuditor._audit_forever", "PredecessorWatcher._watch_predecessors"],
+            [
+                "MemberRegistrar._sync_forever",
+                "BackupMonitor._check_forever",
+                "VolumeAuditor._audit_forever",
+                "PredecessorWatcher._watch_predecessors",
+            ],
             ["PeerConnector._sync_peers", "SuccessionWatcher._check_peers"],
         )
         await check_writes(cluster.client)

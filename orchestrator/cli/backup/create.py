@@ -17,7 +17,7 @@ from orchestrator.cli.backup.locations import delete_old_archives, format_archiv
 from orchestrator.cli.backup.locking import lock_data_dir
 from orchestrator.cli.backup.manifest import CLUSTER_PATHS, KEYS_DIRECTORY, MANIFEST_FILE, SNAPSHOT_FILE, Manifest
 from orchestrator.cli.backup.packing import compress_archive, pack_bytes, pack_open_file, pack_volume
-from orchestrator.cli.backup.settings import ClusterSettings, FileContents, load_settings, read_tree
+from orchestrator.cli.backup.settings import ETCD_CONFIG_FILE, ClusterSettings, FileContents, load_settings, read_tree
 from orchestrator.cli.backup.state import list_member_nodes, save_state
 from orchestrator.cli.backup.volumes import list_uncovered_nodes, list_volumes
 from orchestrator.cluster.backup_policy import RETENTION_WARNING
@@ -168,6 +168,7 @@ def _describe_differences(contents: DataDirContents, settings: ClusterSettings) 
         notes.append("the control plane now has one member; `podium token create --control-plane` adds others")
     if settings.store:
         notes.append("the state is now in the data directory; the original's etcd is not used or changed")
+        notes.append(f"the settings and credentials for that etcd are inactive in {ETCD_CONFIG_FILE}")
     if settings.error:
         notes.append(f"the backup lacks the configuration file ({settings.error})")
     return notes

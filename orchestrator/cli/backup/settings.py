@@ -17,10 +17,13 @@ from orchestrator.cli.backup.errors import BackupError, print_warning
 from orchestrator.cluster.backup_policy import BackupPolicy, parse_backup_policy
 from orchestrator.cluster.config import expect_type, read_yaml_mapping
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.etcd_settings import FILE_FIELDS
 from orchestrator.cluster.members.state_file import FIXED_SETTINGS, read_member_state
 from orchestrator.daemon.datadir import RESTORED_SETTINGS, DataDirContents, DataDirKind
 
 CONFIG_FILE = f"{RESTORED_SETTINGS}/config.yaml"
+ETCD_CONFIG_FILE = f"{RESTORED_SETTINGS}/etcd.yaml"
+"""The same settings with ``store`` and ``etcd``. This file applies only if the user passes it to a command."""
 LOCAL_SETTINGS = ("dataDir", "store", "etcd", "member", "members", "joins", "nodePrefix", "name", "manifests")
 """The settings that tie a daemon to the original's state. A restored cluster has its own log and one member."""
 
@@ -67,7 +70,9 @@ class ClusterSettings:
             document["encryptionKeys"] = str(key_file)
         if token_file := self.options.get("token_auth_file"):
             document["apiserver"] = document.get("apiserver", {}) | {"token-auth-file": token_file}
-        for number, (section, name) in enumerate(list_path_settings(document), 1):
+        etcd = dict(_get_section(self.document, "etcd")) if self.store else {}
+        etcd_paths = [(etcd, name) for name in FILE_FIELDS if isinstance(etcd.get(name), str) and etcd[name]]
+        for number, (section, name) in enumerate([*list_path_settings(document), *etcd_paths], 1):
             path = self.folder / Path(section[name]).expanduser()
             if path.exists():
                 section[name] = f"{number}-{path.name}"
@@ -76,6 +81,8 @@ class ClusterSettings:
                 print_warning(f"{path}, which the setting {name} names, does not exist")
         if "backup" in document:
             document["backup"] = self._rewrite_backup_setting(files)
+        if self.store:
+            files[ETCD_CONFIG_FILE] = yaml.safe_dump(document | {"store": self.store, "etcd": etcd}).encode(), 0o600
         omitted = (*last_start.PATH_OPTIONS, "store", "manifests")
         options = {name: value for name, value in self.options.items() if name not in omitted}
         if document:

@@ -300,3 +300,16 @@ def test_a_backup_with_damaged_keys_deletes_no_older_archive(podium, original, n
     assert str(original / "pki" / name.partition(".")[0]) in error
     assert list((original / "backups").iterdir()) == archives
     assert "keep an older archive" in podium("backup", "create", "--data-dir", original)
+
+
+def test_the_settings_for_etcd_are_restored_but_inactive(podium, original, tmp_path):
+    write_file(tmp_path / "etc/password", "secret")
+    write_file(tmp_path / "etc/podium.yaml", "nodes: 2\netcd: {user: podium, passwordFile: password}")
+    last_start.save_start_options(original, {"store": "etcd://127.0.0.1:1", "config": f"{tmp_path}/etc/podium.yaml"})
+    podium("backup", "create", tmp_path / "archive", "--data-dir", original)
+    shutil.rmtree(tmp_path / "etc")
+    assert "etcd.yaml" in podium("backup", "restore", tmp_path / "archive", "--data-dir", tmp_path / "copy")
+    assert last_start.load_start_options(tmp_path / "copy") == {"config": "restored-settings/config.yaml"}
+    assert not load(tmp_path / "copy/restored-settings/config.yaml", ClusterConfig()).store
+    config = load(tmp_path / "copy/restored-settings/etcd.yaml", ClusterConfig())
+    assert (config.store, config.etcd.read_password(), config.nodes) == ("etcd://127.0.0.1:1", "secret", 2)
