@@ -134,10 +134,10 @@ def format_member_problems(status: Object) -> Iterator[str]:
 
 
 def format_degradations(status: Object, width: int) -> Iterator[str]:
-    for entry in status.get("degradations") or ():
-        yield from textwrap.wrap(
-            f"{DEGRADED} {adapt_quoted_commands(Degradation(**entry).format_line())}", width, subsequent_indent="  "
-        )
+    for field, label in ("degradations", "degraded"), ("warnings", "warning"):
+        for entry in status.get(field) or ():
+            line = adapt_quoted_commands(Degradation(**entry).format_line(label))
+            yield from textwrap.wrap(f"{DEGRADED} {line}", width, subsequent_indent="  ")
 
 
 def is_renewal_degraded(status: Object) -> bool:

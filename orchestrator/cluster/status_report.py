@@ -21,7 +21,7 @@ from orchestrator.client.metrics.components import ComponentMetrics, Workload, c
 from orchestrator.client.nodes.incarnation import describe_identity
 from orchestrator.client.protocol import Options
 from orchestrator.client.requests import list_
-from orchestrator.cluster.degradation import DegradationsByName, flatten_degradations
+from orchestrator.cluster.degradation import Degradation, DegradationsByName, flatten_degradations
 from orchestrator.cluster.incarnation.record import read_identity
 from orchestrator.cluster.membership import format_system_name, is_member_connected
 from orchestrator.cluster.profiling.sampler import ProcessProfile, record_profile
@@ -111,7 +111,9 @@ class StatusReportBuilder:
         data_dir: Path | None = None,
         *,
         on_etcd: bool = False,
+        warnings: Sequence[Degradation] = (),
     ) -> None:
+        self._warnings = warnings
         self._on_etcd = on_etcd
         self._group_degradations = group_degradations
         self._data_dir = data_dir
@@ -151,6 +153,7 @@ class StatusReportBuilder:
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},
             "unready": [*unready, *find_nodes_under_pressure(nodes)][:MAX_UNREADY],
             "degradations": [entry._asdict() for entry in flatten_degradations(degradations)],
+            "warnings": [entry._asdict() for entry in self._warnings],
             "pods": await self._count_pods() if has_majority else 0,
             "members": members,
             "onEtcd": self._on_etcd,

@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cluster.config import ClusterConfig, document, settings
+from orchestrator.cluster.degradation import list_store_warnings
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
@@ -251,7 +252,8 @@ async def serve_cluster(
         _record_start(config, directory, record)
         on_started()
         await announce_start(cluster.system, config, record, notifier)
-        warnings = "".join(f"{entry.format_line('warning')}\n" for entry in cluster.node_factory.list_warnings())
+        entries = [*cluster.node_factory.list_warnings(), *list_store_warnings(config)]
+        warnings = "".join(f"{entry.format_line('warning')}\n" for entry in entries)
         report_start_outcome(ready_fd, {"url": record.url, "warnings": warnings})
         if ready_fd is None:
             sys.stderr.write(warnings)

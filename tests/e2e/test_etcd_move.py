@@ -2,16 +2,21 @@
 
 import asyncio
 import json
+import os
+import re
+import shlex
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
+from pathlib import Path
 
 import pytest
 
 from orchestrator.cli.main import main
 from orchestrator.store.etcd_backend.encoding import encode_key
 from orchestrator.store.etcd_backend.moving import EtcdMove
-from tests.e2e.daemon import CommandFailed
+from tests.e2e.binaries import skip_unavailable
+from tests.e2e.daemon import COMMAND, CommandFailed, run_command
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import Members
 from tests.e2e.releases import extract_release, run_python
@@ -167,6 +172,7 @@ def test_an_encrypted_cluster_moves_only_with_consent(site):
         site.expect_refusal("does not cover etcd", "first", *site.move)
     site.manage("first", *site.move, "--allow-unencrypted")
     site.manage("first", "up", "--detach")
+    assert "plaintext" in site.manage("first", "status")
     assert site.ask("first", "get", "secret", "password", "-o", "jsonpath={.data.a}").strip() == "Yg=="
 
 
@@ -192,3 +198,39 @@ def test_an_etcd_of_the_last_release_accepts_only_its_own_cluster(site, tmp_path
     site.manage("stranger", *DOWN)
     site.call_etcd("kv/deleterange", key="podium/", range_end="podium0")
     site.expect_refusal("does not hold the cluster", "stranger", "up", "--detach")
+
+
+@pytest.mark.parametrize("size", [1_700_000, 2_500_000], ids=["limit of etcd", "limit of gRPC"])
+def test_a_move_changes_nothing_if_an_object_is_too_large(site, size):
+    header = {"apiVersion": "apps/v1", "kind": "ControllerRevision", "metadata": {"name": "large"}, "revision": 1}
+    (site.folder / "large.json").write_text(json.dumps(header | {"data": {"text": "a" * size}}))
+    site.manage("first", *UP)
+    site.ask("first", "create", "-f", str(site.folder / "large.json"))
+    site.manage("first", *DOWN)
+    site.expect_refusal("default/large.*--max-request-bytes", "first", *site.move)
+    site.manage("first", "up", "--detach")
+    site.ask("first", "delete", "controllerrevision", "large")
+    site.manage("first", *DOWN)
+    assert "moved the cluster" in site.manage("first", *site.move)
+
+
+@pytest.mark.parametrize("on_etcd", [False, True], ids=["built-in", "etcd"])
+def test_the_runbook_rolls_an_upgrade_back(site, on_etcd):
+    def follow(heading):
+        text = (Path(__file__).parents[2] / "docs/guides/runbook.md").read_text().partition(f"# {heading}\n")[2]
+        script = f'podium() {{ {shlex.join(COMMAND)} "$@"; }}\n' + re.search("(?s)```sh(.*?)```", text)[1]
+        environment = {"PATH": os.environ["PATH"], "HOME": str(site.folder), "ETCDCTL_ENDPOINTS": site.url}
+        run_command(["sh", "-ec", script], environment, 600)
+
+    if on_etcd and not shutil.which("etcdctl"):
+        skip_unavailable("etcdctl is not installed")
+    site.manage(".podium", *UP, *(site.store if on_etcd else ()))
+    site.write(".podium", "before")
+    uids = site.list_uids(".podium")
+    follow("Upgrade")
+    site.manage(".podium", "up", "--detach")
+    undone = site.write(".podium", "undone")
+    follow("Roll back on etcd" if on_etcd else "Roll back")
+    assert site.list_uids(".podium") == uids
+    assert site.write(".podium", "after") > undone
+    assert json.loads(site.manage(".podium", "status", "-o", "json"))["onEtcd"] == on_etcd

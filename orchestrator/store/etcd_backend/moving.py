@@ -15,7 +15,14 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from orchestrator.store.etcd_backend.client import ALL_KEYS, EtcdClient, EtcdRefused, EtcdUnavailable, Json
+from orchestrator.store.etcd_backend.client import (
+    ALL_KEYS,
+    PERMISSION_DENIED,
+    EtcdClient,
+    EtcdRefused,
+    EtcdUnavailable,
+    Json,
+)
 from orchestrator.store.etcd_backend.encoding import (
     DEFAULT_PREFIX,
     REQUESTS_PREFIX,
@@ -33,6 +40,10 @@ MOVE_KEY = "move"
 LATE_MEMBER_REMEDY = "a member that was added after the move must join again (`podium token create --control-plane`)"
 GROUP_KEYS, GROUP_BYTES = 32, 512 << 10
 """The limits of the values that are written concurrently."""
+REQUEST_OVERHEAD_BYTES = 128
+"""An upper limit of what the condition and the lease add to the write of a value."""
+SIZE_ERRORS = ("request is too large", "message larger than max")
+"""How etcd and its gRPC server refuse a request for its size."""
 
 
 class MoveRecord(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -112,6 +123,41 @@ class EtcdMove:
         writes = [{"request_put": {"key": encode_key(prefix)}} for prefix in (DEFAULT_PREFIX, REQUESTS_PREFIX)]
         await self._client.call("kv/txn", {"failure": writes}, safe=True)
 
+    def needs_copy(self, own: MoveRecord) -> bool:
+        """Whether etcd lacks both the state of the log that ``own`` describes and a later state."""
+        if (record := self._record) is None:
+            return True
+        is_later = own.log_end > record.log_end if record.is_copied else own.log_end >= record.log_end
+        return is_later and not record.is_complete
+
+    async def check_capacity(self, machine: StateMachine) -> None:
+        """Raise ``EtcdRefused`` if the largest value or the whole state is too large for etcd. Writes no key."""
+        sizes = {key: len(encode_value(value.parts, value.fields, b"")) for key, value in machine.live.items()}
+        await self._check_quota(sum(sizes.values()))
+        key = max(sizes, key=lambda key: len(key) + sizes[key])
+        filler = b64encode(bytes(sizes[key] + REQUEST_OVERHEAD_BYTES)).decode()
+        body = {"failure": [{"request_put": {"key": encode_key(DEFAULT_PREFIX + key), "value": filler}}]}
+        try:
+            await self._client.call("kv/txn", body, safe=True, seconds=SINGLE_KEY_SECONDS)
+        except EtcdRefused as error:
+            if not any(text in error.message for text in SIZE_ERRORS):
+                raise
+            remedy = "raise --max-request-bytes at each member of etcd, or delete the object"
+            raise EtcdRefused(f"{key!r} has {sizes[key]:,} bytes, which is more than etcd accepts; {remedy}") from None
+
+    async def _check_quota(self, size: int) -> None:
+        """etcd reports its quota since version 3.6."""
+        try:
+            status = await self._client.call("maintenance/status", {}, safe=True)
+        except EtcdRefused as error:
+            if error.message != PERMISSION_DENIED:
+                raise
+            return
+        quota, used = int(status.get("dbSizeQuota", 0)), int(status.get("dbSizeInUse", 0))
+        if 0 < quota < used + size:
+            reason = f"the state has {size:,} bytes, but etcd uses {used:,} of its {quota:,} bytes"
+            raise EtcdRefused(f"{reason}; raise --quota-backend-bytes at each member of etcd")
+
     async def write_record(self, record: MoveRecord) -> None:
         put = {"key": self._record_key, "value": b64encode(msgspec.json.encode(record)).decode()}
         self._mod_revision, self._record = await self._write({"request_put": put}), record
@@ -123,7 +169,7 @@ class EtcdMove:
         record = self._record or replace(own, moved_members=frozenset())
         if record.is_complete:
             return record
-        if own.log_end > record.log_end or (own.log_end == record.log_end and not record.is_copied):
+        if self.needs_copy(own):
             record = replace(own, moved_members=record.moved_members)
             await self.write_record(record)
             await self._replace_values(machine, report_progress)

@@ -36,6 +36,7 @@ from orchestrator.store.etcd_backend.client import (
 from orchestrator.store.etcd_backend.encoding import DELETE_COMMAND
 from orchestrator.store.etcd_backend.moving import EtcdMove, MoveRecord
 from orchestrator.store.log.encryption import Keyring, load_keys
+from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Change
 
 Markers = dict[Path, MoveMarker]
@@ -55,15 +56,22 @@ async def move_to_etcd(contents: DataDirContents, options: argparse.Namespace) -
     keys = _load_keys(folders[0], config, allow_unencrypted=options.allow_unencrypted)
     client, remedy = EtcdClient(config.etcd_endpoints, config.etcd), ""
     undo = format_podium_command("store move --undo", contents.path)
+    retry = f"; repeat this command, or go back with `{undo}`"
     try:
         move = EtcdMove(client)
         await move.check_permissions()
         await _check_etcd(move, markers, config.store)
-        remedy = f"; repeat this command, or go back with `{undo}`"
+        for folder in filter(read_marker, markers):  # An interruption may have left the files of a log apart.
+            remedy = retry
+            set_log_aside(folder, markers[folder])
+        own, machine = await _load_latest_log(markers, keys)
+        if move.needs_copy(own):
+            await move.check_capacity(machine)
+        remedy = retry
         for folder, marker in markers.items():
             _switch_to_etcd(folder, marker)
         last_start.save_start_options(contents.path, start_options)
-        record = await _contribute_latest_log(move, markers, keys)
+        record = await move.contribute_log(own, machine, ProgressPrinter("").report)
     except (EtcdRefused, EtcdUnavailable, EtcdOutcomeUnknown, LogError) as error:
         raise MoveError(f"cannot move to {config.store}: {explain_refusal(error)}{remedy}") from error
     finally:
@@ -153,9 +161,11 @@ def _switch_to_etcd(daemon_dir: Path, marker: MoveMarker) -> None:
         update_member_state(daemon_dir, settings=marker.member.settings | {"store": marker.store})
 
 
-async def _contribute_latest_log(move: EtcdMove, markers: Markers, keys: Keyring | None) -> MoveRecord:
-    log_end, latest = max([(await read_log_end(str(folder / MOVED_LOG_FILE)), folder) for folder in markers])
-    machine, state = await load_log_state(str(latest / MOVED_LOG_FILE), keys), markers[latest].member
+async def _load_latest_log(markers: Markers, keys: Keyring | None) -> tuple[MoveRecord, StateMachine]:
+    """The record and the state that this machine contributes to the move."""
+    logs = {folder: str(folder / (MOVED_LOG_FILE if read_marker(folder) else LOG_FILE)) for folder in markers}
+    log_end, latest = max([(await read_log_end(log), folder) for folder, log in logs.items()])
+    machine, state = await load_log_state(logs[latest], keys), markers[latest].member
     own = MoveRecord(
         cluster_id=markers[latest].record.cluster_id,
         log_end=log_end,
@@ -164,8 +174,9 @@ async def _contribute_latest_log(move: EtcdMove, markers: Markers, keys: Keyring
         moved_members=frozenset(marker.member.member if marker.member else 0 for marker in markers.values()),
     )
     if ID_KEY not in machine.live:
-        raise MoveError(f"{latest / MOVED_LOG_FILE} holds no cluster")
-    removed = tuple(filter(machine.config.was_removed, machine.config.addresses))
+        raise MoveError(f"{logs[latest]} holds no cluster")
+    numbers = {member or 1 for member in own.members}  # A single server becomes member 1 when another machine joins.
+    removed = tuple(member for member in machine.config.addresses if member not in numbers)
     group = Group(dict.fromkeys(own.members - {0}, ""), removed)  # On etcd, a key replaces Raft's membership.
     machine.replay(machine.revision + 1, 0, Change(GROUP.key, (msgspec.json.encode(group),)))
-    return await move.contribute_log(own, machine, ProgressPrinter("").report)
+    return own, machine
