@@ -4,7 +4,7 @@ In reading order: ``process`` (runs the daemon from start to signal), ``datadir`
 which commands find a running daemon), ``lifecycle`` (steps of the start) with ``runtime_choice`` and ``systemd``,
 ``named_clusters``, ``api_port`` (keeps the port stable), ``kubeconfig_files`` (the
 kubeconfig and its copies) with ``kubeconfig_entries`` and ``kubeconfig_editing``, ``progress``, ``backup_scheduler``,
-``backup_monitor``, ``encryption_key`` (which clusters use which key file),
+``encryption_key`` (which clusters use which key file),
 ``member`` (the steps of a member), ``succession`` (stops a server that its cluster has left behind),
 ``predecessors`` (reports former members that still run),
 ``restarts`` (a new run while the pods keep running),

@@ -216,7 +216,8 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
     config, spawn = cluster.config, cluster.system.spawn
     store, client = cluster.store, cluster.client
     if cluster.peers is not None:
-        from orchestrator.daemon.backup_monitor import BackupMonitor
+        from orchestrator.cluster.members.backup_monitor import BackupMonitor
+        from orchestrator.daemon.backup_scheduler import find_cluster_dir, read_last_backup
 
         assert config.data_dir is not None
         registrar = partial(
@@ -224,7 +225,8 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
         )
         await spawn(build_component_spec(registrar, "roster"))
         schedule = config.backup.schedule if config.backup else ""
-        monitor = partial(BackupMonitor, store, config.member, config.data_dir, schedule)
+        read_time = partial(read_last_backup, find_cluster_dir(config.data_dir))
+        monitor = partial(BackupMonitor, store, config.member, schedule, read_time)
         await spawn(build_component_spec(monitor, "backup-monitor"))
     admission = partial(MemberAdmission, store, client, config=config, restart_daemon=control.request_restart)
     await spawn(build_component_spec(admission, ADMISSION_ACTOR))

@@ -10,6 +10,7 @@ In reading order:
 - ``roster``: the addresses, nodes and address ranges of all members, in the store
 - ``ranges``: allocates the address ranges of a member's pods and nodes
 - ``registrar``: keeps the roster, and everything that depends on the roster, current
+- ``backup_monitor``: reports an overdue backup of any member
 - ``node_proxies``: local actors that stand for the kubelets of other members
 - ``admission``: adds a member; ``admission_route`` is its HTTP route
 - ``etcd_group``: the membership on etcd; ``key_record``: the hashes of the current and retired keys in etcd

@@ -5,8 +5,8 @@ A member with a schedule stores the deadline of its next backup. Of several dead
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import suppress
-from pathlib import Path
 from typing import Never
 
 import msgspec
@@ -15,12 +15,12 @@ from actors import Actor, ActorError, Ref
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.cluster.members.documents import SharedDocument
 from orchestrator.controllers.jobs.schedule import CronSchedule
-from orchestrator.daemon.backup_scheduler import CHECK_SECONDS, TIMEOUT_SECONDS, find_cluster_dir, read_last_backup
 from orchestrator.health import BackgroundWork
 from orchestrator.store.protocol import StoreRequest
 
-MIN_GRACE_SECONDS = 60.0
-"""A backup may be late by one period of its schedule, but at least by this time and at most by its timeout."""
+CHECK_SECONDS = 10.0
+MIN_GRACE_SECONDS, MAX_GRACE_SECONDS = 60.0, 6 * 3600.0
+"""A backup may be late by one period of its schedule, within these limits."""
 OVERDUE_BACKUP = BackgroundWork(
     "backup-overdue",
     "the scheduled backup is overdue",
@@ -40,12 +40,14 @@ NEXT_BACKUP = SharedDocument("members/next-backup", NextBackup)
 
 
 class BackupMonitor(Actor):
-    """``schedule`` is this member's own schedule, or ""."""
+    """``schedule`` is this member's own schedule, or "". ``read_last_backup`` returns a Unix time, or 0."""
 
-    def __init__(self, store: Ref[StoreRequest], member: int, data_dir: Path, schedule: str) -> None:
+    def __init__(
+        self, store: Ref[StoreRequest], member: int, schedule: str, read_last_backup: Callable[[], float]
+    ) -> None:
         self._store = store
         self._member = member
-        self._cluster_dir = find_cluster_dir(data_dir)
+        self._read_last_backup = read_last_backup
         self._schedule = CronSchedule(schedule) if schedule else None
 
     async def start(self) -> None:
@@ -66,7 +68,7 @@ class BackupMonitor(Actor):
 
     def _choose_next_backup(self, stored: NextBackup) -> NextBackup:
         own, schedule = NextBackup(), self._schedule
-        if schedule and (last := read_last_backup(self._cluster_dir)) and (due := schedule.find_next_time(last)):
+        if schedule and (last := self._read_last_backup()) and (due := schedule.find_next_time(last)):
             period = (schedule.find_next_time(due) or due) - due
-            own = NextBackup(self._member, due, due + min(max(period, MIN_GRACE_SECONDS), TIMEOUT_SECONDS))
+            own = NextBackup(self._member, due, due + min(max(period, MIN_GRACE_SECONDS), MAX_GRACE_SECONDS))
         return own if stored.member == self._member or own.deadline > stored.deadline else stored

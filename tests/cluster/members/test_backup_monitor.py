@@ -5,8 +5,7 @@ import asyncio
 import pytest
 
 from actors import System, child
-from orchestrator.daemon.backup_monitor import BackupMonitor
-from orchestrator.daemon.datadir import LAST_BACKUP_FILE
+from orchestrator.cluster.members.backup_monitor import BackupMonitor
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.store import Store
 from tests.support.degradations import read_causes
@@ -17,13 +16,15 @@ SCHEDULE = "@every 100s"
 @pytest.mark.parametrize(
     ("successor", "schedule"), [(1, SCHEDULE), (1, ""), (3, SCHEDULE)], ids=["returns", "ends backups", "is replaced"]
 )
-async def test_the_backup_of_a_lost_member_is_overdue_until_the_member(tmp_path, successor, schedule):
+async def test_the_backup_of_a_lost_member_is_overdue_until_the_member(successor, schedule):
     async with System() as system:
         store = await system.spawn(child(Store, MemoryLog(), name="store"))
 
         async def start_member(member, schedule):
-            (tmp_path / LAST_BACKUP_FILE).write_text(str(int(system.clock.time())))
-            return await system.spawn(child(BackupMonitor, store, member, tmp_path, schedule, name=f"member-{member}"))
+            now = system.clock.time()
+            return await system.spawn(
+                child(BackupMonitor, store, member, schedule, lambda: now, name=f"member-{member}")
+            )
 
         first = await start_member(1, SCHEDULE)
         await start_member(2, "")
