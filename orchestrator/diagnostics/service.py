@@ -168,17 +168,19 @@ def _explain_port_mismatch(service: Object, pods: Sequence[Object]) -> RootCause
     names, numbers = {port.get("name") for port in declared}, {port["containerPort"] for port in declared}
     for port in ports:
         target = port.get("targetPort", port["port"])
+        protocol = port.get("protocol", "TCP")
+        candidates = {entry["containerPort"] for entry in declared if entry.get("protocol", "TCP") == protocol}
         if isinstance(target, str) and target not in names:
             return RootCause(
                 f"{name} has no endpoints for port {port['port']}: no container has a port named {target} (targetPort)",
-                suggest_target_port(service, port, numbers)
+                suggest_target_port(service, port, candidates)
                 or f"Correct targetPort; the pods have {format_names(filter(None, names))}.",
             )
         if isinstance(target, int) and numbers and target not in numbers:
             return RootCause(
                 f"{name} sends port {port['port']} to {target} (targetPort), and its pods declare "
                 f"{format_names(str(number) for number in numbers)} only",
-                suggest_target_port(service, port, numbers, f"Unless a program listens on {target} too, correct")
+                suggest_target_port(service, port, candidates, f"Unless a program listens on {target} too, correct")
                 or "Correct targetPort, unless a program listens there that containerPort does not mention.",
             )
         protocols = {
@@ -186,9 +188,9 @@ def _explain_port_mismatch(service: Object, pods: Sequence[Object]) -> RootCause
             for container_port in declared
             if target in (container_port.get("name"), container_port["containerPort"])
         }
-        if protocols and port.get("protocol", "TCP") not in protocols:
+        if protocols and protocol not in protocols:
             return RootCause(
-                f"{name} sends port {port['port']} by {port.get('protocol', 'TCP')} (protocol), and its pods declare "
+                f"{name} sends port {port['port']} by {protocol} (protocol), and its pods declare "
                 f"{target} for {format_names(protocols)} only",
                 "Correct the protocol of the Service's port.",
             )

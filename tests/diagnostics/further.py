@@ -220,6 +220,12 @@ TOGETHER = [
         pod(container="ports: [{containerPort: 80, protocol: UDP}]"),
         service(),
     ),
+    recorded_situation(
+        "service of an undeclared UDP port",
+        "service/web",
+        pod(container="ports: [{containerPort: 80}]"),
+        service(port="port: 53, protocol: UDP"),
+    ),
     recorded_situation("service behind a policy", "service/web", pod(), service(), DENY_ALL_POLICY),
     recorded_situation(
         "service of two applications",

@@ -14,7 +14,9 @@ from orchestrator.diagnostics.search import Search
 from orchestrator.diagnostics.text import format_namespace_flag
 from orchestrator.diagnostics.traffic.connection import find_ready_pod, list_tcp_targets
 
-FIRST_UNPRIVILEGED_PORT, LOCAL_PORT_OFFSET = 1024, 8000
+FIRST_UNPRIVILEGED_PORT = 1024
+LOCAL_PORT_OFFSET = 9000
+"""Avoids 8080 and 8443, at which a daemon without root serves Ingresses."""
 
 
 class Address(msgspec.Struct, frozen=True):
