@@ -77,6 +77,10 @@ def run(options: argparse.Namespace) -> int:
         return 0
     key_files = _list_key_files(directory, [*directories, *replaced])
     etcd_note = _describe_objects_in_etcd(directory)
+    outer_key_files = [path for path in key_files if not path.is_relative_to(directory)]
+    if etcd_note and outer_key_files:
+        etcd_note += f"\nthe encryption key {outer_key_files[0]} stays, because those Secrets may need it"
+        key_files = []
     if not options.yes and not _ask_for_confirmation(directory, key_files, replaced, etcd_note):
         return 1
     if container is not None:

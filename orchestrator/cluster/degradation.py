@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:  # Commands import this module, and must start without the actor library.
-    from orchestrator.cluster.config import ClusterConfig
     from orchestrator.health import LastingFailure
 
 RENEWAL_PROBLEM = "certificates cannot be renewed"
@@ -31,10 +30,3 @@ DegradationsByName = dict[str, list[Degradation]]
 
 def flatten_degradations(by_name: DegradationsByName) -> list[Degradation]:
     return [degradation for degradations in by_name.values() for degradation in degradations]
-
-
-def list_store_warnings(config: ClusterConfig) -> list[Degradation]:
-    """The settings that have no effect on the cluster's store. The cluster counts as healthy nevertheless."""
-    problem = "etcd holds Secrets in plaintext, because encryptionKeys does not cover etcd"
-    remedy = "restrict the access to etcd, its disks and its snapshots, or use the built-in store"
-    return [Degradation(problem, remedy)] if config.store and config.encryption_keys else []

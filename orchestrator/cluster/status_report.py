@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 
@@ -111,9 +111,9 @@ class StatusReportBuilder:
         data_dir: Path | None = None,
         *,
         on_etcd: bool = False,
-        warnings: Sequence[Degradation] = (),
+        has_key_file: bool = False,
     ) -> None:
-        self._warnings = warnings
+        self._has_key_file = has_key_file
         self._on_etcd = on_etcd
         self._group_degradations = group_degradations
         self._data_dir = data_dir
@@ -138,6 +138,7 @@ class StatusReportBuilder:
         self._last_report_at, self._handled = now, handled
         try:
             store = await self._store.ask(StoreStatus())
+            warnings = await list_plaintext_warnings(self._store) if self._on_etcd and self._has_key_file else []
         except ActorError as error:
             raise Refused("unavailable", f"the store does not report its status: {error}") from error
         members = await self._describe_members()
@@ -153,7 +154,7 @@ class StatusReportBuilder:
             "nodes": {"ready": len(nodes) - len(unready), "total": len(nodes)},
             "unready": [*unready, *find_nodes_under_pressure(nodes)][:MAX_UNREADY],
             "degradations": [entry._asdict() for entry in flatten_degradations(degradations)],
-            "warnings": [entry._asdict() for entry in self._warnings],
+            "warnings": [entry._asdict() for entry in warnings],
             "pods": await self._count_pods() if has_majority else 0,
             "members": members,
             "onEtcd": self._on_etcd,
@@ -282,3 +283,11 @@ def find_nodes_under_pressure(nodes: list[Object]) -> list[Object]:
 def _get_ready_condition(node: Object) -> Object:
     conditions = node.get("status", {}).get("conditions") or ()
     return next((condition for condition in conditions if condition["type"] == "Ready"), {})
+
+
+async def list_plaintext_warnings(store: Ref[StoreRequest]) -> list[Degradation]:
+    """The warning for a cluster on etcd that has ``encryptionKeys``. The cluster counts as healthy nevertheless."""
+    from orchestrator.store.etcd_backend.encryption import GetKeysInUse
+
+    warning = Degradation("etcd holds Secrets in plaintext despite encryptionKeys", "run `podium store encrypt`")
+    return [warning] if "" in await cast("Ref[GetKeysInUse]", store).ask(GetKeysInUse()) else []

@@ -24,7 +24,6 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.cluster.config import ClusterConfig, document, settings
-from orchestrator.cluster.degradation import list_store_warnings
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
@@ -217,6 +216,7 @@ async def serve_cluster(
     ``wait_for_keys`` waits for the keys that a child process creates.
     """
     from orchestrator.cluster.placement import choose_placement
+    from orchestrator.cluster.status_report import list_plaintext_warnings
     from orchestrator.daemon.health_publisher import start_health_publisher
     from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher
 
@@ -252,7 +252,8 @@ async def serve_cluster(
         _record_start(config, directory, record)
         on_started()
         await announce_start(cluster.system, config, record, notifier)
-        entries = [*cluster.node_factory.list_warnings(), *list_store_warnings(config)]
+        entries = await list_plaintext_warnings(cluster.store) if config.store and config.encryption_keys else []
+        entries += cluster.node_factory.list_warnings()
         warnings = "".join(f"{entry.format_line('warning')}\n" for entry in entries)
         report_start_outcome(ready_fd, {"url": record.url, "warnings": warnings})
         if ready_fd is None:

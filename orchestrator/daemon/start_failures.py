@@ -52,13 +52,14 @@ def explain_start_failure(error: BaseException, directory: Path, first_crash: st
     from orchestrator.store.errors import LogError
     from orchestrator.store.etcd_backend.client import PERMISSION_DENIED, EtcdUnavailable
     from orchestrator.store.etcd_backend.encoding import DEFAULT_PREFIX, REQUESTS_PREFIX
+    from orchestrator.store.etcd_backend.encryption import EtcdKeyMissing
     from orchestrator.store.log.encryption import KeyMissing
 
     cause: BaseException | None = error
     while cause is not None:
         if isinstance(cause, RuntimeFailure):
             return cause.message  # This message is more useful than that of the socket error which caused it.
-        if isinstance(cause, EtcdUnavailable | KeyMissing):
+        if isinstance(cause, EtcdUnavailable | EtcdKeyMissing | KeyMissing):
             return str(cause)
         cause = cause.__cause__
     reason = _describe_root_cause(error)

@@ -159,7 +159,8 @@ def test_a_group_on_one_machine_moves_with_one_command(site):
     assert "remain in etcd://" in site.manage("group", "reset", "--yes")
 
 
-def test_an_encrypted_cluster_moves_only_with_consent(site):
+@pytest.mark.parametrize("flags", [(), ("--allow-unencrypted",)], ids=["encrypted", "plaintext"])
+def test_an_encrypted_cluster_moves_in_plaintext_only_with_consent(site, flags):
     config, other_config = site.folder / "config.yaml", site.folder / "other.yaml"
     config.write_text("encryptionKeys: keys")
     other_config.write_text(f"store: {site.store[1]}")
@@ -167,12 +168,13 @@ def test_an_encrypted_cluster_moves_only_with_consent(site):
     site.ask("first", "create", "secret", "generic", "password", "--from-literal", "a=b")
     site.manage("first", *DOWN)
     site.expect_refusal("lacks its settings encryptionKeys", "first", "store", "move", "--config", str(other_config))
-    for text in ("nodes: 1", "encryptionKeys: keys"):
-        config.write_text(text)
-        site.expect_refusal("does not cover etcd", "first", *site.move)
-    site.manage("first", *site.move, "--allow-unencrypted")
+    config.write_text("nodes: 1")
+    site.expect_refusal("does not cover etcd", "first", *site.move)
+    config.write_text("encryptionKeys: keys")
+    site.manage("first", *site.move, *flags)
+    assert any(b"Yg==" in path.read_bytes() for path in site.folder.glob("etcd/member/wal/*.wal")) == bool(flags)
     site.manage("first", "up", "--detach")
-    assert "plaintext" in site.manage("first", "status")
+    assert ("plaintext" in site.manage("first", "status")) == bool(flags)
     assert site.ask("first", "get", "secret", "password", "-o", "jsonpath={.data.a}").strip() == "Yg=="
 
 

@@ -8,6 +8,7 @@ import json
 import re
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -101,9 +102,10 @@ async def _save_from_etcd(settings: ClusterSettings, target: Path) -> None:
     endpoints = ClusterConfig(store=settings.store).etcd_endpoints
     etcd_settings = parse_setting("etcd", settings.document.get("etcd", {}), settings.folder)
     etcd_settings = replace(etcd_settings, compact=False)
+    create_store = partial(EtcdStore, endpoints, settings=etcd_settings, key_file=settings.store_key_file)
     try:
         async with System() as system:
-            store = await system.spawn(child(lambda: EtcdStore(endpoints, settings=etcd_settings)), name="store")
+            store = await system.spawn(child(create_store), name="store")
             await store.ask(SaveSnapshot(str(target)), SNAPSHOT_SECONDS)
     except ActorError as error:
         raise BackupError(f"cannot read the store: {error.__cause__ or error}") from error

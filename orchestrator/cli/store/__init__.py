@@ -1,7 +1,7 @@
 """``podium store``: run a store without a cluster; check, repair, back up or resize a store.
 
 One module per subcommand: ``serve``, ``status``, ``member``, ``quota``, ``snapshot``, ``check``, ``repair``,
-``defrag``, ``rotate``, ``move``. ``gateway`` sends their requests to a running store.
+``defrag``, ``rotate``, ``encrypt``, ``move``. ``gateway`` sends their requests to a running store.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ SUBCOMMANDS = {
     "quota": "limit the bytes of keys and history",
     "snapshot": "save, restore or inspect a snapshot",
     "rotate": "add a new encryption key for Secrets",
+    "encrypt": "encrypt the Secrets in etcd with the newest key",
     "move": "move a stopped cluster from the built-in store to an empty etcd",
     "member": "list, add, promote or remove members of the store",
 }

@@ -23,4 +23,5 @@ def run(options: argparse.Namespace) -> int:
     print(f"{options.file}: Podium encrypts with key {name} after its next start")
     if others:
         print(f"keep {', '.join(others)} until the first snapshot after that start: about a minute of writes")
+    print("on etcd, instead add the key at every member, and keep all keys until `podium store encrypt` has succeeded")
     return 0

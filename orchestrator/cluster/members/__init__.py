@@ -14,6 +14,7 @@ In reading order:
 - ``node_proxies``: local actors that stand for the kubelets of other members
 - ``admission``: adds a member; ``admission_route`` is its HTTP route
 - ``etcd_group``: the membership on etcd; ``key_record``: the hashes of the current and retired keys in etcd
+- ``encryption``: changes the key of the Secrets in etcd
 
 The store alone decides who is a member. ``daemon`` starts the registrar and the admission.
 Next: ``store.replication``.

@@ -18,7 +18,6 @@ from orchestrator.cluster import renewal
 from orchestrator.cluster.addons import AddonFactory, AddonStarter
 from orchestrator.cluster.components import ComponentFactory
 from orchestrator.cluster.config import document
-from orchestrator.cluster.degradation import list_store_warnings
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.nodes.kwok_stages import build_stage_controller_specs
 from orchestrator.cluster.placement import KUBELET_PREFIX, format_worker_node_name
@@ -82,7 +81,7 @@ def build_reporter_spec(components: ComponentFactory, store: StoreRef) -> ChildS
         workers=components.list_worker_nodes(),
         data_dir=components.config.data_dir,
         on_etcd=bool(components.config.store),
-        warnings=list_store_warnings(components.config),
+        has_key_file=bool(components.config.encryption_keys),
     )
     return build_component_spec(lambda: StatusReporter(report), "report")
 

@@ -102,6 +102,10 @@ class ServerBranch:
             yield "incarnation", partial(EtcdIncarnationGate, store, data_dir, self._etcd_rollback)
         elif data_dir is not None:
             yield "incarnation", partial(IncarnationGate, store, data_dir, is_member=bool(config.member))
+        if config.store and config.encryption_keys:
+            from orchestrator.cluster.members.encryption import EncryptionGate
+
+            yield "encryption", partial(EncryptionGate, store, config.member, config.encryption_keys)
         if self._daemon is not None:
             yield from ((name, partial(create_gate, store)) for name, create_gate in self._daemon.gates.items())
 
@@ -119,6 +123,7 @@ class ServerBranch:
             return EtcdGroupStore(
                 config.etcd_endpoints,
                 settings=config.etcd,
+                key_file=config.encryption_keys,
                 rollback=self._etcd_rollback,
                 report_progress=self._daemon.report_progress if self._daemon else lambda text: None,
             )

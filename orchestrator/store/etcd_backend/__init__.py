@@ -15,6 +15,7 @@ order:
 - ``compaction``: compacts etcd, if the user may
 - ``leases``: leases, which etcd manages
 - ``encoding``: the encoding of keys and values in etcd
+- ``encryption``: encrypts the values of Secrets
 - ``client``: the client of etcd, on top of ``grpc_client`` and ``http1_client`` of ``orchestrator.http``
 - ``messages``: the messages that the client exchanges by gRPC
 """

@@ -29,6 +29,7 @@ class EtcdBatchWriter:
     def __init__(self, client: EtcdClient, mirror: EtcdMirror, prefix: str, lease: Callable[[], int]) -> None:
         self._client = client
         self._mirror = mirror
+        self._cipher = mirror.cipher
         self._prefix = prefix
         self._lease = lease
 
@@ -60,6 +61,8 @@ class EtcdBatchWriter:
         requests: dict[int, bytes] = {}
         size, offset = 0, self._client.revision_offset
         for number, change in enumerate(changes):
+            if self._cipher.covers(change.key):
+                continue  # Such a write has a second condition.
             if request := txn_building.encode_expected_change(change, values[number], self._prefix, offset):
                 requests[number] = request
                 size += len(request)
@@ -97,7 +100,7 @@ class EtcdBatchWriter:
     async def _write_change(self, change: Change, request_id: str) -> ChangeResult:
         current = self._mirror.machine.live.get(change.key)
         for _ in range(MAX_TRIES):
-            prepared = txn_building.prepare_change(change, current, self._prefix)
+            prepared = txn_building.prepare_change(change, current, self._prefix, self._cipher)
             try:
                 response = await self._client.call("kv/txn", self._build_transaction(change, prepared, request_id))
             except EtcdRefused as error:
@@ -105,10 +108,10 @@ class EtcdBatchWriter:
             revision = to_store_revision(response["header"]["revision"])
             responses = response.get("responses", [])
             if response.get("succeeded") and prepared.operation is not None:
-                return txn_building.parse_change_result(change, responses[0], revision, self._prefix)
+                return txn_building.parse_change_result(change, responses[0], revision, self._prefix, self._cipher)
             if request_id and (stored_reply := txn_building.parse_stored_reply(responses[1])) is not None:
                 return ChangeResult(ChangeOutcome.DONE, to_store_revision(stored_reply["mod_revision"]))
-            current = txn_building.parse_read_response(responses[0], self._prefix)
+            current = txn_building.parse_read_response(responses[0], self._prefix, self._cipher)
             rejection = txn_building.explain_rejection(change, current)
             if rejection is not None:
                 return rejection

@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 
+from orchestrator.store.etcd_backend.encryption import SecretCipher
 from orchestrator.store.protocol import Parts, Value
 
 FIRST_REVISION = 1
@@ -52,10 +53,11 @@ def read_kv_bytes(kv: dict[str, Any]) -> bytes:
     return b64decode(kv.get("value", ""))
 
 
-def to_store_value(kv: dict[str, Any], prefix: str) -> Value:
-    stored = decode_value(read_kv_bytes(kv))
+def to_store_value(kv: dict[str, Any], prefix: str, cipher: SecretCipher) -> Value:
+    key = read_kv_key(kv)[len(prefix) :]
+    stored = decode_value(cipher.decrypt(key, read_kv_bytes(kv)))
     return Value(
-        read_kv_key(kv)[len(prefix) :],
+        key,
         stored.parts,
         to_store_revision(kv["mod_revision"]),
         to_store_revision(kv["create_revision"]),

@@ -18,8 +18,16 @@ from orchestrator.store.etcd_backend.client import (
     EtcdUnavailable,
     sleep_with_backoff,
 )
-from orchestrator.store.etcd_backend.encoding import FIRST_REVISION, encode_key, prefix_range_end, to_store_value
+from orchestrator.store.etcd_backend.encoding import (
+    FIRST_REVISION,
+    encode_key,
+    prefix_range_end,
+    read_kv_bytes,
+    to_store_value,
+)
+from orchestrator.store.etcd_backend.encryption import EtcdKeyMissing, read_key_name
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.log.encryption import SECRET_PREFIXES
 from orchestrator.store.protocol import Value
 
 PAGE_BYTES, PAGE_SECONDS = 4 << 20, 2.0
@@ -60,13 +68,14 @@ class MirrorLoader:
     async def load_mirror(self, oldest: int, current: int) -> None:
         """Bring the mirror to ``current`` or later, if possible with the history that etcd has since ``oldest``.
 
-        Raises ``EtcdUnavailable`` and ``EtcdRefused``.
+        Raises ``EtcdUnavailable``, ``EtcdRefused`` and ``EtcdKeyMissing``.
         """
-        has_state = await self._read_state(oldest)
-        if not has_state and (compacted := await self._find_compacted_revision(oldest)):
-            has_state = await self._read_state(compacted)
-        if has_state and await self._replay_history(current):
-            return
+        with suppress(EtcdKeyMissing):  # The history may need a key that was removed after a rotation.
+            has_state = await self._read_state(oldest)
+            if not has_state and (compacted := await self._find_compacted_revision(oldest)):
+                has_state = await self._read_state(compacted)
+            if has_state and await self._replay_history(current):
+                return
         if not await self._read_state(await self._client.read_revision(self._prefix)):
             raise EtcdUnavailable("etcd was compacted while Podium read its state; start again, or keep more history")
 
@@ -100,6 +109,7 @@ class MirrorLoader:
     async def _read_state(self, revision: int) -> bool:
         """Reset the mirror to etcd's state at ``revision``. Returns False if etcd has compacted that revision."""
         values: list[Value] = []
+        encrypted_with: dict[str, str] = {}
         limit, failures, total_size, has_more = FIRST_PAGE_KEYS, 0, 0, True
         query = {"range_end": encode_key(prefix_range_end(self._prefix)), "revision": str(revision)}
         while has_more:
@@ -119,7 +129,10 @@ class MirrorLoader:
                 self._report_progress(f"reading etcd: {len(values):,} keys, trying a smaller page")
                 await sleep_with_backoff(failures)
                 continue
-            page = [to_store_value(kv, self._prefix) for kv in response.get("kvs", [])]
+            page = [to_store_value(kv, self._prefix, self._mirror.cipher) for kv in response.get("kvs", [])]
+            for value, kv in zip(page, response.get("kvs", []), strict=True):
+                if value.key.startswith(SECRET_PREFIXES):
+                    encrypted_with[value.key] = read_key_name(read_kv_bytes(kv))
             size = sum(len(part) for value in page for part in value.parts)
             key_count = len(values) + int(response.get("count", 0))
             values += page
@@ -127,4 +140,5 @@ class MirrorLoader:
             failures, total_size, has_more = 0, total_size + size, bool(response.get("more"))
             self._report_progress(f"reading etcd: {len(values):,} of {key_count:,} keys, {total_size / 1e6:,.0f} MB")
         self._mirror.reset(revision - FIRST_REVISION, values)
+        self._mirror.encrypted_with = encrypted_with
         return True

@@ -5,9 +5,12 @@ from __future__ import annotations
 import asyncio
 import heapq
 import itertools
+from pathlib import Path
 
 from orchestrator.store.etcd_backend.encoding import decode_value, to_store_revision
+from orchestrator.store.etcd_backend.encryption import SecretCipher, read_key_name
 from orchestrator.store.etcd_backend.messages import KeyValue, WatchEvent
+from orchestrator.store.log.encryption import SECRET_PREFIXES
 from orchestrator.store.mvcc.history import ChangeRecord, History
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Change, Value
@@ -20,8 +23,11 @@ class EtcdMirror:
     keys outside ``prefix``.
     """
 
-    def __init__(self, prefix: str) -> None:
+    def __init__(self, prefix: str, key_file: Path | None = None) -> None:
         self.machine = StateMachine()
+        self.cipher = SecretCipher(key_file, lambda key: self.machine.live.get(key))
+        self.encrypted_with: dict[str, str] = {}
+        """The name of the encryption key of each Secret; "" for plaintext."""
         self.last_put: KeyValue | None = None
         """The most recently written key under ``prefix`` as etcd sent it; None if that key has been deleted since."""
         self.etcd_revision = 0
@@ -80,11 +86,14 @@ class EtcdMirror:
         if event.type == "DELETE":
             if self.last_put is not None and self.last_put.key == kv.key:
                 self.last_put = None
+            self.encrypted_with.pop(key, None)
             if key in self.machine.live:
                 self.machine.replay(revision, timestamp, Change(key, None))
             return
-        self.last_put = kv
-        stored = decode_value(kv.value)
+        self.last_put, data = kv, kv.value
+        if key.startswith(SECRET_PREFIXES):
+            self.encrypted_with[key], data = read_key_name(data), self.cipher.decrypt(key, data)
+        stored = decode_value(data)
         change = Change(key, stored.parts, None, stored.fields, kv.lease, stored.cause)
         self.machine.replay(revision, timestamp, change)
 

@@ -10,6 +10,7 @@ import asyncio
 import math
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
 from typing import NamedTuple
 
 import msgspec
@@ -31,6 +32,7 @@ from orchestrator.store.etcd_backend.encoding import (
     prefix_range_end,
     read_kv_bytes,
 )
+from orchestrator.store.etcd_backend.encryption import RECORD_KEY, EncryptionRecord, SecretCipher, read_existing_keys
 from orchestrator.store.etcd_backend.loading import SINGLE_KEY_SECONDS
 from orchestrator.store.mvcc.machine import StateMachine
 from orchestrator.store.protocol import Value
@@ -41,7 +43,7 @@ LATE_MEMBER_REMEDY = "a member that was added after the move must join again (`p
 GROUP_KEYS, GROUP_BYTES = 32, 512 << 10
 """The limits of the values that are written concurrently."""
 REQUEST_OVERHEAD_BYTES = 128
-"""An upper limit of what the condition and the lease add to the write of a value."""
+"""An upper limit of what the condition, the lease and the encryption add to the write of a value."""
 SIZE_ERRORS = ("request is too large", "message larger than max")
 """How etcd and its gRPC server refuse a request for its size."""
 
@@ -100,9 +102,16 @@ async def adopt_move(client: EtcdClient, prefix: str) -> int:
 
 
 class EtcdMove:
-    """The steps of a move in etcd. Call ``read_record`` first. All methods raise the errors of ``EtcdClient.call``."""
+    """The steps of a move in etcd. Call ``read_record`` first. All methods raise the errors of ``EtcdClient.call``.
 
-    def __init__(self, client: EtcdClient) -> None:
+    With ``key_file``, the Secrets are encrypted with the first key of that file.
+    """
+
+    def __init__(self, client: EtcdClient, key_file: Path | None = None) -> None:
+        self._added_values: dict[str, Value] = {}
+        if name := next(iter(read_existing_keys(key_file)), ""):
+            self._added_values[RECORD_KEY] = Value(RECORD_KEY, (msgspec.json.encode(EncryptionRecord(name)),), 0, 0, 0)
+        self._cipher = SecretCipher(key_file, self._added_values.get)
         self._client = client
         self._record_key = encode_key(DEFAULT_PREFIX + MOVE_KEY)
         self._mod_revision = 0
@@ -181,7 +190,9 @@ class EtcdMove:
     async def _replace_values(self, machine: StateMachine, report_progress: Callable[[str], None]) -> None:
         for bound in ({"range_end": self._record_key}, {"key": encode_key(f"{DEFAULT_PREFIX}{MOVE_KEY}\0")}):
             await self._write({"request_delete_range": _build_range("") | bound})
-        values = [value for value in machine.live.values() if value.key != MOVE_KEY]  # A backup of etcd has that key.
+        stale_keys = (MOVE_KEY, RECORD_KEY)  # A backup of etcd has these keys.
+        values = [value for value in machine.live.values() if value.key not in stale_keys]
+        values += self._added_values.values()
         lifetimes = {lease.lease: math.ceil(lease.ttl_milliseconds / 1000) for lease in machine.leases.all()}
         count = 0
         for group in _split_into_groups(values):
@@ -191,7 +202,7 @@ class EtcdMove:
 
     async def _put_value(self, value: Value, ttl_seconds: int) -> None:
         """Each value is one transaction, because each object needs its own revision."""
-        content = b64encode(encode_value(value.parts, value.fields, b"")).decode()
+        content = b64encode(self._cipher.encrypt(value.key, encode_value(value.parts, value.fields, b""))).decode()
         put = {"key": encode_key(DEFAULT_PREFIX + value.key), "value": content}
         try:
             if ttl_seconds:

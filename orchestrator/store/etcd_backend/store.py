@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
+from pathlib import Path
 from typing import Any, TypeVar, assert_never
 
 from actors import Actor, Down, Exit, Refused, Tell
@@ -37,6 +38,7 @@ from orchestrator.store.etcd_backend.encoding import (
     FIRST_REVISION,
     to_store_revision,
 )
+from orchestrator.store.etcd_backend.encryption import GetKeysInUse
 from orchestrator.store.etcd_backend.leases import REQUEST_LEASE_SECONDS, EtcdLeases
 from orchestrator.store.etcd_backend.loading import MirrorLoader
 from orchestrator.store.etcd_backend.messages import WatchResponse
@@ -137,14 +139,14 @@ class _RenewLease(Tell, wire_name="orchestrator.store.etcd.store._RenewLease"):
     """A timer message: take a new etcd lease for the stored replies to requests that may be retried."""
 
 
-EtcdStoreMessage = StoreRequest | Down | _ResendFrames | _SendProgress | _CheckCompaction | _RenewLease
+EtcdStoreMessage = StoreRequest | GetKeysInUse | Down | _ResendFrames | _SendProgress | _CheckCompaction | _RenewLease
 
 
 class EtcdStore(Actor):
     """The actor that serves the store's protocol from an etcd cluster.
 
     ``endpoints`` are ``host:port`` pairs or URLs of the gateways of one etcd cluster. ``rollback`` outlives the actor.
-    ``report_progress`` gets lines for the user while the actor starts.
+    ``report_progress`` gets lines for the user while the actor starts. ``key_file`` has the keys of the Secrets.
     """
 
     def __init__(
@@ -155,6 +157,7 @@ class EtcdStore(Actor):
         settings: EtcdSettings | None = None,
         rollback: RollbackRecord | None = None,
         report_progress: Callable[[str], None] = lambda text: None,
+        key_file: Path | None = None,
     ) -> None:
         self._report_progress = report_progress
         self._settings = settings or EtcdSettings()
@@ -163,7 +166,7 @@ class EtcdStore(Actor):
         self._start_seconds = START_SECONDS + CALL_SECONDS * (len(endpoints) - 1)
         self._prefix = prefix
         self._retention = retention
-        self._mirror = EtcdMirror(prefix)
+        self._mirror = EtcdMirror(prefix, key_file)
         self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry)
         self._barriers: list[asyncio.Future[int]] = []
         self._waiting_gets: list[WaitingGet] = []
@@ -179,6 +182,7 @@ class EtcdStore(Actor):
         self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
         self._transactions = EtcdTxnRunner(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
         await self._start_mirror()
+        self._mirror.cipher.check_write_key()
         await leases.renew_request_lease(FIRST_LEASE_SECONDS)
         await self._compactor.check_permission()
         await self._await_read_barrier()
@@ -233,6 +237,8 @@ class EtcdStore(Actor):
                 return self._reply_later(self._save_snapshot(path))
             case StoreStatus():
                 return self._reply_later(self._get_status())
+            case GetKeysInUse():
+                return {self._mirror.cipher.write_key, *self._mirror.encrypted_with.values()}
             case Down(ref=ref):
                 self._watches.close_subscriber(ref)
             case _ResendFrames():

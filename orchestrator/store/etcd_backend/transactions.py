@@ -37,6 +37,7 @@ class EtcdTxnRunner:
     def __init__(self, client: EtcdClient, mirror: EtcdMirror, prefix: str, lease: Callable[[], int]) -> None:
         self._client = client
         self._mirror = mirror
+        self._cipher = mirror.cipher
         self._prefix = prefix
         self._lease = lease
 
@@ -67,7 +68,7 @@ class EtcdTxnRunner:
         responses = inner.get("responses", [])
         if inner.get("succeeded"):
             results = [
-                txn_building.parse_change_result(change, response, revision, self._prefix)
+                txn_building.parse_change_result(change, response, revision, self._prefix, self._cipher)
                 for change, response in zip(changes, responses, strict=False)
             ]
             return TxnReply(succeeded, revision, results)
@@ -102,7 +103,7 @@ class EtcdTxnRunner:
 
     def _build_branch(self, txn: Txn, changes: list[Change], succeeded: bool, known: dict[str, Value | None]) -> Json:
         prepared = [
-            txn_building.prepare_change(change, self._get_known_value(change.key, known), self._prefix)
+            txn_building.prepare_change(change, self._get_known_value(change.key, known), self._prefix, self._cipher)
             for change in changes
         ]
         compares = [compare for prepared_change in prepared for compare in prepared_change.compares]
@@ -136,7 +137,7 @@ class EtcdTxnRunner:
             )
         values = [compare.key for compare in txn.compares if compare.target is CompareTarget.VALUE]
         for key, response in zip(values, responses, strict=True):
-            known[key] = txn_building.parse_read_response(response, self._prefix)
+            known[key] = txn_building.parse_read_response(response, self._prefix, self._cipher)
         return None
 
     def _explain_failed_changes(
@@ -145,7 +146,7 @@ class EtcdTxnRunner:
         results: list[ChangeResult] = []
         refused = False
         for change, response in zip(changes, responses, strict=True):
-            current = known[change.key] = txn_building.parse_read_response(response, self._prefix)
+            current = known[change.key] = txn_building.parse_read_response(response, self._prefix, self._cipher)
             rejection = txn_building.explain_rejection(change, current)
             refused = refused or rejection is not None
             results.append(rejection or ChangeResult(ChangeOutcome.DONE, 0))

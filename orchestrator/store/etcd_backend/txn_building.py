@@ -1,4 +1,4 @@
-"""Converts changes to etcd's transactions, and the responses back. Pure.
+"""Converts changes to etcd's transactions, and the responses back.
 
 Each change is one transaction. Its condition is a compare, and the key is read in case the condition fails. A change
 that keeps parts or fields of the previous value is completed from the known value, on condition that this is still the
@@ -19,6 +19,7 @@ from orchestrator.store.etcd_backend.encoding import (
     encode_value,
     to_store_value,
 )
+from orchestrator.store.etcd_backend.encryption import RECORD_KEY, SecretCipher
 from orchestrator.store.etcd_backend.messages import encode_conditional_write
 from orchestrator.store.protocol import (
     AFTER,
@@ -54,7 +55,7 @@ class PreparedChange(msgspec.Struct, frozen=True):
     rejection: ChangeResult | None = None
 
 
-def prepare_change(change: Change, current: Value | None, prefix: str) -> PreparedChange:
+def prepare_change(change: Change, current: Value | None, prefix: str, cipher: SecretCipher) -> PreparedChange:
     """Builds the request for ``change``. ``current`` is the key's value in the mirror.
 
     If the change keeps parts or fields of that value, the request also checks that the value is still current.
@@ -76,7 +77,10 @@ def prepare_change(change: Change, current: Value | None, prefix: str) -> Prepar
         if None in parts and (current is None or len(current.parts) < len(parts)):
             revision = current.mod_revision if current is not None else 0
             return PreparedChange(compares, None, ChangeResult(ChangeOutcome.MISSING, revision))
-    put: Json = {"key": key, "value": b64encode(_encode_merged_value(change, current)).decode()}
+    if cipher.covers(change.key):
+        compares.append(mod_revision_compare(encode_key(prefix + RECORD_KEY), cipher.record_revision))
+    value = cipher.encrypt(change.key, _encode_merged_value(change, current))
+    put: Json = {"key": key, "value": b64encode(value).decode()}
     if change.lease:
         put["lease"] = str(change.lease)
     return PreparedChange(compares, {"request_put": put})
@@ -147,18 +151,20 @@ def build_read_operation(change: Change, prefix: str) -> Json:
     return {"request_range": {"key": encode_key(prefix + change.key)}}
 
 
-def parse_read_response(response: Json, prefix: str) -> Value | None:
+def parse_read_response(response: Json, prefix: str, cipher: SecretCipher) -> Value | None:
     """The value that a ``request_range`` of one key found."""
     kvs = response.get("response_range", {}).get("kvs", [])
-    return to_store_value(kvs[0], prefix) if kvs else None
+    return to_store_value(kvs[0], prefix, cipher) if kvs else None
 
 
-def parse_change_result(change: Change, response: Json, revision: int, prefix: str) -> ChangeResult:
+def parse_change_result(
+    change: Change, response: Json, revision: int, prefix: str, cipher: SecretCipher
+) -> ChangeResult:
     """The result of a successful change. A deleted value keeps its mod revision, not that of the delete."""
     if change.parts is not None:
         return ChangeResult(ChangeOutcome.DONE, revision)
     previous = response.get("response_delete_range", {}).get("prev_kvs", [])
-    return ChangeResult(ChangeOutcome.DONE, revision, to_store_value(previous[0], prefix) if previous else None)
+    return ChangeResult(ChangeOutcome.DONE, revision, to_store_value(previous[0], prefix, cipher) if previous else None)
 
 
 def build_idempotency_guard(request_id: str) -> tuple[Json, Json]:

@@ -65,6 +65,10 @@ class Keyring:
     def names(self) -> list[str]:
         return [name.hex() for name in self._keys]
 
+    def split(self) -> dict[str, Keyring]:
+        """A keyring for each key, by the key's name."""
+        return {name.hex(): Keyring([key]) for name, key in self._keys.items()}
+
     def encrypt(self, data: bytes, associated_data: bytes, nonce: bytes) -> bytes:
         assert self.primary_name is not None, "there is a key"
         ciphertext: bytes = self._get_cipher(self.primary_name).encrypt(nonce, data, associated_data)

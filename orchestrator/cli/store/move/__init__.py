@@ -32,7 +32,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         help="the configuration file from now on, with the settings store and etcd (default: that of the last start)",
     )
     parser.add_argument(
-        "--allow-unencrypted", action="store_true", help="accept that encryptionKeys does not protect Secrets in etcd"
+        "--allow-unencrypted", action="store_true", help="copy Secrets in plaintext despite encryptionKeys"
     )
     parser.add_argument(
         "--undo", action="store_true", help="go back to the built-in store, and lose all writes since the move"

@@ -58,13 +58,17 @@ async def move_to_etcd(contents: DataDirContents, options: argparse.Namespace) -
     undo = format_podium_command("store move --undo", contents.path)
     retry = f"; repeat this command, or go back with `{undo}`"
     try:
-        move = EtcdMove(client)
+        key_file = None if options.allow_unencrypted else config.encryption_keys
+        move = EtcdMove(client, key_file)
         await move.check_permissions()
         await _check_etcd(move, markers, config.store)
         for folder in filter(read_marker, markers):  # An interruption may have left the files of a log apart.
             remedy = retry
             set_log_aside(folder, markers[folder])
         own, machine = await _load_latest_log(markers, keys)
+        if key_file and not own.members <= own.moved_members:
+            reason = "the members on other machines may have other keys, so the move cannot encrypt the Secrets"
+            raise MoveError(f"{reason}; add --allow-unencrypted, and run `podium store encrypt` after the start")
         if move.needs_copy(own):
             await move.check_capacity(machine)
         remedy = retry
@@ -131,10 +135,10 @@ def _load_keys(daemon_dir: Path, config: ClusterConfig, *, allow_unencrypted: bo
     paths = [Path(path) for path in (config.encryption_keys, read_key_record(daemon_dir)) if path]
     if not paths:
         return None
-    if not allow_unencrypted:
+    if not allow_unencrypted and not (config.encryption_keys and config.encryption_keys.exists()):
         raise MoveError(
-            "this cluster encrypts its Secrets, but encryptionKeys does not cover etcd, so everyone who can read "
-            "etcd or its files could read them; --allow-unencrypted accepts that"
+            "this cluster encrypts its Secrets, but that does not cover etcd unless encryptionKeys names an existing "
+            "key file; --allow-unencrypted accepts that everyone who can read etcd or its files can read them"
         )
     if (key_file := next(filter(Path.exists, paths), None)) is None:
         raise MoveError(f"there is no key file {paths[0]}")
