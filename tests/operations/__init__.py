@@ -7,4 +7,5 @@
 - ``advice``: runs the commands that Podium has printed
 - ``checks``: what must hold at the end
 - ``simulation``: plays one seed
+- ``etcd_sequences``: sequences with moves to etcd and recoveries there, on simulated nodes and without root
 """

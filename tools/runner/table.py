@@ -34,6 +34,7 @@ RELEASE_TESTS = (
     "e2e-network-policy",
     *("e2e-incarnations", "e2e-kill", "e2e-full-disk", "e2e-failed-calls"),  # recovery
     *("e2e-etcd-store", "e2e-etcd-members", "e2e-etcd-move", "e2e-etcd-growth", "e2e-etcd-rollback"),
+    *("e2e-etcd-encryption", "e2e-etcd-sequences"),
     *("e2e-confinement", "e2e-down", "e2e-docker-faults", "e2e-cri-machines"),
     *("docs-reference", "docs-types"),
 )
@@ -41,6 +42,7 @@ RELEASE_TESTS = (
 ISOLATED_TESTS = (
     *("e2e-upgrade", "e2e-release-data", "e2e-high-availability", "e2e-failed-calls"),
     *("e2e-etcd-members", "e2e-etcd-move", "e2e-etcd-rollback", "e2e-etcd-growth"),
+    *("e2e-etcd-encryption", "e2e-etcd-sequences"),
     *("docs-reference", "docs-types"),
 )
 """The steps of nightly tests that change neither Docker nor the machine's network, and so can run beside others."""
