@@ -115,6 +115,26 @@ def test_a_new_cluster_is_encrypted_and_is_recovered_only_with_its_key_file(site
     assert site.read_names("second") == site.read_names("third") == {"early"}
 
 
+def test_a_joining_member_receives_the_key(site, tmp_path):
+    site.manage("first", *UP, *site.configure("first"))
+    site.write("first", "early")
+    site.manage("first", "store", "rotate", str(tmp_path / "second.keys"))
+    own_key = (tmp_path / "second.keys").read_text()
+    for name, options in ("second", site.configure("second")), ("third", ("--detach", "--runtime", "simulated")):
+        output = site.manage(name, *site.create_join_command("first", "--control-plane"), "--node-name", name, *options)
+        assert "the key of the Secrets is now in" in output
+        site.write(name, name)
+    assert (tmp_path / "second.keys").read_text() == own_key + (tmp_path / "first.keys").read_text()
+    site.manage("third", "down")
+    site.manage("third", "backup", "create", str(tmp_path / "archive"))
+    site.manage("third", "up", "--detach")
+    assert all(site.read_names(name) == site.written for name in NAMES)
+    assert not site.snapshot_has_plaintext()
+    site.manage("third", "down")
+    site.manage("third", "reset", "--yes")
+    assert not (tmp_path / "third/store.keys").exists()
+
+
 def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path, tmp_path_factory):
     release = extract_release("f8f20230", tmp_path_factory.mktemp("release"))
 

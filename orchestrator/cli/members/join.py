@@ -28,6 +28,7 @@ from orchestrator.cluster.members.location import choose_peer_address
 from orchestrator.cluster.members.state_file import MemberState, read_member_state
 from orchestrator.daemon import datadir
 from orchestrator.daemon.datadir import DataDirKind
+from orchestrator.daemon.encryption_key import register_key_user
 from orchestrator.daemon.joining.discovery import discover_first_reachable_server
 from orchestrator.daemon.joining.errors import JoinError
 from orchestrator.private_files import create_private_directory
@@ -35,6 +36,7 @@ from orchestrator.private_files import create_private_directory
 VOTE_SECONDS = 120.0
 """How long the command waits for the member's promotion. The member keeps trying after that."""
 POLL_SECONDS = 0.2
+DEFAULT_KEY_FILE = "store.keys"
 
 
 def join_control_plane(options: argparse.Namespace, contents: datadir.DataDirContents) -> int:
@@ -118,12 +120,14 @@ def _admit_machine(
     access = ClusterAccess(url, authority=cluster.authority.encode(), token=options.token, others=others)
     last_options = last_start.load_start_options(data_dir) if contents.kind in rejoining.SERVER_KINDS else {}
     start_options = last_start.extract_start_options(_select_start_options(options))
-    etcd_proof = ""
+    etcd_proof, key_file = "", None
     if cluster.on_etcd:
         from orchestrator.cli.members.etcd_access import prove_etcd_access
 
         arguments = rejoining.build_start_arguments(data_dir, last_options | start_options)
-        etcd_proof = prove_etcd_access(up.build_cluster_config(arguments), access, choose_peer_address(host))
+        member_config = up.build_cluster_config(arguments)
+        etcd_proof = prove_etcd_access(member_config, access, choose_peer_address(host))
+        key_file = member_config.encryption_keys
     elif config.store:
         raise JoinError(f"{url} does not keep its state in {config.store}, or runs an earlier release")
     requested = parse_listen(options.listen) if options.listen else config.listen
@@ -140,16 +144,29 @@ def _admit_machine(
     address = choose_peer_address(host, on_etcd=cluster.on_etcd)
     request = AdmissionRequest(address, node_names[0], rejoins, knows_incarnations=True, etcd_proof=etcd_proof)
     admission = request_admission("podium join", access, request)
+    key_setting = _save_secret_keys(admission.secret_keys, key_file, data_dir) if admission.secret_keys else {}
     state: MemberState = msgspec.structs.replace(
         build_member_state(admission),
         node_name=node_names[0] if len(node_names) == 1 else "",
         promotes_itself=len(node_names) > 1,
         labels=options.labels or former.labels,
         taints=options.taints or former.taints,
-        settings=former.settings | admission.settings,
+        settings=former.settings | admission.settings | key_setting,
     )
     prepare_member_directory(data_dir, admission, state, node_names)
     _print_admission(admission, data_dir)
+
+
+def _save_secret_keys(lines: list[str], key_file: Path | None, data_dir: Path) -> dict[str, str]:
+    """Add the keys of the Secrets in etcd to this machine's key file, and return the setting that names the file."""
+    from orchestrator.store.log.encryption import append_keys
+
+    path = key_file or data_dir.resolve() / DEFAULT_KEY_FILE
+    register_key_user(path, data_dir)
+    if append_keys(path, lines):
+        advice = "" if key_file else "; move it out of the data directory, and set encryptionKeys"
+        print(f"note: the key of the Secrets is now in {path}{advice}", flush=True)
+    return {"encryptionKeys": str(path)}
 
 
 def _find_last_listen_address(last_options: last_start.StartOptions, machine_address: str) -> tuple[str, int] | None:

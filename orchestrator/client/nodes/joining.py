@@ -128,6 +128,8 @@ class Admission(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The members that the admitting member cannot reach."""
     cluster_id: str = ""
     incarnation: Incarnation | None = None
+    secret_keys: list[str] = []
+    """The lines of the ``encryptionKeys`` file that the Secrets in etcd need."""
 
 
 def hash_secret(secret: str) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from functools import partial
 from itertools import count
-from typing import Any
+from typing import Any, cast
 
 from actors import Actor, ActorError, Ref, Refused
 from orchestrator.apimachinery.errors import StatusError
@@ -40,6 +40,8 @@ from orchestrator.cluster.members.state_file import (
 )
 from orchestrator.cluster.membership import MAX_MEMBERS, NODE_NAME_PATTERN, is_member_connected, list_node_names
 from orchestrator.kubelet.runtime import simulated_world
+from orchestrator.store.etcd_backend.encryption import GetKeysInUse
+from orchestrator.store.log.encryption import load_keys
 from orchestrator.store.protocol import (
     Get,
     MemberAdd,
@@ -150,7 +152,16 @@ class MemberAdmission(Actor):
             settings=select_settings(self._config, SHARED_SETTINGS),
             replaced_members=replaced_members,
             lost_members=[member for member in addresses if not is_member_connected(self.context.system, member)],
+            secret_keys=await self._read_secret_keys(),
         )
+
+    async def _read_secret_keys(self) -> list[str]:
+        """The keys of the Secrets in etcd. With the key of the authority, a member can read every Secret anyway."""
+        key_file = self._config.encryption_keys
+        if not (self._config.store and key_file and key_file.exists()):
+            return []
+        names = await cast("Ref[GetKeysInUse]", self._store).ask(GetKeysInUse(), ASK_SECONDS)
+        return (await self.context.blocking(load_keys, key_file)).format_lines(names)
 
     async def _check_node_name(self, request: AdmitMember, roster: Roster) -> None:
         """Raise ``Refused`` if the name is reserved, or is that of another machine's node that belongs to no member."""

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import os
 from base64 import b64decode, b64encode
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator
+from collections.abc import AsyncIterator, Callable, Collection, Iterable, Iterator
 from hashlib import sha256
 from pathlib import Path
 from struct import pack
@@ -64,6 +64,10 @@ class Keyring:
     @property
     def names(self) -> list[str]:
         return [name.hex() for name in self._keys]
+
+    def format_lines(self, names: Collection[str]) -> list[str]:
+        """The keys with these names, as lines of a key file."""
+        return [b64encode(key).decode() for name, key in self._keys.items() if name.hex() in names]
 
     def split(self) -> dict[str, Keyring]:
         """A keyring for each key, by the key's name."""
@@ -121,6 +125,15 @@ def rotate_keys(path: Path) -> str:
     create_private_directory(path.parent)
     write_private_file(path, b64encode(key) + b"\n" + before.encode())
     return sha256(key).digest()[:NAME_BYTES].hex()
+
+
+def append_keys(path: Path, lines: list[str]) -> bool:
+    """Adds the missing ``lines`` after the file's own keys, and returns whether any was missing. Raises ``OSError``."""
+    before = path.read_text().split() if path.exists() else []
+    if missing := [line for line in lines if line not in before]:
+        create_private_directory(path.parent)
+        write_private_file(path, "".join(f"{line}\n" for line in before + missing).encode())
+    return bool(missing)
 
 
 class EncryptedLog:
