@@ -128,8 +128,8 @@ class EmbeddedServer(HttpServer):
         """Records each request, if clients set the pace of virtual time."""
         self.idle: IdleHeartbeats | None = None
         """The pause of the heartbeats, which each request ends."""
-        self.record = RunRecord()
-        """Gets the mistakes of clients."""
+        self.get_record: Callable[[], RunRecord] = RunRecord
+        """Returns the record that gets the mistakes of clients."""
         self._in_flight = 0
         self._request_log = asked
         self._start_time = began
@@ -269,7 +269,7 @@ class EmbeddedServer(HttpServer):
         return await links.call_with_faults(client_call, lambda: links.clients.perform(client_call, call, send))
 
     def warn_of_ignored_options(self, request: web.BaseRequest, names: str, response: Response) -> Response:
-        self.record.add(Cause.QUERY, f"{names} for {request.path}"[:MAX_TEXT_CHARACTERS])
+        self.get_record().add(Cause.QUERY, f"{names} for {request.path}"[:MAX_TEXT_CHARACTERS])
         return super().warn_of_ignored_options(request, names, response)
 
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:

@@ -221,7 +221,7 @@ class FaultyCluster(ClusterRuntime):
             self.links, self.usable, self._listener, self.request_log, self._start_time, *args, **options
         )
         self.http_server.guests, self.http_server.idle = self.guests, self._idle
-        self.http_server.record = self.record
+        self.http_server.get_record = lambda: self.record
         return self.http_server
 
     async def _spawn_informer(self, make: Callable[[], Actor], name: str) -> Ref[InformerRequest]:
