@@ -221,7 +221,7 @@ TOGETHER = [
         service(),
     ),
     recorded_situation(
-        "service of an undeclared UDP port",
+        "service of an undeclared udp port",
         "service/web",
         pod(container="ports: [{containerPort: 80}]"),
         service(port="port: 53, protocol: UDP"),
