@@ -57,9 +57,7 @@ nav:
   - Guides:
       - Develop locally:
           - guides/clusters.md
-          - guides/node-image.md
           - guides/kind.md
-          - guides/switch.md
           - guides/deploy.md
           - guides/images.md
           - guides/expose-services.md
@@ -71,6 +69,7 @@ nav:
           - guides/pytest.md
           - guides/explore.md
           - guides/podium-test.md
+          - guides/switch.md
           - guides/kubernetes-versions.md
           - guides/embedding.md
           - guides/real-containers.md
@@ -110,6 +109,8 @@ nav:
       - concepts/security.md
   - Reference:
       - reference/setups.md
+      - reference/differences.md
+      - guides/node-image.md
       - reference/commands.md
       - reference/command-behaviour.md
       - reference/settings.md

@@ -11,10 +11,10 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 
 
-def run_documented_commands(part: str, folder: Path, programs: Path, seconds: float, block: int = 0) -> str:
-    """Run a block of commands of a part of the manual in ``folder``. Returns their output."""
-    text = (ROOT / "docs/guides/switch.md").read_text().partition(f"## Coming from {part}\n")[2]
-    script = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[block]
+def run_documented_commands(guide: str, command: str, folder: Path, programs: Path, seconds: float) -> str:
+    """Run the guide's first shell block that contains ``command`` in ``folder``. Returns its output."""
+    blocks = re.findall(r"```sh\n(.*?)```", (ROOT / f"docs/guides/{guide}.md").read_text(), re.DOTALL)
+    script = next(block for block in blocks if command in block)
     return run_script(script, folder, programs, seconds)
 
 

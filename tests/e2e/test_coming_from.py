@@ -1,4 +1,4 @@
-"""The commands in docs/guides/switch.md for those who come from kind, as they stand there."""
+"""The commands in docs/guides/podium-test.md for those who come from kind, as they stand there."""
 
 from __future__ import annotations
 
@@ -16,14 +16,15 @@ SECONDS = 120
 
 def test_the_commands_for_users_of_kind_work(tmp_path: Path) -> None:
     (tmp_path / "kubectl").symlink_to(require_binary("kubectl-1.37"))
-    output = run_documented_commands("kind", ROOT, tmp_path, SECONDS)
+    output = run_documented_commands("podium-test", "kubectl get pods", ROOT, tmp_path, SECONDS)
     assert "deployment.apps/web condition met" in output
     assert re.search(r"^web-\S+ +1/1 +Running", output, re.MULTILINE)
 
 
 def test_helm_test_with_behaviours(tmp_path: Path) -> None:
     (tmp_path / "helm").symlink_to(require_binary("helm"))
-    assert re.search(r"Phase: +Succeeded", run_documented_commands("kind", tmp_path, tmp_path, SECONDS, block=1))
+    output = run_documented_commands("podium-test", "helm test", tmp_path, tmp_path, SECONDS)
+    assert re.search(r"Phase: +Succeeded", output)
 
 
 def test_kubectl_fails_in_an_outage(tmp_path: Path) -> None:

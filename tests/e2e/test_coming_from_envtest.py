@@ -16,5 +16,5 @@ BUILD_SECONDS = 1200
 @pytest.mark.timeout(BUILD_SECONDS + 60)
 @needs_program("go")
 def test_the_commands_for_users_of_envtest_work(tmp_path: Path) -> None:
-    output = run_documented_commands("envtest", ROOT / "tests/clients/go", tmp_path, BUILD_SECONDS)
+    output = run_documented_commands("switch", "go test", ROOT / "tests/clients/go", tmp_path, BUILD_SECONDS)
     assert re.match(r"ok\s+example.com/client-test\s+[\d.]+s", output)
