@@ -54,8 +54,9 @@ async def compress_if_large(pieces: AsyncIterator[bytes]) -> tuple[list[bytes], 
 class GzipStream:
     """Writes one gzip member, which every HTTP client can read.
 
-    Writes are compressed and buffered until ``end_compression``. Later writes go out at once as uncompressed blocks,
-    so that a long watch neither holds a compressor of 256 KiB nor spends CPU time on each event.
+    Each write goes out at once, so the client decodes it while the server prepares the next write. After
+    ``end_compression``, the blocks are uncompressed, so that a long watch neither holds a compressor of 256 KiB nor
+    spends CPU time on each event.
     """
 
     def __init__(self, stream: Stream) -> None:
@@ -67,22 +68,21 @@ class GzipStream:
 
     async def write(self, data: bytes, /) -> None:
         self._checksum, self._size = _load_zlib().crc32(data, self._checksum), self._size + len(data)
-        await self._send(_encode_stored_blocks(data) if self._compressor is None else self._compressor.compress(data))
+        if self._compressor is None:
+            await self._send(_encode_stored_blocks(data))
+        else:
+            await self._send(self._compressor.compress(data) + self._compressor.flush(zlib.Z_SYNC_FLUSH))
 
     def end_compression(self) -> None:
-        """Release the compressor. The buffered data goes out with the next write."""
-        if self._compressor is not None:
-            self._unsent += self._compressor.flush(zlib.Z_SYNC_FLUSH)
-            self._compressor = None
+        self._compressor = None
 
     async def finish(self) -> None:
         self.end_compression()
         await self._send(LAST_BLOCK + struct.pack("<II", self._checksum, self._size % 2**32))
 
     async def _send(self, data: bytes) -> None:
-        if data:
-            unsent, self._unsent = self._unsent, b""
-            await self._stream.write(unsent + data)
+        unsent, self._unsent = self._unsent, b""
+        await self._stream.write(unsent + data)
 
 
 def _encode_stored_blocks(data: bytes) -> bytes:
