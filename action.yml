@@ -28,7 +28,7 @@ runs:
   using: composite
   steps:
     - id: python
-      uses: actions/setup-python@v6
+      uses: actions/setup-python@ece7cb06caefa5fff74198d8649806c4678c61a1 # v6.3.0
       with:
         python-version: "3.13"
         update-environment: false
@@ -67,7 +67,7 @@ runs:
         PODIUM_ARGUMENTS: ${{ inputs.explore }}
       run: eval 'podium explore --output "$RUNNER_TEMP/podium-explore"' "$PODIUM_ARGUMENTS"
     - if: ${{ !cancelled() && steps.explore.outcome != 'skipped' }}
-      uses: actions/upload-artifact@v6
+      uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
       with:
         name: ${{ inputs.logs-artifact }}
         path: ${{ runner.temp }}/podium-explore
@@ -91,7 +91,7 @@ runs:
         exit "$code"
         SCRIPT
     - if: ${{ failure() && steps.test.outcome == 'failure' }}
-      uses: actions/upload-artifact@v6
+      uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
       with:
         name: ${{ inputs.logs-artifact }}
         path: ${{ runner.temp }}/podium-logs.tar.gz
