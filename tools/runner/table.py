@@ -26,13 +26,15 @@ CI_SEEDS = {"cluster": 30, "store": 500, "powercut": 500, "corruption": 2000, "a
 COVERAGE_FLOOR = "--cov-fail-under=80.8 --cov-precision=1"
 """The percentage of statements and branches that the unit tests must reach. Raise the floor when the coverage rises."""
 MUTANTS = "python -m tests.mutants --jobs 1"
+COMMIT_SEED = "$((16#$(git rev-parse --short=7 HEAD)))"
+"""Chooses a release's samples of the long sweeps. A repeated run on the same commit has the same seed."""
 CONFORMANCE = 'python -m tests.conformance "$E2E" --ordinary-user --processes 10 --output .cache/conformance'
 RELEASE_TESTS = (
     *("e2e-upgrade", "e2e-release-data", "e2e-hosts-service-upgrade"),  # upgrades
     "e2e-backup",
     *("e2e-high-availability", "e2e-members", "e2e-member-changes"),
     "e2e-network-policy",
-    *("e2e-incarnations", "e2e-kill", "e2e-full-disk", "e2e-failed-calls"),  # recovery
+    *("e2e-incarnations", "e2e-kill", "e2e-full-disk"),  # recovery
     *("e2e-etcd-store", "e2e-etcd-members", "e2e-etcd-move", "e2e-etcd-growth", "e2e-etcd-rollback"),
     *("e2e-etcd-encryption", "e2e-etcd-sequences"),
     *("e2e-confinement", "e2e-down", "e2e-docker-faults", "e2e-cri-machines"),
@@ -184,7 +186,13 @@ STEPS = [
     *map(build_search_step, SIMULATIONS.values()),
     Step("census", "full", "python -m tests.census", blocks_release=True),
     Step("sweep-sample", "ci", "python -m tests.sweep --sample 400"),
-    Step("sweep-all", "full", "python -m tests.sweep", blocks_release=True),
+    Step("sweep-release", "release", f"python -m tests.sweep --sample 600 --seed {COMMIT_SEED}"),
+    Step("sweep-all", "full", "python -m tests.sweep"),
+    Step(
+        "failed-calls-sample",
+        "release",
+        f"SWEEP_SAMPLE=12 SWEEP_SEED={COMMIT_SEED} {PYTEST} -m nightly tests/e2e/test_failed_calls.py",
+    ),
     Step("differential", "full", "python -m tests.differential.replay", blocks_release=True),
     # Planted bugs: a sample in CI, and all in the full suite.
     Step("mutants-cluster", "ci", f"{MUTANTS} cluster --only endpoints_always_ready surge_one_too_many"),

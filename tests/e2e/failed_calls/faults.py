@@ -1,8 +1,10 @@
 """Names the calls of a story, and fails one of them."""
 
+import os
 import re
 from collections import Counter
 from contextlib import contextmanager
+from random import Random
 from typing import NamedTuple
 
 OUTAGE_SECONDS = 10
@@ -67,6 +69,9 @@ class Report:
         self._calls = calls
         faults = (Fault(call, mode) for call in calls for mode in ("before", *["after"] * call.is_write, "outage"))
         self.faults = [fault for fault in faults if re.search(pattern, str(fault))]
+        if size := os.environ.get("SWEEP_SAMPLE"):
+            self.faults.sort(key=lambda fault: Random(f"{os.environ.get('SWEEP_SEED', '0')} {fault}").random())
+            del self.faults[int(size) :]
         self._results = Counter(passed=0, failed=0, unreached=0)
 
     def record(self, fault, was_reached, problem):
