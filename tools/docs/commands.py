@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import argparse
 import re
+from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from orchestrator.cli.main import index_commands, main
@@ -15,16 +16,18 @@ from tools.public_api.commands import capture_parser
 INTRODUCTION = """# Commands
 
 This page lists every command with its arguments. In a terminal, run `podium help` or `podium COMMAND --help`."""
-SHARED_GROUPS = ("which cluster", "impersonation")
-"""The titles of the argument groups that most commands have. The page explains their options once."""
+MIN_SHARING_COMMANDS = 5
+"""The page explains an option only once if it has the same meaning in this many commands."""
+CONNECTION_FLAGS = ("`--kubeconfig`", "`--context`", "`--cluster`", "`--as`", "`--as-group`", "`--as-uid`")
 ESCAPES = {"*": r"\*", "|": r"\|", "<": "&lt;"}
 
 
 def render_commands() -> str:
     commands = index_commands().values()
     parsers = {command.name: capture_parser(main, command.name) for command in commands}
-    shared = _list_shared_actions(parsers["get"])
-    sections = [INTRODUCTION, "## Shared options", _render_table(shared)]
+    shared = _list_shared_actions(parsers.values())
+    connection = f"The *connection options* are {', '.join(CONNECTION_FLAGS)}."
+    sections = [INTRODUCTION, "## Shared options", _render_table(shared), connection]
     for group in dict.fromkeys(command.group for command in commands):
         sections.append(f"## {group.capitalize()}")
         for command in commands:
@@ -33,10 +36,23 @@ def render_commands() -> str:
     return "\n\n".join(sections)
 
 
-def _list_shared_actions(parser: argparse.ArgumentParser) -> list[argparse.Action]:
-    return [
-        action for group in parser._action_groups if group.title in SHARED_GROUPS for action in group._group_actions
-    ]
+def _list_options(parser: argparse.ArgumentParser) -> Iterator[argparse.Action]:
+    """Yield the visible options of a command and of its subcommands."""
+    for action in parser._actions:
+        if isinstance(action, argparse._SubParsersAction):
+            for subparser in dict.fromkeys(action.choices.values()):
+                yield from _list_options(subparser)
+        elif action.option_strings and action.help != argparse.SUPPRESS and action.dest != "help":
+            yield action
+
+
+def _list_shared_actions(parsers: Iterable[argparse.ArgumentParser]) -> list[argparse.Action]:
+    """If a flag has several meanings, only the most frequent meaning is shared."""
+    options = [option for parser in parsers for option in _list_options(parser)]
+    counts = Counter(map(_render_row, options))
+    options.sort(key=lambda option: counts[_render_row(option)])
+    by_flag = {option.option_strings[-1]: option for option in options}
+    return [option for _, option in sorted(by_flag.items()) if counts[_render_row(option)] >= MIN_SHARING_COMMANDS]
 
 
 def _render_parser(
@@ -56,6 +72,8 @@ def _render_parser(
     if own := [action for action in actions if _render_row(action) not in shared_rows]:
         yield _render_table(own)
     if flags := [f"`{action.option_strings[-1]}`" for action in actions if action not in own]:
+        if set(CONNECTION_FLAGS) <= set(flags):
+            flags = [*(flag for flag in flags if flag not in CONNECTION_FLAGS), "[connection options](#shared-options)"]
         yield f"Shared options: {', '.join(flags)}"
     if parser.epilog:
         yield _escape_text(parser.epilog)
