@@ -22,11 +22,9 @@ EXAMPLE_FOLDERS = [str(ROOT / "examples/launchers"), str(ROOT / "examples/jobs")
 TILTFILE_PAGE = ROOT / "docs/guides/images.md"
 PAGES = {ROOT / "README.md", *ROOT.glob("docs/getting-started/*.md"), *ROOT.glob("docs/guides/*.md")} - {TILTFILE_PAGE}
 CONTEXT = """
-from contextlib import asynccontextmanager
 from pathlib import Path
 from urllib.request import urlopen
-import kopf, pytest, uuid
-from job_service import BaseModel, FastAPI, StreamingResponse, wait_for_phase
+import kopf, pytest
 from kubernetes import client, config
 from podium import Behaviour, BlockingCluster, Cluster, Rule
 from test_job_service import WEB
