@@ -141,10 +141,11 @@ async def run_story(dockerd, engine, folder, number, fault):
 
 async def sweep_router(dockerd, folder, pattern):
     run = partial(run_story, dockerd, DockerEngine(), folder)
-    undisturbed, problem = await run(0, None)
-    assert not problem, problem
+    for number in range(2):  # Only the first run creates images, so later runs could not fail those calls.
+        undisturbed, problem = await run(number, None)
+        assert not problem, problem
     report = Report(undisturbed.calls, pattern)
-    pending = enumerate(report.faults, 1)
+    pending = enumerate(report.faults, 2)
 
     async def run_pending():
         for number, fault in pending:
