@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+from functools import partial
 from itertools import product
+from typing import TypeVar
 
 from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
@@ -11,36 +14,41 @@ from orchestrator.apimachinery.quantity import Quantity
 POD_LEVEL_PREFIXES = ("cpu", "memory", "hugepages-")
 """The name prefixes of the resources that can be set at pod level."""
 RESIZABLE = ("cpu", "memory")
-ZERO = Quantity.from_units(0)
+
+Amount = TypeVar("Amount", Quantity, int)
 
 
 def sum_pod_resources(spec: Object) -> Object:
-    """Requests and limits of a whole pod, with its overhead.
+    """Requests and limits of a whole pod, in their JSON form."""
+    return {part: {name: str(value) for name, value in sum_pod(spec, part).items()} for part in ("requests", "limits")}
 
-    A pod-level value takes precedence. Otherwise the value is the sum over all containers and sidecars or, if that is
-    more, the most that one init container needs together with the sidecars that start before it.
-    """
-    total: Object = {}
-    for part in ("requests", "limits"):
-        sums: dict[str, Quantity] = {}
-        for container in spec.get("containers") or ():
-            _add_amounts(sums, _read_amounts(container, part))
-        sidecars: dict[str, Quantity] = {}
-        peak: dict[str, Quantity] = {}
-        for container in spec.get("initContainers") or ():
-            needed = dict(sidecars)
-            _add_amounts(needed, _read_amounts(container, part))
-            peak |= {name: max(peak.get(name, ZERO), value) for name, value in needed.items()}
-            if container.get("restartPolicy") == "Always":
-                _add_amounts(sums, _read_amounts(container, part))
-                sidecars = needed
-        sums |= {name: max(sums.get(name, ZERO), value) for name, value in peak.items()}
-        sums |= {
-            name: value for name, value in _read_amounts(spec, part).items() if name.startswith(POD_LEVEL_PREFIXES)
-        }
-        overhead = {name: Quantity.parse(value) for name, value in (spec.get("overhead") or {}).items()}
-        _add_amounts(sums, {name: value for name, value in overhead.items() if part == "requests" or name in sums})
-        total[part] = {name: str(value) for name, value in sums.items()}
+
+def sum_pod(spec: Object, part: str) -> dict[str, Quantity]:
+    """The requests or limits of a whole pod, with its overhead. A pod-level value replaces that of the containers."""
+    sums = sum_containers(spec, partial(_read_amounts, part=part))
+    sums |= {name: value for name, value in _read_amounts(spec, part).items() if name.startswith(POD_LEVEL_PREFIXES)}
+    overhead = {name: Quantity.parse(value) for name, value in (spec.get("overhead") or {}).items()}
+    add_amounts(sums, {name: value for name, value in overhead.items() if part == "requests" or sums.get(name)})
+    return sums
+
+
+def sum_containers(spec: Object, read_amounts: Callable[[Object], dict[str, Amount]]) -> dict[str, Amount]:
+    """The most that the containers have at one time. A sidecar runs beside all containers that start after it."""
+    total: dict[str, Amount] = {}
+    for container in spec.get("containers") or ():
+        add_amounts(total, read_amounts(container))
+    sidecars: dict[str, Amount] = {}
+    init_stages = []
+    for container in spec.get("initContainers") or ():
+        amounts = dict(read_amounts(container))
+        if container.get("restartPolicy") == "Always":
+            add_amounts(total, amounts)
+            add_amounts(sidecars, amounts)
+        else:
+            add_amounts(amounts, sidecars)
+            init_stages.append(amounts)
+    for stage in init_stages:
+        total |= {name: amount for name, amount in stage.items() if name not in total or amount > total[name]}
     return total
 
 
@@ -79,7 +87,7 @@ def _apply_reported_resources(spec: Object, status: Object, *, is_actual: bool) 
         return spec
     version = _copy_resources(spec)
     for holder in _list_holders(version):
-        report = status if holder is version else reports.get(holder["name"], {})
+        report = status if holder is version else reports.get(holder.get("name"), {})
         actual, allocated = report.get("resources") or {}, report.get("allocatedResources")
         requests = actual.get("requests") or allocated if is_actual else allocated or actual.get("requests")
         for part, amounts in (("requests", requests or {}), ("limits", actual.get("limits") or {})):
@@ -115,6 +123,6 @@ def _read_amounts(holder: Object, part: str) -> dict[str, Quantity]:
     return {name: Quantity.parse(value) for name, value in ((holder.get("resources") or {}).get(part) or {}).items()}
 
 
-def _add_amounts(sums: dict[str, Quantity], amounts: dict[str, Quantity]) -> None:
+def add_amounts(sums: dict[str, Amount], amounts: dict[str, Amount]) -> None:
     for name, value in amounts.items():
-        sums[name] = sums.get(name, ZERO) + value
+        sums[name] = sums[name] + value if name in sums else value

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from orchestrator.api.pod_totals import POD_LEVEL_PREFIXES, add_amounts, sum_containers
 from orchestrator.apimachinery.bounded_cache import bounded_cache
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
@@ -24,7 +25,6 @@ MAX_AMOUNT = 2**61
 QUANTITY_CACHE = 4096
 """The most parsed quantities that are cached."""
 
-POD_LEVEL_RESOURCES = ("cpu", "memory")
 _SCORED_DEFAULTS = {"cpu": SCORED_CPU_MILLI, "memory": SCORED_MEMORY_BYTES}
 
 
@@ -61,47 +61,13 @@ def scored_requests(spec: Object) -> tuple[int, int]:
 
 
 def _sum_pod_requests(spec: Object, defaults: Amounts) -> Amounts:
-    total = _sum_container_requests(spec, defaults)
+    total = sum_containers(spec, lambda container: _read_container_requests(container, defaults))
     pod_level = parse_amounts((spec.get("resources") or {}).get("requests"))
-    total.update(
-        (name, amount)
-        for name, amount in pod_level.items()
-        if name in POD_LEVEL_RESOURCES or name.startswith("hugepages-")
-    )
-    _add_amounts(total, parse_amounts(spec.get("overhead")))
+    total.update((name, amount) for name, amount in pod_level.items() if name.startswith(POD_LEVEL_PREFIXES))
+    add_amounts(total, parse_amounts(spec.get("overhead")))
     return {name: amount if amount < MAX_AMOUNT else MAX_AMOUNT + 1 for name, amount in total.items()}
-
-
-def _sum_container_requests(spec: Object, defaults: Amounts) -> Amounts:
-    total: Amounts = {}
-    for container in spec.get("containers") or ():
-        _add_amounts(total, _read_container_requests(container, defaults))
-    sidecars: Amounts = {}
-    peak: Amounts = {}
-    for container in spec.get("initContainers") or ():
-        requests = _read_container_requests(container, defaults)
-        if container.get("restartPolicy") == "Always":
-            _add_amounts(total, requests)
-            _add_amounts(sidecars, requests)
-            requests = dict(sidecars)
-        else:
-            _add_amounts(requests, sidecars)
-        _max_amounts(peak, requests)
-    _max_amounts(total, peak)
-    return total
 
 
 def _read_container_requests(container: Object, defaults: Amounts) -> Amounts:
     requests = parse_amounts((container.get("resources") or {}).get("requests"))
     return {**defaults, **requests} if defaults else requests
-
-
-def _add_amounts(total: Amounts, more: Amounts) -> None:
-    for name, amount in more.items():
-        total[name] = total.get(name, 0) + amount
-
-
-def _max_amounts(total: Amounts, floor: Amounts) -> None:
-    for name, amount in floor.items():
-        if amount > total.get(name, 0):
-            total[name] = amount

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.groups.core.resource_names import HUGE_PAGES
+from orchestrator.api.pod_totals import sum_containers
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.field import FieldError, Path, forbidden, invalid, not_supported
 from orchestrator.apimachinery.quantity import Quantity, QuantityError
@@ -73,22 +74,7 @@ def _is_pod_level_resource(name: str) -> bool:
 
 
 def _aggregate_container_resources(spec: Object, key: str) -> Amounts:
-    """The most that the containers have at one time. A sidecar runs beside all containers that start after it."""
-    running: Amounts = {}
-    stages: list[Amounts] = []
-    for container in spec.get("initContainers") or ():
-        stages.append(_add_amounts(running, _read_resource_amounts(container, key)))
-        if container.get("restartPolicy") == "Always":
-            running = stages[-1]
-    for container in spec.get("containers") or ():
-        running = _add_amounts(running, _read_resource_amounts(container, key))
-    for stage in stages:
-        running = running | {name: max(running.get(name, amount), amount) for name, amount in stage.items()}
-    return running
-
-
-def _add_amounts(first: Amounts, second: Amounts) -> Amounts:
-    return first | {name: first[name] + amount if name in first else amount for name, amount in second.items()}
+    return sum_containers(spec, lambda container: _read_resource_amounts(container, key))
 
 
 def _read_resource_amounts(holder: Object, key: str) -> Amounts:

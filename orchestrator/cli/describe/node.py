@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from orchestrator.api.pod_totals import sum_pod_resources
+from orchestrator.api.pod_totals import include_actual_resources, sum_pod
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.cli.describe.page import (
     DescribePage,
@@ -19,6 +19,8 @@ from orchestrator.cli.describe.page import (
 from orchestrator.cli.show.rows import format_age
 
 Object = dict[str, Any]
+ZERO = Quantity.from_units(0)
+STANDARD_RESOURCES = ("cpu", "memory", "ephemeral-storage")
 ROLE_LABEL_PREFIX = "node-role.kubernetes.io/"
 CONDITION_COLUMNS = [("Type", "type"), ("Status", "status"), ("LastHeartbeatTime", "lastHeartbeatTime"),
            ("LastTransitionTime", "lastTransitionTime"), ("Reason", "reason"), ("Message", "message")]  # fmt: skip
@@ -53,7 +55,7 @@ def describe_node(
         "System Info", [f"{label}: {node_info[field]}" for label, field in SYSTEM_INFO_FIELDS if node_info.get(field)]
     )
     active = [pod for pod in pods if (pod.get("status") or {}).get("phase") not in ("Succeeded", "Failed")]
-    allocatable = status.get("allocatable") or {}
+    allocatable = status.get("allocatable") or status.get("capacity") or {}
     page.add_block(f"Non-terminated Pods ({len(active)} in total)", format_pod_table(active, allocatable, now))
     page.add_block("Allocated resources", format_allocated_resources(active, allocatable))
     add_event_table(page, events, now)
@@ -65,37 +67,28 @@ def format_taint(entry: Object) -> str:
     return f"{entry['key']}{value}:{entry['effect']}"
 
 
-def sum_pod_resource(pod: Object, field: str, resource: str) -> int:
-    """A pod's requests or limits (``field``) in thousandths."""
-    return Quantity.parse(sum_pod_resources(pod["spec"])[field].get(resource, "0")).milli()
-
-
-def format_resource_amount(milli: int, resource: str, allocatable: Object) -> str:
-    total = Quantity.parse(allocatable.get(resource, "0")).milli()
-    share = f" ({100 * milli // total}%)" if total else ""
-    if resource == "cpu":
-        text = str(milli // 1000) if milli % 1000 == 0 else f"{milli}m"
-    else:
-        text = f"{milli // 1000 // 2**20}Mi" if milli else "0"
-    return text + share
+def format_totals(specs: Sequence[Object], resource: str, allocatable: Object) -> list[str]:
+    """The cells for the requests and the limits of pods. Like kubectl, show no percentage of an extended resource."""
+    available, cells = Quantity.parse(allocatable.get(resource, 0)).nanos, []
+    for part in ("requests", "limits"):
+        amount = sum((sum_pod(spec, part).get(resource, ZERO) for spec in specs), ZERO)
+        share = f" ({int(amount.nanos / available * 100)}%)" if available and "/" not in resource else ""
+        cells.append(f"{amount}{share}")
+    return cells
 
 
 def format_pod_table(pods: Sequence[Object], allocatable: Object, now: float) -> list[str]:
     rows = [["Namespace", "Name", "CPU Requests", "CPU Limits", "Memory Requests", "Memory Limits", "Age"]]
     for pod in pods:
-        cells = [
-            format_resource_amount(sum_pod_resource(pod, field, name), name, allocatable)
-            for name in ("cpu", "memory")
-            for field in ("requests", "limits")
-        ]
         metadata = pod["metadata"]
+        spec = include_actual_resources(pod["spec"], pod.get("status") or {}, metadata.get("generation", 0))
+        cells = format_totals([spec], "cpu", allocatable) + format_totals([spec], "memory", allocatable)
         rows.append([metadata["namespace"], metadata["name"], *cells, format_age(metadata, now)])
     return format_underlined_table(rows) if len(rows) > 1 else []
 
 
 def format_allocated_resources(pods: Sequence[Object], allocatable: Object) -> list[str]:
-    rows = [["Resource", "Requests", "Limits"]]
-    for name in ("cpu", "memory", "ephemeral-storage"):
-        sums = [sum(sum_pod_resource(pod, field, name) for pod in pods) for field in ("requests", "limits")]
-        rows.append([name, *(format_resource_amount(total, name, allocatable) for total in sums)])
-    return format_underlined_table(rows)
+    specs = [pod["spec"] for pod in pods]
+    others = sorted(allocatable.keys() - {*STANDARD_RESOURCES, "pods"}, key=lambda name: ("/" in name, name))
+    rows = [[name, *format_totals(specs, name, allocatable)] for name in (*STANDARD_RESOURCES, *others)]
+    return format_underlined_table([["Resource", "Requests", "Limits"], *rows])

@@ -15,7 +15,7 @@ from orchestrator.cli.describe.page import (
     format_timestamp,
     format_underlined_table,
 )
-from orchestrator.cli.describe.template import add_placement_fields, format_containers, format_volumes
+from orchestrator.cli.describe.template import add_placement_fields, add_resources, format_containers, format_volumes
 
 Object = dict[str, Any]
 
@@ -39,6 +39,7 @@ def describe_pod(pod: Object, events: Sequence[Object], now: float) -> list[str]
     page.add_list("IPs", [entry["ip"] for entry in status.get("podIPs") or ()])
     if owner := format_controller_owner(pod):
         page.add_field("Controlled By", owner)
+    add_resources(page, spec)
     for label, field, statuses in (
         ("Init Containers", "initContainers", "initContainerStatuses"),
         ("Containers", "containers", "containerStatuses"),

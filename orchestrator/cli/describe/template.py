@@ -64,10 +64,7 @@ def add_container_fields(page: DescribePage, entry: Object, status: Object | Non
             page.add_list(label, [line for argument in arguments for line in argument.split("\n")])
     if status is not None:
         add_container_states(page, status)
-    resources = entry.get("resources") or {}
-    for label, field in (("Limits", "limits"), ("Requests", "requests")):
-        if resources.get(field):
-            page.add_map(label, resources[field], separator=": ")
+    add_resources(page, entry)
     for label, field in PROBES:
         if entry.get(field):
             page.add_field(label, format_probe(entry[field]))
@@ -75,10 +72,18 @@ def add_container_fields(page: DescribePage, entry: Object, status: Object | Non
         page.add_list("Environment Variables from", [format_env_source(item) for item in entry["envFrom"]])
     page.add_list("Environment", [format_env_variable(item) for item in entry.get("env") or ()])
     mounts = [
-        f"{item['mountPath']} from {item['name']} ({'ro' if item.get('readOnly') else 'rw'})"
+        f"{item['mountPath']} from {item['name']} ({'ro' if item.get('readOnly') else 'rw'}"
+        + (f',path="{item["subPath"]}")' if item.get("subPath") else ")")
         for item in entry.get("volumeMounts") or ()
     ]
     page.add_list("Mounts", mounts)
+
+
+def add_resources(page: DescribePage, holder: Object) -> None:
+    """The limits and requests of a container, or those at pod level."""
+    for field in ("limits", "requests"):
+        if amounts := (holder.get("resources") or {}).get(field):
+            page.add_map(field.title(), amounts, separator=": ")
 
 
 def add_container_states(page: DescribePage, status: Object) -> None:
