@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Set
 from dataclasses import dataclass
 from enum import Enum
 
-from orchestrator.scheduler.constraints.node_selector import matches_node
+from orchestrator.apimachinery.node_terms import matches_node
 from orchestrator.scheduler.constraints.taints import (
     NO_SCHEDULE,
     UNSCHEDULABLE,

@@ -9,8 +9,8 @@ import orjson
 
 from orchestrator.api.features.declared import iter_scheduling_features
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.node_terms import NodeTerm
 from orchestrator.scheduler.constraints.node_selector import (
-    NodeTerm,
     PreferredNodeTerm,
     read_preferred_terms,
     read_required_terms,

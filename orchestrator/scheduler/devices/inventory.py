@@ -9,15 +9,10 @@ from dataclasses import dataclass, field
 from orchestrator.api.groups.devices.allocation import DeviceId, get_rule_pool, taint_rule_selects
 from orchestrator.api.groups.devices.selectors import build_device_variable, evaluate_selector
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.node_terms import NodeTerm, matches_node, parse_node_term
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
-from orchestrator.scheduler.constraints.node_selector import (
-    NodeAnchor,
-    NodeTerm,
-    list_term_anchors,
-    matches_node,
-    parse_node_term,
-)
+from orchestrator.scheduler.constraints.node_selector import NodeAnchor, list_term_anchors
 from orchestrator.scheduler.constraints.terms import Labels
 from orchestrator.scheduler.node_info import NodeInfo
 

@@ -7,7 +7,7 @@ from random import Random
 from uuid import UUID
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.constraints.node_selector import NAME_FIELD
+from orchestrator.apimachinery.node_terms import NAME_FIELD
 from orchestrator.scheduler.devices.allocator import DevicePick
 from orchestrator.scheduler.devices.claims import DeviceClaim, RequestOption
 

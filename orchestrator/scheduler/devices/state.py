@@ -11,7 +11,7 @@ from typing import NamedTuple
 from orchestrator.api.groups.devices.allocation import MAX_CONSUMERS, allocation_results
 from orchestrator.api.groups.devices.claims import MAX_ALTERNATIVES
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.scheduler.constraints.node_selector import NodeTerm, matches_node
+from orchestrator.apimachinery.node_terms import NodeTerm, matches_node
 from orchestrator.scheduler.devices.allocator import AllocationError, DevicePick, DeviceSearch, StepLimitExceeded
 from orchestrator.scheduler.devices.claims import DeviceClaim, parse_claim
 from orchestrator.scheduler.devices.extended import RequestMapping, build_extended_requests

@@ -7,13 +7,8 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from orchestrator.api.reason import Reason
-from orchestrator.scheduler.constraints.node_selector import (
-    NAME_FIELD,
-    NodeRequirement,
-    NodeTerm,
-    PreferredNodeTerm,
-    format_node_terms,
-)
+from orchestrator.apimachinery.node_terms import NAME_FIELD, NodeRequirement, NodeTerm
+from orchestrator.scheduler.constraints.node_selector import PreferredNodeTerm, format_node_terms
 from orchestrator.scheduler.framework import Block, Filter, Nodes, Normalize, Scope, Score
 from orchestrator.scheduler.shape import Shape
 from orchestrator.scheduler.snapshot import Ints, Mask, Snapshot

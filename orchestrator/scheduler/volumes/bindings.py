@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
 
-from orchestrator.scheduler.constraints.node_selector import matches_node
+from orchestrator.apimachinery.node_terms import matches_node
 from orchestrator.scheduler.outcome import Assignment, VolumeWork
 from orchestrator.scheduler.snapshot import Snapshot, find_node
 from orchestrator.scheduler.volumes.info import ClaimInfo

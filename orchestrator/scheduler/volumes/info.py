@@ -9,9 +9,9 @@ from typing import Any
 
 from orchestrator.api.volumes import BETA_CLASS, BIND_COMPLETED, NO_PROVISIONER, SELECTED_NODE, WAIT
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.node_terms import NodeTerm, parse_node_term
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.selectors import Selector, from_label_selector
-from orchestrator.scheduler.constraints.node_selector import NodeTerm, parse_node_term
 from orchestrator.scheduler.constraints.terms import Labels
 
 READ_WRITE_ONCE_POD = "ReadWriteOncePod"

@@ -6,13 +6,9 @@ from bisect import bisect_left, insort
 from collections.abc import Iterator
 from heapq import merge
 
+from orchestrator.apimachinery.node_terms import NodeTerm, matches_node
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
-from orchestrator.scheduler.constraints.node_selector import (
-    NodeTerm,
-    list_node_anchors,
-    list_term_anchors,
-    matches_node,
-)
+from orchestrator.scheduler.constraints.node_selector import list_node_anchors, list_term_anchors
 from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.node_results import NodeResults
 from orchestrator.scheduler.volumes.info import StorageCapacityInfo, VolumeInfo

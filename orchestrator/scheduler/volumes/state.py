@@ -11,8 +11,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.node_terms import matches_node
 from orchestrator.scheduler.constraints.label_index import AnchorIndex
-from orchestrator.scheduler.constraints.node_selector import matches_node
 from orchestrator.scheduler.node_info import NodeInfo
 from orchestrator.scheduler.node_results import NodeResults
 from orchestrator.scheduler.shape import Shape
