@@ -1,4 +1,4 @@
-"""Functions on lists of status conditions. They return new lists. Pure."""
+"""Reads the status conditions of objects, and builds new lists of conditions. Pure."""
 
 from __future__ import annotations
 
@@ -13,16 +13,54 @@ def find(conditions: Sequence[Object], type: str) -> Object | None:
     return next((condition for condition in conditions if condition.get("type") == type), None)
 
 
+def read_status(obj: Object) -> Object:
+    """The status if it is a map. In a custom object, each field can have any type."""
+    status = obj.get("status")
+    return status if isinstance(status, dict) else {}
+
+
+def list_conditions(obj: Object) -> list[Object]:
+    conditions = read_status(obj).get("conditions")
+    return [entry for entry in conditions if isinstance(entry, dict)] if isinstance(conditions, list) else []
+
+
+def find_condition(obj: Object, name: str) -> Object | None:
+    """The first condition of type ``name`` that has a status. Like kubectl, this function ignores case."""
+    named = (entry for entry in list_conditions(obj) if str(entry.get("type")).lower() == name.lower())
+    return next((entry for entry in named if entry.get("status") is not None), None)
+
+
+def has_true_condition(obj: Object, type: str) -> bool:
+    return is_true(list_conditions(obj), type)
+
+
+def has_current_condition(obj: Object, name: str, status: str) -> bool:
+    """The rule of ``kubectl wait``: the condition has this status, and does not describe an earlier generation."""
+    condition = find_condition(obj, name)
+    if condition is None or str(condition["status"]).lower() != status.lower():
+        return False
+    generation = read_observed_generation(obj, condition)
+    return generation is None or generation >= obj["metadata"].get("generation", 0)
+
+
+def read_observed_generation(obj: Object, condition: Object) -> int | None:
+    """The generation of ``obj`` that ``condition`` describes, or None if its controller gives no integer."""
+    return next(iter(_list_generations(condition, read_status(obj))), None)
+
+
 def is_status_outdated(obj: Object) -> bool:
     """Whether the status, and each condition that names a generation, describes an earlier generation of ``obj``."""
-    status = obj.get("status")
-    if not isinstance(status, dict):
-        return False
-    listed = status.get("conditions")
-    parts = (status, *(listed if isinstance(listed, list) else ()))
-    generations = [part.get("observedGeneration") for part in parts if isinstance(part, dict)]
-    observed = [generation for generation in generations if isinstance(generation, int)]
+    observed = _list_generations(read_status(obj), *list_conditions(obj))
     return bool(observed) and max(observed) < obj["metadata"].get("generation", 0)
+
+
+def _list_generations(*parts: Object) -> list[int]:
+    return [part["observedGeneration"] for part in parts if type(part.get("observedGeneration")) is int]
+
+
+def describe_condition(condition: Object) -> str:
+    details = ": ".join(str(condition[field]) for field in ("reason", "message") if condition.get(field))
+    return f"{condition['type']} is {condition['status']}" + (f" ({details})" if details else "")
 
 
 def is_true(conditions: Sequence[Object], type: str) -> bool:

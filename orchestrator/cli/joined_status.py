@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 from typing import Any
 
+from orchestrator.apimachinery.conditions import has_true_condition
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
 from orchestrator.cli.status_view import format_identity
@@ -55,8 +56,7 @@ def fetch_node_status(data_dir: Path, running: DaemonRecord, membership: members
 
 
 def is_ready(node: Object) -> bool:
-    conditions = (node.get("status") or {}).get("conditions") or ()
-    return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
+    return has_true_condition(node, "Ready")
 
 
 def format_status_line(status: Object, now: float) -> str:

@@ -53,7 +53,7 @@ class Client:
         return responses
 
     async def get(self, kind: Kind, name: str, namespace: str = "", *, subresource: str = "") -> Object:
-        return _decode_object(await self.request(requests.get(kind, name, namespace, subresource)))
+        return decode_response(await self.request(requests.get(kind, name, namespace, subresource)))
 
     async def list(self, kind: Kind, namespace: str | None = None, *, labels: str = "", fields: str = "") -> Listing:
         """Read all pages at one revision. ``namespace`` None means all namespaces."""
@@ -68,16 +68,16 @@ class Client:
                 return Listing(items, response.revision)
 
     async def create(self, kind: Kind, obj: Object, namespace: str = "", *, options: Options | None = None) -> Object:
-        return _decode_object(await self.request(requests.create(kind, obj, namespace, options=options or Options())))
+        return decode_response(await self.request(requests.create(kind, obj, namespace, options=options or Options())))
 
     async def create_sub(self, kind: Kind, name: str, namespace: str, subresource: str, body: Object) -> Object:
-        return _decode_object(await self.request(requests.create_sub(kind, name, namespace, subresource, body)))
+        return decode_response(await self.request(requests.create_sub(kind, name, namespace, subresource, body)))
 
     async def update(self, kind: Kind, obj: Object) -> Object:
-        return _decode_object(await self.request(requests.update(kind, obj)))
+        return decode_response(await self.request(requests.update(kind, obj)))
 
     async def update_status(self, kind: Kind, obj: Object) -> Object:
-        return _decode_object(await self.request(requests.update(kind, obj, subresource="status")))
+        return decode_response(await self.request(requests.update(kind, obj, subresource="status")))
 
     async def patch(
         self,
@@ -99,11 +99,11 @@ class Client:
             subresource=subresource,
             options=options or Options(),
         )
-        return _decode_object(await self.request(request))
+        return decode_response(await self.request(request))
 
     async def apply(self, kind: Kind, obj: Object, *, manager: str = "podium", force: bool = True) -> Object:
         """Server-side apply: ``manager`` becomes the owner of exactly the fields in ``obj``."""
-        return _decode_object(await self.request(requests.apply(kind, obj, manager=manager, force=force)))
+        return decode_response(await self.request(requests.apply(kind, obj, manager=manager, force=force)))
 
     async def delete(self, kind: Kind, name: str, namespace: str = "", **options: Any) -> None:
         await self.request(requests.delete(kind, name, namespace, **options))
@@ -127,7 +127,7 @@ def decode_status(response: Response) -> Object:
     return decode_part(response.body)
 
 
-def _decode_object(response: Response) -> Object:
+def decode_response(response: Response) -> Object:
     if response.object is not None:
         return response.object.decode()
     return decode_part(response.body)

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Mapping
 from typing import Any
 
+from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
 from orchestrator.apimachinery.timestamps import parse_time
@@ -51,11 +52,7 @@ def get_labels(obj: Object) -> Mapping[str, str]:
 
 
 def find_condition(obj: Object, type: str) -> Object | None:
-    for entry in (obj.get("status") or {}).get("conditions") or ():
-        if entry["type"] == type:
-            matching: Object = entry
-            return matching
-    return None
+    return conditions.find(conditions.list_conditions(obj), type)
 
 
 def is_condition_true(obj: Object, type: str) -> bool:

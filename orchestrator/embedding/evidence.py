@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from actors import ActorError, Ref
+from orchestrator.api.pod.selection import read_pod_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.meta import controller_of
@@ -58,11 +59,9 @@ def select_related_pods(kind: Kind, obj: Object, pods: Sequence[Object]) -> list
     meta, spec = obj["metadata"], obj.get("spec") or {}
     if kind == PODS:
         return [obj]
-    selector = spec.get("selector")
-    if not isinstance(selector, dict) or not selector:
+    if not (selector := read_pod_selector(spec)):
         return []
-    is_label_selector = "matchLabels" in selector or "matchExpressions" in selector
-    label_selector = from_label_selector(selector if is_label_selector else {"matchLabels": selector})
+    label_selector = from_label_selector(selector)
     selected = [
         pod
         for pod in pods

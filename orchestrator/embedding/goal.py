@@ -6,7 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
-from orchestrator.apimachinery.conditions import is_status_outdated
+from orchestrator.apimachinery.conditions import find_condition as find_condition
+from orchestrator.apimachinery.conditions import has_current_condition, is_status_outdated, read_status
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.callbacks import require_finished
 from orchestrator.embedding.fields import Fields, wrap_as_fields
@@ -28,8 +29,20 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
     if name == "jsonpath":
         raise ValueError("a goal cannot be a JSONPath; pass a function, as in lambda pod: pod.status.podIP")
     if name == "phase":
-        return lambda obj: obj is not None and (obj.get("status") or {}).get("phase") == wanted
-    return lambda obj: obj is not None and _has_current_condition(obj, name, wanted or "True")
+        return lambda obj: obj is not None and read_status(obj).get("phase") == wanted
+    return lambda obj: obj is not None and has_current_condition(obj, name, wanted or "True")
+
+
+class DeletionGoal:
+    """Met when the object with ``uid``, or else the first one seen, is gone. A terminating successor must go too."""
+
+    def __init__(self, uid: str) -> None:
+        self._uid = uid
+
+    def __call__(self, obj: Object | None) -> bool:
+        if obj is not None and (not self._uid or "deletionTimestamp" in obj["metadata"]):
+            self._uid = obj["metadata"].get("uid", "")
+        return obj is None or obj["metadata"].get("uid", "") != self._uid
 
 
 class FunctionGoal:
@@ -68,20 +81,6 @@ def is_condition_goal(goal: Goal) -> bool:
     return isinstance(goal, str) and goal.partition("=")[0] not in ("exists", "deleted", "phase")
 
 
-def _has_current_condition(obj: Object, name: str, wanted: str) -> bool:
-    current = find_condition(obj, name)
-    if current is None or current.get("status") != wanted:
-        return False
-    observed_generation = read_observed_generation(obj, current)
-    return observed_generation is None or observed_generation >= obj["metadata"].get("generation", 0)
-
-
-def read_observed_generation(obj: Object, condition: Object) -> int | None:
-    """The generation of ``obj`` that ``condition`` describes, or None if its controller does not say."""
-    generation = condition.get("observedGeneration") or (obj.get("status") or {}).get("observedGeneration")
-    return generation if isinstance(generation, int) else None
-
-
 def has_outdated_status(obj: Object, reported: Sequence[tuple[str, int]] = ()) -> bool:
     """Whether a controller has yet to report on the object's last change.
 
@@ -100,18 +99,12 @@ def has_outdated_status(obj: Object, reported: Sequence[tuple[str, int]] = ()) -
 
 def relies_on_status(is_met: GoalPredicate, obj: Object) -> bool:
     """Whether ``obj`` meets a goal only because of its status. A goal that asks for an outdated status does not."""
-    current = {**obj.get("status", {}), "observedGeneration": obj["metadata"].get("generation")}
+    current = {**read_status(obj), "observedGeneration": obj["metadata"].get("generation")}
     if not is_met(wrap_as_fields({**obj, "status": current})):
         return False
     with suppress(AttributeError, LookupError, TypeError):
         return not is_met(wrap_as_fields({name: part for name, part in obj.items() if name != "status"}))
     return True
-
-
-def find_condition(obj: Object, name: str) -> Object | None:
-    """The condition of type ``name``, ignoring case."""
-    conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((entry for entry in conditions if str(entry.get("type")).lower() == name.lower()), None)
 
 
 def describe_goal(goal: Goal) -> str:

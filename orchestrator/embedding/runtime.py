@@ -12,6 +12,9 @@ from actors import Clock, Ref
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
 from actors.testing.loop import DeterministicLoop
+from orchestrator.apimachinery.conditions import (
+    has_true_condition,
+)
 from orchestrator.client.client import Client
 from orchestrator.client.kinds import LEASES, NODES, SERVICEACCOUNTS, Kind
 from orchestrator.client.mailbox import MailboxTransport
@@ -22,7 +25,6 @@ from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.membership import list_node_names
 from orchestrator.cluster.owner_labels import PODMAN_MARKER
 from orchestrator.cluster.specs import run_stop_steps
-from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.injection.control_routes import ClusterControlRoutes, ControlledCluster
 from orchestrator.embedding.injection.faulty_cluster import FaultyCluster
 from orchestrator.embedding.virtual_time.advancing_transport import TimeAdvancingTransport
@@ -230,5 +232,5 @@ class EmbeddedRuntime(FaultyCluster):
         if not (await self.client.list(SERVICEACCOUNTS, "default")).items:
             return False
         nodes = (await self.client.list(NODES)).objects()
-        ready = [node for node in nodes if (find_condition(node, "Ready") or {}).get("status") == "True"]
+        ready = [node for node in nodes if has_true_condition(node, "Ready")]
         return len(ready) >= self.config.nodes

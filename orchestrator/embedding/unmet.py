@@ -6,9 +6,15 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from orchestrator.apimachinery.conditions import (
+    describe_condition,
+    find_condition,
+    has_true_condition,
+    list_conditions,
+    read_status,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.cluster.identities import ADMIN_IDENTITY
-from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.kind_names import title_of_key
 from orchestrator.store.protocol import CauseStep
 
@@ -69,7 +75,7 @@ def describe_ending(obj: Object | None) -> str:
     """How a Job or a pod has ended for good; "" if its status may still change."""
     if obj is None:
         return ""
-    kind, phase = (obj.get("apiVersion"), obj.get("kind")), (obj.get("status") or {}).get("phase")
+    kind, phase = (obj.get("apiVersion"), obj.get("kind")), read_status(obj).get("phase")
     if kind == ("v1", "Pod") and phase in ("Succeeded", "Failed"):
         return f"the pod has {phase.lower()}"
     if kind == ("batch/v1", "Job"):
@@ -98,17 +104,16 @@ def describe_shortfall(evidence: Evidence, goal: str) -> str:
 
 def _format_condition_lines(obj: Object, goal: str) -> list[str]:
     name = goal.partition("=")[0]
-    status = obj.get("status") or {}
+    status = read_status(obj)
     failed = find_condition(obj, "ReplicaFailure")
     if failed is not None:
         return [f"pods cannot be made: {failed.get('message', failed.get('reason', ''))}"]
     current = find_condition(obj, name)
     if current is not None:
-        reason = ": ".join(current[field] for field in ("reason", "message") if current.get(field))
-        return [f"{current['type']} is {current['status']}" + (f" ({reason})" if reason else "")]
+        return [describe_condition(current)]
     if "phase" in status:
         return [f"its phase is {status['phase']}"]
-    known = ", ".join(f"{entry['type']}={entry['status']}" for entry in status.get("conditions") or ())
+    known = ", ".join(f"{entry.get('type')}={entry.get('status')}" for entry in list_conditions(obj))
     return [f"it has the conditions {known}" if known else "it has no condition yet"]
 
 
@@ -138,12 +143,7 @@ def format_pod_phase(pod: Object) -> str:
 
 
 def is_ready(pod: Object) -> bool:
-    ready_condition = find_condition(pod, "Ready")
-    return (
-        ready_condition is not None
-        and ready_condition.get("status") == "True"
-        and "deletionTimestamp" not in pod["metadata"]
-    )
+    return has_true_condition(pod, "Ready") and "deletionTimestamp" not in pod["metadata"]
 
 
 def format_cause_chain(steps: Sequence[CauseStep]) -> str:

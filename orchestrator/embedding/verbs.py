@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import builtins
 import warnings
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
@@ -20,9 +20,11 @@ from actors.deprecation.members import DeprecatedAlias
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError, no_such_route
-from orchestrator.client.client import Client
+from orchestrator.client import requests
+from orchestrator.client.client import Client, decode_response
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
+from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.identities import ADMIN_IDENTITY
@@ -32,6 +34,7 @@ from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence, has_lost_ready_pods
 from orchestrator.embedding.fields import Fields, wrap_object
 from orchestrator.embedding.goal import (
+    DeletionGoal,
     FunctionGoal,
     Goal,
     build_goal_predicate,
@@ -78,6 +81,7 @@ ESTABLISH_SECONDS = 10.0
 """How long a verb waits for the CustomResourceDefinition of its kind to be established."""
 INSTANT_SECONDS = 1e-6
 """The extra time that ``advance`` adds, so that the work that is due at its last instant is done too."""
+MAX_DELETIONS = 1000
 _BY_KIND_NAME = "kind-name"
 NamespaceSelection = str | None
 
@@ -126,6 +130,14 @@ class ClusterVerbs(ReleasedMembers):
         return []
 
     @cached_property
+    def _deletions(self) -> deque[tuple[tuple[str, str, str], str]]:
+        """The key and UID of each object that ``delete`` has removed since the program last read or wrote an object.
+
+        A controller may replace such an object before the program begins to wait for the deletion.
+        """
+        return deque(maxlen=MAX_DELETIONS)
+
+    @cached_property
     def faults(self) -> Faults:
         """Makes parts of this cluster fail, and repairs them."""
         return Faults(self._runtime, self._runtime.let_time_pass)
@@ -152,6 +164,7 @@ class ClusterVerbs(ReleasedMembers):
         return applied
 
     async def _apply_object(self, obj: Object, namespace: str) -> Fields:
+        self._deletions.clear()
         kind = kind_names.kind_of_object(obj) or await self._find_custom_kind(obj["kind"].lower(), obj["apiVersion"])
         clock = self.system.clock
         deadline = clock.monotonic() + RESTART_SECONDS
@@ -180,6 +193,7 @@ class ClusterVerbs(ReleasedMembers):
         patch. Changes of the status go to its subresource. Raises ``StatusError``.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
+        self._deletions.clear()
         scope = namespace or self.namespace
         return wrap_object(await writing.patch_object(self.client, kind, name, scope, changes, subresource=subresource))
 
@@ -189,6 +203,7 @@ class ClusterVerbs(ReleasedMembers):
         Raises ``StatusError``: 404 if it does not exist.
         """
         kind, name = await self._resolve_kind_and_name(what, name)
+        self._deletions.clear()
         return wrap_object(await self.client.get(kind, name, namespace or self.namespace))
 
     async def find(self, what: str, name: str = "", *, namespace: str = "") -> Fields | None:
@@ -240,6 +255,7 @@ class ClusterVerbs(ReleasedMembers):
     ) -> builtins.list[Fields]:
         """The objects of a kind that match ``labels`` (``app="web"``) and ``selector``. Namespace None means all."""
         kind = await self.kind(what)
+        self._deletions.clear()
         scope, label_selector = choose_namespace(namespace, self.namespace), build_label_selector(selector, labels)
         listing = await self.client.list(kind, scope if kind.namespaced else None, labels=label_selector, fields=fields)
         return [wrap_object(obj) for obj in listing.objects()]
@@ -249,10 +265,11 @@ class ClusterVerbs(ReleasedMembers):
     ) -> None:
         """Request the deletion; ``wait(what, "deleted")`` waits until the object is gone. Raises ``StatusError``."""
         kind, name = await self._resolve_kind_and_name(what, name)
-        options: dict[str, Any] = {"propagation": propagation} if propagation else {}
-        if grace_seconds is not None:
-            options["grace_seconds"] = grace_seconds
-        await self.client.delete(kind, name, namespace or self.namespace, **options)
+        scope, policy, want = namespace or self.namespace, propagation or "", ResponseDetail.OBJECT
+        request = requests.delete(kind, name, scope, propagation=policy, grace_seconds=grace_seconds, want=want)
+        deleted = decode_response(await self.client.request(request))  # The object, or a Status with details.
+        if uid := deleted.get("metadata", {}).get("uid") or deleted.get("details", {}).get("uid"):
+            self._deletions.append(((kind.label, scope, name), uid))
 
     def watch(
         self, /, what: str, *, namespace: NamespaceSelection = "", selector: str = "", revision: int = 0, **labels: str
@@ -274,12 +291,17 @@ class ClusterVerbs(ReleasedMembers):
 
         ``goal`` is a condition ("Available", "Ready=False"), "phase=Running", "exists", "deleted", or a function of the
         object, which may read fields that do not exist yet. A status counts only if it describes the object's last
-        change. Raises ``Unmet``, which says the cause.
+        change. An object that was replaced by another of the same name is deleted. Raises ``Unmet``, which
+        says the cause.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
         if kind.label == HORIZONTALPODAUTOSCALERS.label and is_condition_goal(goal):
             kind = HORIZONTALPODAUTOSCALERS  # autoscaling/v1 has no conditions.
         clock, is_met = self.system.clock, build_goal_predicate(goal)
+        if goal == "deleted":
+            is_met = DeletionGoal(dict(self._deletions).get((kind.label, namespace or self.namespace, name), ""))
+        else:
+            self._deletions.clear()
         start_time = clock.monotonic()
         deadline = start_time + timeout
         extension = WaitExtension(self._runtime.http_server, timeout)
@@ -290,6 +312,8 @@ class ClusterVerbs(ReleasedMembers):
                 if obj is None and not obstacle and is_met(None):
                     return None
                 if obj is not None and is_met(obj):
+                    if goal == "deleted":
+                        return None
                     if not obstacle and await has_lost_ready_pods(self.client, kind, obj):
                         obstacle = "its status counts pods that are no longer ready"
                     if not (obstacle and relies_on_status(is_met, obj)):

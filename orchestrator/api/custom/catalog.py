@@ -10,6 +10,7 @@ import msgspec
 
 from orchestrator.api.custom.definition import CustomResource, build_served_resources
 from orchestrator.api.schema import Resource, Schema, Type
+from orchestrator.apimachinery.conditions import has_true_condition
 from orchestrator.apimachinery.encoded import Object
 
 Key = tuple[str, str, str]
@@ -222,8 +223,7 @@ class ResourceCatalog:
 
 
 def is_established(definition: Object) -> bool:
-    conditions = (definition.get("status") or {}).get("conditions") or ()
-    return any(condition.get("type") == "Established" and condition.get("status") == "True" for condition in conditions)
+    return has_true_condition(definition, "Established")
 
 
 def _serves_same_kinds(old: Object, new: Object) -> bool:

@@ -11,4 +11,5 @@ Called by ``api.groups``. In reading order:
 - Volumes: ``volumes/``.
 - Later writes: ``update_validation``, ``status_validation``, ``container_status_validation``.
 - Warnings: ``deprecations``.
+- For clients: ``selection`` (the pods of a workload).
 """

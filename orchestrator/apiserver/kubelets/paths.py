@@ -15,6 +15,7 @@ from aiohttp import web
 from actors import Actor, ActorError, Ref, Refused
 from orchestrator.api.features.gaps import list_kubelet_warnings
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.conditions import has_true_condition
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quoting import quote
 from orchestrator.apiserver.authorization.rbac import SUPERUSERS
@@ -104,8 +105,7 @@ class KubeletRequestContext:
 
     async def is_ready(self) -> bool:
         response = await self._call_api_server(Request(Verb.GET, Target("", "v1", "nodes", "", self.node)))
-        conditions = response.object.decode_status().get("conditions") or () if response.object is not None else ()
-        return any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
+        return response.object is not None and has_true_condition(response.object.decode(), "Ready")
 
     async def list_pods(self) -> list[Object]:
         reply = await self._call_api_server(

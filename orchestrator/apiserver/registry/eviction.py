@@ -68,7 +68,9 @@ async def evict_pod(storage: StoreClient, kinds: ResourceCatalog, admit: Admit, 
             response = await submit(_build_budget_call(kinds, call, budget, options), _make_disruption_action(pod))
             if response.code >= 400 and response.code != 404:  # 404: the budget is gone by now
                 return response
-        is_provisional = _is_pod_pending(pod) or (budget is not None and not _is_pod_ready(pod))
+        is_provisional = _is_pod_pending(pod) or (
+            budget is not None and not conditions.has_true_condition(pod, "Ready")
+        )
         response = await submit(_build_delete_call(call, options, pod if is_provisional else None), EVICTED)
         if response.code != 409 or not is_provisional:
             break
@@ -166,7 +168,7 @@ def _consume_disruption(pod: Object, call: Call, budget: Object | None, kinds: R
         raise call.not_found()
     status = budget.get("status") or {}
     changed = {**budget, "metadata": dict(budget["metadata"]), "status": dict(status)}
-    if not _is_pod_ready(pod) and _allows_unready_eviction(budget):
+    if not conditions.has_true_condition(pod, "Ready") and _allows_unready_eviction(budget):
         return changed
     _require_current_budget(budget, status)
     allowed = status.get("disruptionsAllowed", 0)
@@ -226,10 +228,6 @@ def _build_budget_error(text: str, seconds: int = 0) -> errors.StatusError:
     message = "Cannot evict pod as it would violate the pod's disruption budget."
     details: Object = {"causes": [{"reason": "DisruptionBudget", "message": text}], "retryAfterSeconds": seconds}
     return errors.status(429, "TooManyRequests", message, details)
-
-
-def _is_pod_ready(pod: Object) -> bool:
-    return conditions.is_true((pod.get("status") or {}).get("conditions") or (), "Ready")
 
 
 def _allows_unready_eviction(budget: Object) -> bool:

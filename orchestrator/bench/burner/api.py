@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import asyncio
-from typing import Any
 
-from orchestrator.apimachinery.encoded import Object, decode_part
+from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.bench.failure import BenchmarkError
-from orchestrator.client.client import Client
+from orchestrator.client.client import Client, decode_response
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import Kind
@@ -87,10 +86,6 @@ class ClusterApi:
             objects += [item.decode() for item in page.items or ()]
             if not (token := page.continue_token):
                 return objects, page.revision
-
-
-def decode_response(response: Response) -> Any:
-    return response.object.decode() if response.object is not None else decode_part(response.body)
 
 
 def find_target(kind: Kind, obj: Object) -> Target:

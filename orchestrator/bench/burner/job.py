@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from orchestrator.apimachinery.encoded import Object, encode_part
-from orchestrator.bench.burner.api import CONFLICT, NOT_FOUND, ClusterApi, decode_response, find_target
+from orchestrator.bench.burner.api import CONFLICT, NOT_FOUND, ClusterApi, find_target
 from orchestrator.bench.burner.churn import (
     CreatedObject,
     choose_namespaces,
@@ -39,6 +39,7 @@ from orchestrator.bench.burner.readiness import (
 from orchestrator.bench.burner.selected_objects import SelectionWait
 from orchestrator.bench.burner.watcher import KindWatcher, Write
 from orchestrator.bench.failure import BenchmarkError
+from orchestrator.client.client import decode_response
 from orchestrator.client.kinds import NAMESPACES, PODS, REPLICASETS, Kind
 from orchestrator.client.protocol import Options, PatchType, Request, Verb
 

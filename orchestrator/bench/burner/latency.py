@@ -12,11 +12,12 @@ from collections.abc import Iterator, Sequence
 from statistics import fmean
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.bench.burner.api import NOT_FOUND, ClusterApi, decode_response
+from orchestrator.bench.burner.api import NOT_FOUND, ClusterApi
 from orchestrator.bench.burner.job import JobRun
 from orchestrator.bench.burner.job_file import POD_STAGES, Job, Measurement
 from orchestrator.bench.burner.results import JobResult, Latency, ThresholdResult
 from orchestrator.bench.burner.watcher import BEFORE_JOB, Write
+from orchestrator.client.client import decode_response
 from orchestrator.client.kinds import PODS
 from orchestrator.client.protocol import Request, Verb
 

@@ -7,24 +7,15 @@ from typing import Any
 
 import jq
 
+from orchestrator.apimachinery.conditions import list_conditions, read_observed_generation, read_status
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.gotemplate.values import format_value
 from orchestrator.bench.burner.job_file import StatusPath
 from orchestrator.bench.failure import BenchmarkError
-from orchestrator.embedding.goal import has_outdated_status, read_observed_generation
+from orchestrator.embedding.goal import has_outdated_status
 
 Rule = Callable[[Object], bool]
 """Whether an object is ready. Raises ``BenchmarkError`` if the object can never become ready."""
-
-
-def read_status(obj: Object) -> Object:
-    status = obj.get("status")
-    return status if isinstance(status, dict) else {}
-
-
-def list_conditions(obj: Object) -> list[Object]:
-    conditions = read_status(obj).get("conditions")
-    return [entry for entry in conditions if isinstance(entry, dict)] if isinstance(conditions, list) else []
 
 
 def list_stages(obj: Object) -> list[str]:

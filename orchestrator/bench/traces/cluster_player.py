@@ -8,6 +8,9 @@ from collections.abc import Sequence
 from contextlib import aclosing
 
 from actors.testing import loop as deterministic_loop
+from orchestrator.apimachinery.conditions import (
+    find_condition,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.traces.objects import NAMESPACE, build_node, build_pod_spec, choose_profile
 from orchestrator.bench.traces.records import Playback, PodRun, ReportProgress
@@ -15,7 +18,6 @@ from orchestrator.bench.traces.timing import STALL_SECONDS, compute_arrival_time
 from orchestrator.bench.traces.trace import Resources, TracePod
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.embedding.cluster import Cluster
-from orchestrator.embedding.goal import find_condition
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.stage import Stage
 from orchestrator.scheduler.configuration import SchedulerConfiguration

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from pathlib import Path
 
+from orchestrator.apimachinery.conditions import has_true_condition
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.kind.plan import NodePlan
 from orchestrator.cli.remote.access import load_access
@@ -47,10 +48,7 @@ def _delay_volume_binding(api: ApiConnection) -> None:
 
 
 def _are_nodes_ready(api: ApiConnection) -> bool:
-    return all(
-        any((item["type"], item["status"]) == ("Ready", "True") for item in node["status"].get("conditions") or ())
-        for node in api.get(NODES)["items"]
-    )
+    return all(has_true_condition(node, "Ready") for node in api.get(NODES)["items"])
 
 
 def poll(check: Callable[[], bool], seconds: float) -> bool:

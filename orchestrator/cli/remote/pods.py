@@ -6,6 +6,7 @@ import sys
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.api.pod.selection import rank_by_state, read_pod_selector
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.resource import DiscoveredResource
@@ -21,10 +22,10 @@ def select_pod(session: CommandSession, resource: DiscoveredResource, name: str)
     obj = session.get(resource, name)
     if resource.resource == "pods":
         return obj
-    selector = format_pod_selector(obj)
-    if not selector:
+    selector = read_pod_selector(obj.get("spec") or {})
+    if not any(selector.values()):
         raise CommandError(f"{resource.format_name(name)} selects no pods")
-    pods = session.list(session.find_resource("pods"), session.own_namespace, labels=selector)
+    pods = session.list(session.find_resource("pods"), session.own_namespace, labels=format_selector(selector))
     if not pods:
         raise CommandError(f"{resource.format_name(name)} has no pods")
     best = min(pods, key=rank_pod)
@@ -33,20 +34,8 @@ def select_pod(session: CommandSession, resource: DiscoveredResource, name: str)
     return best
 
 
-def format_pod_selector(obj: Object) -> str:
-    """The label selector of a workload or Service as a query parameter."""
-    selector = (obj.get("spec") or {}).get("selector") or {}
-    if obj["kind"] in ("Service", "ReplicationController"):
-        return ",".join(f"{key}={value}" for key, value in sorted(selector.items()))
-    return format_selector(selector) if selector else ""
-
-
-def rank_pod(pod: Object) -> tuple[bool, bool, bool, str]:
-    """Sort key, best pod first: not terminating, then running, then ready, then by name."""
-    status = pod.get("status") or {}
-    ready = any(entry["type"] == "Ready" and entry["status"] == "True" for entry in status.get("conditions") or ())
-    metadata = pod["metadata"]
-    return "deletionTimestamp" in metadata, status.get("phase") != "Running", not ready, metadata["name"]
+def rank_pod(pod: Object) -> tuple[object, str]:
+    return rank_by_state(pod), pod["metadata"]["name"]
 
 
 def list_container_names(pod: Object) -> list[str]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from collections.abc import Iterator
+from typing import Any
 
 from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.apimachinery.status_error import needs_new_list
@@ -16,17 +16,17 @@ from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 
 Object = dict[str, Any]
-T = TypeVar("T")
 WHY_PATH = "/podium/v1/why"
 FIRST_CHECK_SECONDS, MAX_CHECK_SECONDS = 2, 15
 """The intervals at which a wait asks for its cause. They double from the first to the longest."""
 
 
 def watch_object(
-    session: CommandSession, resource: DiscoveredResource, namespace: str, name: str, seconds: float
+    session: CommandSession, resource: DiscoveredResource, namespace: str, name: str, seconds: float, *, uid: str = ""
 ) -> Iterator[Object | None]:
     """Yield the current object, then its state after each change, for at most ``seconds``; None if it does not exist.
 
+    With a ``uid``, another object of the same name does not count.
     Meanwhile, each cause that does not end by itself is printed once. The wait goes on, since the user may correct it.
     """
     deadline = time.monotonic() + seconds
@@ -35,7 +35,7 @@ def watch_object(
     interval, reported_advice = FIRST_CHECK_SECONDS, set[str]()
     while True:
         listing = session.connection.get(path, {"fieldSelector": fields})
-        items = listing.get("items") or []
+        items = [item for item in listing.get("items") or () if not uid or item["metadata"].get("uid") == uid]
         yield {"apiVersion": resource.api_version, "kind": resource.kind, **items[0]} if items else None
         remaining = deadline - time.monotonic()
         if remaining <= 0:
@@ -75,12 +75,3 @@ def _print_lasting_cause(session: CommandSession, path: str, reported_advice: se
             sep="\n",
             file=sys.stderr,
         )
-
-
-def find_first_result(states: Iterator[Object | None], evaluate: Callable[[Object | None], T | None]) -> T | None:
-    """Return the first result of ``evaluate`` that is not None, or None if no state gives a result."""
-    for state in states:
-        result = evaluate(state)
-        if result is not None:
-            return result
-    return None

@@ -13,7 +13,7 @@ from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.remote.watching import find_first_result, watch_object
+from orchestrator.cli.remote.watching import watch_object
 from orchestrator.cli.show.progress import show_progress
 
 Object = dict[str, Any]
@@ -137,13 +137,9 @@ def wait_for_deletion(
     """Wait until each object is gone or replaced by a new one of the same name. Raises ``CommandError`` if late."""
     for (resource, namespace, name), uid in deleted:
         title = resource.format_name(name)
-
-        def is_gone(obj: Object | None, uid: str = uid) -> bool | None:
-            return True if obj is None or (uid and obj["metadata"].get("uid") != uid) else None
-
         with show_progress(f"waiting until {title} is gone"):
             try:
-                done = find_first_result(watch_object(session, resource, namespace, name, limit_seconds), is_gone)
+                done = None in watch_object(session, resource, namespace, name, limit_seconds, uid=uid)
             except ApiError as error:
                 if error.code in (403, 404, 405):
                     continue

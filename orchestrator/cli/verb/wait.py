@@ -5,15 +5,23 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Callable
+from itertools import product
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath
+from orchestrator.apimachinery.conditions import (
+    describe_condition,
+    find_condition,
+    has_current_condition,
+    list_conditions,
+    read_status,
+)
 from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.remote.watching import find_first_result, watch_object
+from orchestrator.cli.remote.watching import watch_object
 from orchestrator.cli.show.progress import show_progress
 from orchestrator.daemon.progress import format_duration
 
@@ -27,9 +35,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--for",
         dest="goal",
+        action="append",
         required=True,
         metavar="GOAL",
-        help="condition=Available[=True] · delete · create · jsonpath={.status.phase}=Running",
+        help="condition=Available[=True] · delete · create · jsonpath={.status.phase}=Running; may be repeated",
     )
     parser.add_argument(
         "--timeout", type=parse_duration_argument, default=30.0, metavar="DURATION", help="30s, 5m (default 30s)"
@@ -40,32 +49,31 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
-    is_met, goal_name = parse_goal(options.goal)
+    goals = sorted(map(parse_goal, options.goal), key=lambda goal: goal[1] != "create")
+    awaits_deletion = all(name == "delete" for _, name in goals)
     code = 0
     deadline = time.monotonic() + options.timeout
     with CommandSession.from_options(options) as session:
         targets = words.select_objects(session, options.what, options.selector, options.all)
-        if not targets and goal_name != "delete":
+        if not targets and not awaits_deletion:
             raise CommandError(f"nothing matches {' '.join(options.what)}")
-        for resource, namespace, name in targets:
-            title = resource.format_name(name)
-            last: list[Object | None] = [None]
-
-            def check_state(obj: Object | None, last: list[Object | None] = last) -> bool | None:
-                last[0] = obj
-                if obj is None and goal_name not in ("delete", "create"):
-                    raise CommandError(f"{title} does not exist; --for=create waits for its creation")  # noqa: B023
-                return is_met(obj)
-
+        # An object may be replaced during the wait for another object.
+        originals = {target: next(watch_object(session, *target, 0)) for target in targets if awaits_deletion}
+        for (is_met, goal_name), target in product(goals, targets):
+            title, obj, done = target[0].format_name(target[2]), originals.get(target), None
+            uid = obj["metadata"].get("uid", "") if obj else ""
             with show_progress(f"waiting for {goal_name} of {title}"):
-                states = watch_object(session, resource, namespace, name, max(0.0, deadline - time.monotonic()))
-                done = find_first_result(states, check_state)
+                for obj in watch_object(session, *target, max(0.0, deadline - time.monotonic()), uid=uid):
+                    if obj is None and goal_name not in ("delete", "create"):
+                        raise CommandError(f"{title} does not exist; --for=create waits for its creation")
+                    if done := is_met(obj):
+                        break
             if done:
                 print(f"{title} {format_success(goal_name)}", flush=True)
             else:
                 code = print_error(
                     f"waited {format_duration(options.timeout)} for {goal_name} of {title}: "
-                    f"{explain_timeout(last[0], goal_name)}"
+                    f"{explain_timeout(obj, goal_name)}"
                 )
     return code
 
@@ -79,9 +87,7 @@ def parse_goal(text: str) -> tuple[WaitCondition, str]:
         return lambda obj: None if obj is None else True, "create"
     if head == "condition" and rest:
         name, _, value = rest.partition("=")
-        return lambda obj: has_condition_value(obj, name, value or "True"), f"condition {name}" + (
-            f"={value}" if value else ""
-        )
+        return lambda obj: has_current_condition(obj or {}, name, value or "True") or None, f"condition {rest}"
     if head == "jsonpath" and rest:
         path, expected = split_jsonpath_goal(rest)
         return lambda obj: has_path_value(obj, path, expected), path + ("" if expected is None else f"={expected}")
@@ -100,33 +106,13 @@ def split_jsonpath_goal(text: str) -> tuple[str, str | None]:
     return path, value if equals else None
 
 
-def has_condition_value(obj: Object | None, name: str, value: str) -> bool | None:
-    """Whether a status condition has this value. One observed for an older generation is ignored."""
-    if obj is None:
-        return None
-    entry = find_condition(obj, name)
-    if entry is None:
-        return None
-    # Like kubectl, ignore a generation that is not an integer.
-    generations = (part.get("observedGeneration") for part in (entry, obj["status"]))
-    observed_generation = next((value for value in generations if isinstance(value, int)), None)
-    if observed_generation is not None and observed_generation < obj["metadata"].get("generation", 0):
-        return None
-    return True if str(entry.get("status", "")).lower() == value.lower() else None
-
-
-def find_condition(obj: Object, name: str) -> Object | None:
-    conditions = (obj.get("status") or {}).get("conditions") or ()
-    return next((entry for entry in conditions if str(entry.get("type", "")).lower() == name.lower()), None)
-
-
 def has_path_value(obj: Object | None, path: str, value: str | None) -> bool | None:
     if obj is None:
         return None
     matches = jsonpath.find(path, obj)
     if value is None:
         return True if matches and matches[0] not in (None, "") else None
-    return True if matches and jsonpath.format_value(matches[0]) == value else None
+    return True if matches and jsonpath.format_value(matches[0]).strip() == value.strip() else None
 
 
 def format_success(goal_name: str) -> str:
@@ -140,14 +126,13 @@ def explain_timeout(obj: Object | None, goal_name: str) -> str:
     if goal_name == "delete":
         finalizers = obj["metadata"].get("finalizers") or ()
         return f"its finalizers are {', '.join(finalizers)}" if finalizers else "it still exists"
-    status = obj.get("status") or {}
+    status = read_status(obj)
     condition_name = goal_name.removeprefix("condition ").partition("=")[0]
     entry = find_condition(obj, condition_name)
     if entry is not None:
-        details = [str(entry[key]) for key in ("reason", "message") if entry.get(key)]
-        return f"{entry['type']} is {entry['status']}" + (f" ({': '.join(details)})" if details else "")
+        return describe_condition(entry)
     if goal_name.startswith("condition "):
-        condition_types = ", ".join(entry["type"] for entry in status.get("conditions") or ()) or "none"
+        condition_types = ", ".join(str(entry.get("type")) for entry in list_conditions(obj)) or "none"
         return f"it has no condition {condition_name}; it has {condition_types}"
     if "replicas" in (obj.get("spec") or {}):
         return f"{status.get('readyReplicas', 0)} of {obj['spec']['replicas']} pods ready"

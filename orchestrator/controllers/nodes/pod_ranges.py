@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from typing import Any
 
+from orchestrator.apimachinery import conditions
 from orchestrator.client.kinds import NODES
 from orchestrator.client.nodes.joining import (
     KUBELET_AUTHORITY_ANNOTATION,
@@ -129,9 +130,7 @@ def _has_unpublished_networks(node: View) -> bool:
     """
     status = node.status
     simulated = str((status.get("nodeInfo") or {}).get("containerRuntimeVersion")).startswith("simulated:")
-    ready = any(
-        condition["type"] == "Ready" and condition["status"] == "True" for condition in status.get("conditions") or ()
-    )
+    ready = conditions.is_true(status.get("conditions") or (), "Ready")
     return (
         ready
         and not simulated

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 import msgspec
 
+from orchestrator.api.pod.selection import read_pod_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.client.kinds import DEPLOYMENTS, REPLICASETS, REPLICATIONCONTROLLERS, STATEFULSETS, Kind, find_kind
@@ -35,9 +36,7 @@ def parse_scale(scale: Object) -> ScaleTarget:
 
 def read_workload_scale(view: View) -> ScaleTarget:
     """Read the scale from a Deployment, ReplicaSet, StatefulSet or ReplicationController."""
-    selector = view.spec.get("selector") or {}
-    is_label_map = bool(selector) and not ("matchLabels" in selector or "matchExpressions" in selector)
-    text = format_selector({"matchLabels": selector} if is_label_map else selector) if selector else ""
+    text = format_selector(selector) if (selector := read_pod_selector(view.spec)) else ""
     return ScaleTarget(view.spec.get("replicas", 0), view.status.get("replicas", 0), text, str(view.revision))
 
 

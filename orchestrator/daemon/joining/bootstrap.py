@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from actors.clock import LoopClock
+from orchestrator.apimachinery.conditions import has_true_condition
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.client import Client
@@ -80,8 +81,7 @@ def _is_of_this_machine(node: Object, data_dir: Path, address: str) -> bool:
 
 def _check_name_is_free(node: Object, name: str) -> None:
     """Raise ``JoinError`` if the node is Ready. A node that is not Ready may be this machine, reinstalled."""
-    conditions = (node.get("status") or {}).get("conditions") or ()
-    if any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions):
+    if has_true_condition(node, "Ready"):
         raise JoinError(
             f"the cluster has a node {name} that works: choose another name with --node-name, or, if this machine is "
             "that node, start it with `podium join` without a token"

@@ -18,6 +18,9 @@ from actors import Actor, Ask, Tell
 from orchestrator.api.files.manifests import InvalidManifest, Manifest
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery import errors
+from orchestrator.apimachinery.conditions import (
+    find_condition,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.client import requests
@@ -28,7 +31,6 @@ from orchestrator.client.protocol import Options
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
 from orchestrator.daemon.manifests.files import FileVersion
 from orchestrator.embedding import kind_names
-from orchestrator.embedding.goal import find_condition
 
 FIELD_MANAGER = "podium-manifests"
 SCAN_SECONDS = 1.0

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from orchestrator.api.pod.selection import rank_by_state
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import controller_of
@@ -9,7 +10,6 @@ from orchestrator.client.client import Client
 from orchestrator.client.kinds import CRONJOBS, JOBS, PODS, Kind
 from orchestrator.embedding.evidence import select_related_pods
 from orchestrator.embedding.kind_names import object_title
-from orchestrator.embedding.unmet import format_pod_phase, is_ready
 
 MAX_PORT = 65535
 
@@ -26,7 +26,7 @@ async def find_pod(client: Client, kind: Kind, name: str, namespace: str) -> Obj
         pods = select_related_pods(kind, obj, pods)
     if not pods:
         raise errors.status(404, "NotFound", f"{object_title(kind, name)} has no pods")
-    return max(reversed(pods), key=lambda pod: (is_ready(pod), format_pod_phase(pod) not in ("Pending", "Terminating")))
+    return min(reversed(pods), key=rank_by_state)
 
 
 def _select_owned(objects: list[Object], owners: list[Object]) -> list[Object]:

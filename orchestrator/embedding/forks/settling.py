@@ -4,6 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from orchestrator.apimachinery.conditions import (
+    find_condition,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import DAEMONSETS, JOBS, NODES, PODS, REPLICASETS, STATEFULSETS
@@ -11,7 +14,6 @@ from orchestrator.controllers.jobs.backoff import compute_backoff
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, OUT_OF_SERVICE, compute_toleration_seconds
 from orchestrator.controllers.nodes.zones import NORMAL_INTERVAL_SECONDS
 from orchestrator.embedding.forks.restoring import POLL_SECONDS, START_SECONDS, has_ended, sum_probe_delays
-from orchestrator.embedding.goal import find_condition
 from orchestrator.embedding.unmet import Evidence, Unmet, is_ready
 from orchestrator.embedding.verbs import ClusterVerbs, get_runtime
 from orchestrator.kubelet.runtime.behaviour import add_job_label

@@ -12,7 +12,7 @@ from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.remote.watching import find_first_result, watch_object
+from orchestrator.cli.remote.watching import watch_object
 from orchestrator.cli.show.progress import show_progress
 from orchestrator.cli.verb.nodes.cordon import select_node_names, set_unschedulable
 
@@ -136,12 +136,9 @@ def evict_pod(session: CommandSession, pod: Object, options: argparse.Namespace,
 def wait_for_pod_deletion(session: CommandSession, pod: Object, deadline: float) -> None:
     metadata = pod["metadata"]
     name = f"{metadata['namespace']}/{metadata['name']}"
-    states = watch_object(
-        session, session.find_resource("pods"), metadata["namespace"], metadata["name"], deadline - time.monotonic()
-    )
+    pods, seconds = session.find_resource("pods"), deadline - time.monotonic()
     with show_progress(f"waiting until pod {name} is gone"):
-        deleted = find_first_result(
-            states, lambda obj: True if obj is None or obj["metadata"]["uid"] != metadata["uid"] else None
-        )
-    if not deleted:
-        raise CommandError(f"pod {name} was evicted but still exists after the timeout")
+        if None not in watch_object(
+            session, pods, metadata["namespace"], metadata["name"], seconds, uid=metadata["uid"]
+        ):
+            raise CommandError(f"pod {name} was evicted but still exists after the timeout")
