@@ -86,6 +86,13 @@ def put(conditions: Sequence[Object], condition: Object) -> list[Object]:
     return [condition if other is existing else other for other in conditions]
 
 
+def build_patch(conditions: Sequence[Object], condition: Object) -> Object:
+    """``put`` as a strategic merge patch of a status, which keeps what others have written since ``conditions``."""
+    updated = put(conditions, condition)
+    order = [{"type": entry.get("type", "")} for entry in updated]
+    return {"$setElementOrder/conditions": order, "conditions": [find(updated, condition["type"])]}
+
+
 def drop(conditions: Sequence[Object], type: str) -> list[Object]:
     return [condition for condition in conditions if condition.get("type") != type]
 

@@ -86,6 +86,12 @@ def patch(
     return Request(Verb.PATCH, target, body, patch_type, options, want)
 
 
+def patch_status(kind: Kind, name: str, namespace: str, uid: str, status: Object) -> Request:
+    """A strategic merge patch. The uid is a precondition, so that a new object with the same name is not changed."""
+    target, body = kind.target(namespace, name, "status"), encode_part({"metadata": {"uid": uid}, "status": status})
+    return Request(Verb.PATCH, target, body, PatchType.STRATEGIC, _DEFAULTS, ResponseDetail.REVISION)
+
+
 def apply(kind: Kind, obj: Object, *, manager: str, force: bool = False, subresource: str = "") -> Request:
     meta = obj.get("metadata", {})
     target = kind.target(meta.get("namespace", ""), meta.get("name", ""), subresource)

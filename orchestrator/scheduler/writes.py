@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from orchestrator.api.volumes import BOUND_BY_CONTROLLER, SELECTED_NODE
+from orchestrator.apimachinery import conditions
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client import requests
 from orchestrator.client.client import Client
@@ -68,16 +68,10 @@ def build_selected_node_patch(claim: ClaimInfo, node: str) -> Request:
     )
 
 
-def build_status_patch(namespace: str, name: str, uid: str, status: Object) -> Request:
-    """A merge patch. The uid is a precondition, so that a new pod with the same name is not changed."""
-    document: Object = {"metadata": {"uid": uid}, "status": status}
-    return requests.patch(PODS, name, namespace, document, subresource="status", want=ResponseDetail.REVISION)
-
-
 def build_nomination_patch(key: str, uid: str, node: str) -> Request:
     """Sets the pod's ``nominatedNodeName``, or clears the field if ``node`` is empty."""
     namespace, _, name = key.partition("/")
-    return build_status_patch(namespace, name, uid, {"nominatedNodeName": node or None})
+    return requests.patch_status(PODS, name, namespace, uid, {"nominatedNodeName": node or None})
 
 
 def build_unschedulable_status(
@@ -85,30 +79,13 @@ def build_unschedulable_status(
 ) -> Object | None:
     """The patch for the status of an unschedulable pod; None if the status already says so."""
     condition = build_condition("PodScheduled", "False", unschedulable.reason, unschedulable.message, now, generation)
-    change: Object = {}
-    for existing in status.get("conditions") or ():
-        if existing["type"] == "PodScheduled":
-            same = all(existing.get(name) == condition[name] for name in COMPARED_FIELDS)
-            if existing.get("status") == "False":
-                condition["lastTransitionTime"] = existing.get("lastTransitionTime", now)
-            break
-    else:
-        same = False
-    if not same:
-        change["conditions"] = replace_condition(status.get("conditions"), condition)
+    current = status.get("conditions") or []
+    change = {} if conditions.put(current, condition) == current else conditions.build_patch(current, condition)
     if unschedulable.nominated is not None and unschedulable.nominated != status.get("nominatedNodeName", ""):
         change["nominatedNodeName"] = unschedulable.nominated or None
     return change or None
 
 
-COMPARED_FIELDS = ("status", "reason", "message", "observedGeneration")
-
-
 def build_condition(kind: str, status: str, reason: str, message: str, now: str, generation: int) -> Object:
-    fields = dict(zip(COMPARED_FIELDS, (status, reason, message, generation), strict=True))
+    fields = {"status": status, "reason": reason, "message": message, "observedGeneration": generation}
     return {"type": kind, **fields, "lastTransitionTime": now}
-
-
-def replace_condition(conditions: Sequence[Object] | None, condition: Object) -> list[Object]:
-    """The conditions with this one added or replaced. The list must be complete, since a merge patch replaces lists."""
-    return [existing for existing in conditions or () if existing["type"] != condition["type"]] + [condition]

@@ -14,6 +14,7 @@ VERBS = {
     "create_sub": "create",
     "update_status": "update",
     "apply": "patch",
+    "patch_status": "patch",
     "delete_collection": "deletecollection",
 }
 """The verb of each function that builds or sends a write."""
@@ -53,7 +54,7 @@ def iter_writes(module):
             kind_name = _get_name(own_kind if ast.unparse(call.args[0]) == "self.kind" else call.args[0])
             if isinstance(kind := getattr(kinds, kind_name, None), kinds.Kind):
                 argument = call.args[3] if function == "create_sub" else _find_keyword(call, "subresource")
-                subresource = "status" if function == "update_status" else getattr(argument, "value", "")
+                subresource = "status" if function.endswith("_status") else getattr(argument, "value", "")
                 yield f"{VERBS[function]} {kind.resource}/{subresource}".rstrip("/")
 
 

@@ -13,9 +13,8 @@ from typing import Any
 
 from actors import Context
 from orchestrator.api.groups.apiregistration import GROUP
-from orchestrator.apimachinery import errors
+from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.apiserver.admission.webhooks.denials import CallFailed
 from orchestrator.apiserver.admission.webhooks.endpoints import EndpointResolver
 from orchestrator.apiserver.aggregation.checks import CHECKER, AvailabilityResult, check_availability
@@ -28,8 +27,8 @@ from orchestrator.apiserver.keys import object_key, split_key
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.client.kinds import APISERVICES
-from orchestrator.client.protocol import ApiRequest, Request, Response
-from orchestrator.client.requests import patch
+from orchestrator.client.protocol import ApiRequest, Response
+from orchestrator.client.requests import patch_status
 
 RECHECK_SECONDS = 30.0
 RETRY_SECONDS = 2.0
@@ -128,23 +127,12 @@ class AggregatedServerRegistry:
     async def _write_available_condition(self, server: AggregatedServer, result: AvailabilityResult) -> None:
         """Write the condition ``Available`` into the APIService, unless it says so already."""
         api_service = self._mirror.get(object_key(GROUP, "apiservices", "", server.name)) or {}
-        conditions = (api_service.get("status") or {}).get("conditions") or ()
-        last: Object = next((entry for entry in conditions if entry["type"] == "Available"), {})
-        status = "True" if result.available else "False"
-        if (last.get("status"), last.get("reason"), last.get("message")) == (status, result.reason, result.message):
+        current, now = conditions.list_conditions(api_service), self._context.clock.time()
+        condition = conditions.make("Available", result.available, result.reason, result.message, now)
+        if not api_service or conditions.put(current, condition) == current:
             return
-        since = last.get("lastTransitionTime") if last.get("status") == status else None
-        condition = {
-            "type": "Available",
-            "status": status,
-            "lastTransitionTime": since or rfc3339(self._context.clock.time()),
-            "reason": result.reason,
-            "message": result.message,
-        }
-        others = [entry for entry in conditions if entry["type"] != "Available"]
-        request: Request = patch(
-            APISERVICES, server.name, "", {"status": {"conditions": [*others, condition]}}, subresource="status"
-        )
+        change = conditions.build_patch(current, condition)
+        request = patch_status(APISERVICES, server.name, "", api_service["metadata"]["uid"], change)
         response = await self._submit(ApiRequest(CHECKER, request))
         if response.code >= 400 and response.code != 404:
             self._context.log.warning("the availability of an API was not written", name=server.name)

@@ -178,7 +178,7 @@ def _consume_disruption(pod: Object, call: Call, budget: Object | None, kinds: R
     changed["status"] |= {
         "disruptionsAllowed": allowed - 1,
         "disruptedPods": disrupted,
-        "conditions": _update_budget_conditions(status, budget, allowed - 1, rfc3339(call.now)),
+        "conditions": _update_budget_conditions(status, budget, allowed - 1, call.now),
     }
     return changed
 
@@ -196,23 +196,12 @@ def _describe_refusal(status: Object) -> str:
     return f"{refusal} ({condition.get('reason')}): {message}" if message else refusal
 
 
-def _update_budget_conditions(status: Object, budget: Object, allowed: int, now: str) -> list[Object]:
+def _update_budget_conditions(status: Object, budget: Object, allowed: int, now: float) -> list[Object]:
     """The budget's conditions, with ``DisruptionAllowed`` updated for ``allowed`` remaining disruptions."""
-    kind = "DisruptionAllowed"
-    previous: Object = next(
-        (condition for condition in status.get("conditions") or () if condition.get("type") == kind), {}
-    )
-    state = "True" if allowed > 0 else "False"
-    since = previous.get("lastTransitionTime") if previous.get("status") == state else now
-    updated: Object = {
-        "type": kind,
-        "status": state,
-        "observedGeneration": budget["metadata"].get("generation", 0),
-        "lastTransitionTime": since,
-        "reason": "SufficientPods" if allowed > 0 else "InsufficientPods",
-        "message": "",
-    }
-    return [*(condition for condition in status.get("conditions") or () if condition.get("type") != kind), updated]
+    reason = "SufficientPods" if allowed > 0 else "InsufficientPods"
+    condition = conditions.make("DisruptionAllowed", allowed > 0, reason, "", now)
+    condition["observedGeneration"] = budget["metadata"].get("generation", 0)
+    return conditions.put(status.get("conditions") or (), condition)
 
 
 def _require_current_budget(budget: Object, status: Object) -> None:

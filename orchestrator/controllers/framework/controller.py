@@ -9,7 +9,7 @@ from typing import Any, ClassVar, NamedTuple, assert_never
 
 import msgspec
 
-from orchestrator.apimachinery import conditions
+from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.patch import merge_patch
@@ -27,7 +27,7 @@ from orchestrator.controllers.framework.reconciler import Reconciler
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
 MAX_CONDITION_CONFLICTS = 5
-"""How often a condition is merged again at once. After that, the whole reconcile is repeated with back-off."""
+"""How often a status with a list is written again at once. After that, the whole reconcile is repeated with back-off."""
 
 
 class KnownStatus(NamedTuple):
@@ -35,6 +35,8 @@ class KnownStatus(NamedTuple):
 
     fields: Object
     revision: int
+    foreign_changes: frozenset[str] = frozenset()
+    """The fields that other writers have changed since the plan was made."""
 
 
 class Controller(Reconciler):
@@ -122,11 +124,8 @@ class Controller(Reconciler):
                     kind = self._resolve_kind(target.rest)
                     request = delete(kind, target.name, target.namespace, uid=target.uid)
                     self.expect(key, kind, (await self.client.request(request)).revision)
-                case actions.SetStatus(fields):
-                    status = await self._patch_status(key, view, status, fields)
-                case actions.SetCondition(condition_type, holds, reason, text):
-                    condition = conditions.make(condition_type, holds, reason, text, now)
-                    status = await self._set_condition(key, view, status, condition)
+                case actions.SetStatus() | actions.SetCondition():
+                    status = await self._report_status(key, view, status, action, now)
                 case actions.Emit(reason, text, warning):
                     self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
                 case actions.RequeueAt(requeue_time):
@@ -141,28 +140,39 @@ class Controller(Reconciler):
             self._reported_generations[key] = (view.uid, view.generation)
         return requeue_after(min(delays)) if delays else DONE
 
-    async def _set_condition(self, key: str, view: View, status: KnownStatus, condition: Object) -> KnownStatus:
-        """A merge patch replaces the whole list, so it applies only to the revision that the list comes from."""
-        conflicts = 0
-        while True:
-            fields = {"conditions": conditions.put(status.fields.get("conditions") or (), condition)}
+    async def _report_status(
+        self, key: str, view: View, status: KnownStatus, action: actions.SetStatus | actions.SetCondition, now: float
+    ) -> KnownStatus:
+        """A merge patch replaces whole lists, so a patch with a list applies only to the latest known revision."""
+        for conflicts in range(1 + MAX_CONDITION_CONFLICTS):
+            if isinstance(action, actions.SetCondition):
+                condition = conditions.make(action.type, action.holds, action.reason, action.message, now)
+                fields = {"conditions": conditions.put(status.fields.get("conditions") or (), condition)}
+            elif any(_has_list(action.status.get(name)) for name in status.foreign_changes):
+                break  # The plan may have copied the outdated list.
+            else:
+                fields = action.status
+            if _encode_sorted(merge_patch.apply(status.fields, fields)) == _encode_sorted(status.fields):
+                return status
+            # Constant changes of other fields must not starve the write.
+            is_starved = conflicts == MAX_CONDITION_CONFLICTS and status.foreign_changes.isdisjoint(fields)
+            is_conditional = _has_list(fields) and not is_starved
             try:
-                return await self._patch_status(key, view, status, fields, is_conditional=True)
+                return await self._patch_status(key, view, status, fields, is_conditional=is_conditional)
             except StatusError as error:
-                conflicts += 1
-                if error.reason != "Conflict" or conflicts > MAX_CONDITION_CONFLICTS:
+                if error.reason != "Conflict" or not is_conditional:
                     raise
             # An empty patch returns the current object, and unlike a GET needs no further permission.
-            status = await self._send_status_patch(key, view, {"status": {}})
+            status = await self._patch_status(key, view, status, {})
+        raise errors.status(409, "Conflict", f"another writer has changed the status of {view.key}")
 
     async def _patch_status(
-        self, key: str, view: View, status: KnownStatus, fields: Object, *, is_conditional: bool = False
+        self, key: str, view: View, known: KnownStatus, fields: Object, *, is_conditional: bool = False
     ) -> KnownStatus:
-        """Merge ``fields`` into the current ``status``, unless nothing would change. Returns the new status."""
-        if _encode_sorted(merge_patch.apply(status.fields, fields)) == _encode_sorted(status.fields):
-            return status
-        precondition = {"metadata": {"resourceVersion": str(status.revision)}} if is_conditional else {}
-        return await self._send_status_patch(key, view, {**precondition, "status": fields})
+        precondition = {"metadata": {"resourceVersion": str(known.revision)}} if is_conditional else {}
+        new = await self._send_status_patch(key, view, {**precondition, "status": fields})
+        changed = {name for name in (*known.fields, *new.fields) if known.fields.get(name) != new.fields.get(name)}
+        return new._replace(foreign_changes=known.foreign_changes | changed.difference(fields))
 
     async def _send_status_patch(self, key: str, view: View, change: Object) -> KnownStatus:
         written = await self.client.patch(self.kind, view.name, view.namespace, change, subresource="status")
@@ -193,6 +203,10 @@ class Controller(Reconciler):
         if watched is not None:
             return msgspec.structs.replace(watched, kind=name)
         return Kind(group, version, name.lower() + "s", name)
+
+
+def _has_list(value: object) -> bool:
+    return any(map(_has_list, value.values())) if isinstance(value, Mapping) else isinstance(value, list | tuple)
 
 
 def _encode_sorted(value: Object) -> bytes:

@@ -98,8 +98,7 @@ def find_pods_still_ready(pods: Sequence[View]) -> list[View]:
     return [view for view in pods if conditions.is_true(view.status.get("conditions") or [], "Ready")]
 
 
-def build_unready_conditions(view: View, now: float) -> list[Object]:
+def build_unready_patch(view: View, now: float) -> Object:
     pod_conditions = view.status.get("conditions") or []
     current = conditions.find(pod_conditions, "Ready") or {"type": "Ready"}
-    changed = {**current, "status": "False", "lastTransitionTime": rfc3339(now)}
-    return [changed if condition is current else condition for condition in pod_conditions]
+    return conditions.build_patch(pod_conditions, {**current, "status": "False", "lastTransitionTime": rfc3339(now)})

@@ -22,7 +22,7 @@ from orchestrator.client.kinds import LEASES, NODES, PODS, Kind
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.recorder import NORMAL, InvolvedObject, build_event_record, build_involved_object
-from orchestrator.client.requests import patch
+from orchestrator.client.requests import patch, patch_status
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys
@@ -30,7 +30,7 @@ from orchestrator.controllers.framework.outcome import DONE, Outcome, list_faile
 from orchestrator.controllers.framework.pods import BY_NODE, index_by_node
 from orchestrator.controllers.nodes.health import (
     build_unknown_conditions,
-    build_unready_conditions,
+    build_unready_patch,
     compute_beta_labels,
     compute_desired_taints,
     find_pods_still_ready,
@@ -278,17 +278,7 @@ class NodeLifecycleController(Controller, kind=NODES):
         pods = find_pods_still_ready(self.cache(PODS).by_index(BY_NODE, key))
         for view in pods:
             self.event(PODS, view, "NodeNotReady", "Node is not ready", warning=True)
-        patches = [
-            patch(
-                PODS,
-                view.name,
-                view.namespace,
-                {"metadata": {"uid": view.uid}, "status": {"conditions": build_unready_conditions(view, now)}},
-                subresource="status",
-                want=ResponseDetail.REVISION,
-            )
-            for view in pods
-        ]
+        patches = [patch_status(PODS, pod.name, pod.namespace, pod.uid, build_unready_patch(pod, now)) for pod in pods]
         if not patches:
             return DONE
         failures = [

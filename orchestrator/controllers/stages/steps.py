@@ -79,8 +79,13 @@ def _build_finalizers_patch(kind: Kind, view: View, step: FinalizersStep) -> Req
     desired = [*remaining, *(name for name in step.add if name not in remaining)]
     if desired == current:
         return None
-    change = {"metadata": {"finalizers": desired or None, "uid": view.uid}}
-    return requests.patch(kind, view.name, view.namespace, change, want=ResponseDetail.REVISION)
+    metadata: Object = {"uid": view.uid, "$deleteFromPrimitiveList/finalizers": sorted({*current} - {*desired})}
+    if step.add:
+        metadata |= {
+            "finalizers": [name for name in desired if name in step.add],
+            "$setElementOrder/finalizers": desired,
+        }
+    return requests.patch(kind, view.name, view.namespace, {"metadata": metadata}, patch_type=PatchType.STRATEGIC)
 
 
 def _build_apply_request(view: View, document: Any, step: PatchStep) -> Request:

@@ -235,14 +235,9 @@ def read_extended_capacity(status: Object) -> dict[str, str]:
 
 
 def build_status_patch(status: Object, before: Object) -> Object:
-    """The merge patch that turns the status ``before`` into ``status``.
-
-    It leaves out unchanged extended capacity, which an administrator may be changing at the same time.
-    """
-    extended = read_extended_capacity(before)
-    capacity = {name: amount for name, amount in status["capacity"].items() if extended.get(name) != amount}
+    """The merge patch that turns the status ``before`` into ``status``."""
     allocatable = {name: None for name in before.get("allocatable") or () if "/" in name} | status["allocatable"]
-    return {"status": {**status, "capacity": capacity, "allocatable": allocatable}}
+    return {"status": {**status, "allocatable": allocatable}}
 
 
 def _keep_adopted_fields(before: Object, status: Object) -> Object:

@@ -30,7 +30,6 @@ from orchestrator.kubelet.node.objects import (
     build_node_status,
     build_status_patch,
     lease_renewal_patch,
-    read_extended_capacity,
 )
 from orchestrator.kubelet.node.status_digest import compute_status_digest
 from orchestrator.kubelet.node.watchdog import RuntimeWatchdog
@@ -66,6 +65,8 @@ METADATA_WRITING = BackgroundWork(
 
 log = Log(name="orchestrator.kubelet")
 
+STATUS_ATTEMPTS = 5
+"""How often a status is written in a row while it conflicts. The next heartbeat tries again."""
 SILENCE_SECONDS = 2 * HEARTBEAT_SECONDS
 """After this long without a successful heartbeat the control plane may consider the node lost, so the next heartbeat
 also writes the status."""
@@ -193,7 +194,9 @@ class NodeReporter:
             self._missing_metadata = None
             METADATA_WRITING.report_success(subject=self.config.name)
 
-    async def _write_status(self, before: dict[str, Any]) -> None:
+    async def _write_status(self, node: dict[str, Any], attempts: int = STATUS_ATTEMPTS) -> None:
+        """The patch replaces all conditions, so it applies only to the revision of ``node``."""
+        before, precondition = node.get("status") or {}, {"resourceVersion": node["metadata"]["resourceVersion"]}
         machine = await self._read_machine()
         self._reported_runtime_error = self._get_runtime_problem()
         config = self.config
@@ -210,10 +213,15 @@ class NodeReporter:
         )
         status = build_node_status(config, machine, before, self._clock.time(), not_ready_reason, self.pressure)
         self._reported_pressure = self.pressure
-        patch = build_status_patch(status, before)
-        stored = await self._client.patch(NODES, self.config.name, document=patch, subresource="status")
-        is_complete = read_extended_capacity(stored["status"]) == read_extended_capacity(before)
-        self._status_digest = _compute_node_digest(stored) if is_complete else 0
+        patch = {"metadata": precondition, **build_status_patch(status, before)}
+        try:
+            stored = await self._client.patch(NODES, config.name, document=patch, subresource="status")
+        except StatusError as error:
+            if error.reason != "Conflict" or attempts == 1:
+                raise
+            await self._write_status(await self._client.get(NODES, config.name), attempts - 1)
+            return
+        self._status_digest = _compute_node_digest(stored)
         self._has_status_failed = False
         STATUS_WRITING.report_success(subject=self.config.name)
 
@@ -285,7 +293,7 @@ class NodeReporter:
             node = node or await self._client.get(NODES, self.config.name)
             if self._missing_metadata:
                 await self._write_missing_metadata()
-            await self._write_status(node.get("status") or {})
+            await self._write_status(node)
         except (StatusError, TransportError, RuntimeFailure) as failure:
             log.warning("node status was not written", node=self.config.name, reason=str(failure))
             if isinstance(failure, StatusError) and failure.code == 404:

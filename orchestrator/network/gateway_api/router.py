@@ -92,6 +92,8 @@ GATEWAY_OBJECTS = BackgroundWork(
     "the Service or the status of a Gateway or a route is not current",
     "rename the Gateway if its Service's name is taken, or check the quotas and admission policies of its namespace",
 )
+CONFLICT_SECONDS = 0.5
+"""The time that the cache gets to catch up before a status is computed again."""
 REAPPLY_SECONDS = 1.0
 """The least time between two equal writes of a Gateway's Service, which somebody else may keep changing or deleting."""
 
@@ -409,11 +411,15 @@ class GatewayRouter(Actor):
     async def _write_status(self, resource: str, view: View, status: Object) -> None:
         if all(view.status.get(key) == value for key, value in status.items()):
             return
+        # The lists in the status include the entries of other controllers.
+        change = {"metadata": {"resourceVersion": str(view.revision)}, "status": status}
         try:
-            await self._client.patch(
-                self._kinds[resource], view.name, view.namespace, {"status": status}, subresource="status"
-            )
+            await self._client.patch(self._kinds[resource], view.name, view.namespace, change, subresource="status")
         except (StatusError, TransportError) as error:
+            if isinstance(error, StatusError) and error.reason == "Conflict":
+                self._changes.add_key(f"{resource}/{view.key}")
+                self.context.send_after(CONFLICT_SECONDS, Enqueue("", [], [], 0))
+                return
             self.context.log.warning("a status was not written", object=f"{resource}/{view.key}", reason=str(error))
             self._writes.record_failure(f"{resource}/{view.key}", error)
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import islice
 
+from orchestrator.apimachinery import conditions
 from orchestrator.client import requests
 from orchestrator.client.cache import Cache
 from orchestrator.client.client import Client
@@ -17,10 +18,8 @@ from orchestrator.scheduler.pod_info import POD_PREEMPTED
 from orchestrator.scheduler.snapshot import Placed
 from orchestrator.scheduler.writes import (
     build_condition,
-    build_status_patch,
     build_unschedulable_status,
     has_succeeded,
-    replace_condition,
     send_batch,
 )
 
@@ -41,17 +40,17 @@ def build_report(pod: UnschedulablePod, pods: Cache, now: str) -> PodReport:
     if view is not None and view.uid == pod.uid:
         status = build_unschedulable_status(view.status, view.generation, pod, now)
         if status is not None:
-            writes.append(build_status_patch(view.namespace, view.name, pod.uid, status))
+            writes.append(requests.patch_status(PODS, view.name, view.namespace, pod.uid, status))
     for other in pod.displaced:
-        writes.append(build_status_patch(other.namespace, other.name, other.uid, {"nominatedNodeName": None}))
+        writes.append(requests.patch_status(PODS, other.name, other.namespace, other.uid, {"nominatedNodeName": None}))
     victims = [victim for victim in pod.victims if not victim.terminating]
     for victim in victims:
         text = f"{pod.profile}: preempting to accommodate a higher priority pod"
         victim_view = pods.get(victim.namespace, victim.name)
         generation, victim_status = (0, {}) if victim_view is None else (victim_view.generation, victim_view.status)
         condition = build_condition("DisruptionTarget", "True", POD_PREEMPTED, text, now, generation)
-        conditions = replace_condition(victim_status.get("conditions"), condition)
-        writes.append(build_status_patch(victim.namespace, victim.name, victim.uid, {"conditions": conditions}))
+        change = conditions.build_patch(victim_status.get("conditions") or (), condition)
+        writes.append(requests.patch_status(PODS, victim.name, victim.namespace, victim.uid, change))
     revision = 0 if view is None else view.revision
     return PodReport(pod, revision, victims, [requests.attach_cause(write, pod.key, revision) for write in writes])
 

@@ -28,7 +28,10 @@ def build_body(**spec):
     ("step", "body"),
     [
         ({"finalizers": {"add": [{"value": "x"}]}}, None),
-        ({"finalizers": {"remove": [{"value": "x"}]}}, {"metadata": {"finalizers": None, "uid": "pod-a"}}),
+        (
+            {"finalizers": {"remove": [{"value": "x"}]}},
+            {"metadata": {"$deleteFromPrimitiveList/finalizers": ["x"], "uid": "pod-a"}},
+        ),
         ({"patch": {"template": ""}}, None),
         ({"patch": {"template": "startTime: 2026-01-01T00:00:00Z"}}, {"startTime": "2026-01-01T00:00:00Z"}),
     ],
