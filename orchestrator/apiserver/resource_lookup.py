@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from orchestrator.api.custom.catalog import ResourceCatalog
 from orchestrator.api.custom.definition import CustomResource
+from orchestrator.api.discovery import build_api_resource_list
 from orchestrator.api.features.selection import Features
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
-from orchestrator.client.protocol import Identity, Request, Target, Verb
+from orchestrator.apimachinery.encoded import encode_part
+from orchestrator.client.protocol import Identity, Request, Response, Target, Verb
 
 COMPONENT_PREFIXES = ("system:serviceaccount:kube-system:", "system:node:", "system:kube-")
 """The prefixes of the user names of the cluster's own components."""
@@ -59,3 +61,12 @@ def require_served(features: Features, identity: Identity, request: Request) -> 
     is_internal = request.verb in (Verb.LIST, Verb.WATCH) or identity.user.startswith(COMPONENT_PREFIXES)
     if not is_internal and features.hides(target.group, target.version, target.resource):
         raise errors.no_such_route()
+
+
+def serve_discovery(kinds: ResourceCatalog, request: Request) -> Response:
+    """The resources of a group and version, for a client that does not use HTTPS."""
+    group, version = request.target.group, request.target.version
+    document = build_api_resource_list(group, version, kinds.select_group(group).served)
+    if document is None or request.verb is not Verb.GET:
+        return Response(404, body=encode_part(errors.no_such_route().status))
+    return Response(200, body=encode_part(document))

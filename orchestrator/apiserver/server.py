@@ -90,6 +90,7 @@ from orchestrator.apiserver.registry.kinds import KindChecks
 from orchestrator.apiserver.registry.reviews import ReviewHandler
 from orchestrator.apiserver.registry.scale import get_scale
 from orchestrator.apiserver.registry.token import TokenIssuer
+from orchestrator.apiserver.resource_lookup import serve_discovery
 from orchestrator.apiserver.retention import EventLeases
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.streaming.backends import ProxyBackendResolver
@@ -450,6 +451,8 @@ class ApiServer(Actor):
             case ApiRequest() if self._entry is not None and self._entry.must_defer(message):
                 return self.context.later(self._entry.load_config_and_submit(message))
             case ApiRequest():
+                if not message.request.target.resource and not message.identity.remote:
+                    return serve_discovery(self._kinds, message.request)
                 return self.context.later(self._requests.serve_request(message))
             case BatchRequest():
                 return self.context.later(self._requests.serve_batch_request(message))

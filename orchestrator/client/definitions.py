@@ -89,6 +89,13 @@ def get_definition_summary(view: View) -> DefinitionSummary:
     return view.memoize(_decode_definition)
 
 
+def read_defined_kind(definition: Object) -> Kind:
+    """The kind that the spec of a decoded definition declares."""
+    spec = msgspec.convert(definition["spec"], _Spec)
+    is_namespaced = spec.scope == "Namespaced"
+    return DefinitionSummary(spec.group, spec.names, spec.names, is_namespaced, spec.versions, (), frozenset()).kind
+
+
 def index_by_kind(definition: View) -> Iterable[str]:
     kind = get_definition_summary(definition).kind
     return (f"{kind.group}/{kind.kind}",)

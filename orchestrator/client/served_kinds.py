@@ -1,19 +1,37 @@
-"""All kinds that the API serves, built in and custom, for components such as the garbage collector."""
+"""All kinds that the API serves, built in and custom."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import cache
 
-from orchestrator.api.schema import load_schema
+from orchestrator.api.schema import Resource, load_schema
+from orchestrator.client.client import decode_response
 from orchestrator.client.definitions import get_definition_summary
 from orchestrator.client.kinds import Kind
+from orchestrator.client.protocol import Request, Response, Target, Verb
 from orchestrator.client.view import View
 
 EXCLUDED_RESOURCES = frozenset(
     (("", "events"), ("events.k8s.io", "events"), ("", "componentstatuses"), ("", "bindings"))
 )
 """The resources that this module does not list: events, which expire by themselves, and kinds that are not stored."""
+
+
+async def discover_kinds(send: Callable[[Request], Awaitable[Response | None]], api_version: str) -> dict[str, Kind]:
+    """The kinds that the server's discovery lists for ``api_version``, by name. Empty if the server refuses."""
+    group, _, version = api_version.rpartition("/")
+    response = await send(Request(Verb.GET, Target(group, version, "")))
+    entries = decode_response(response).get("resources") if response and response.code < 400 else None
+    return {
+        entry["kind"]: Kind(group, version, entry["name"], entry["kind"], entry["namespaced"])
+        for entry in entries or ()
+        if "/" not in entry["name"]
+    }
+
+
+def build_kind(resource: Resource) -> Kind:
+    return Kind(resource.group, resource.version, resource.plural, resource.kind, resource.namespaced)
 
 
 @cache
@@ -28,9 +46,7 @@ def list_built_in_kinds() -> tuple[Kind, ...]:
             or not {"list", "watch", "delete"} <= set(resource.verbs)
         ):
             continue
-        kinds[group_resource] = Kind(
-            resource.group, resource.version, resource.plural, resource.kind, resource.namespaced
-        )
+        kinds[group_resource] = build_kind(resource)
     return tuple(kinds.values())
 
 

@@ -11,7 +11,9 @@ from orchestrator.api.features.apis import build_prerelease_resource
 from orchestrator.api.schema import PRERELEASE_APIS, load_schema
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import mark_spec_index
+from orchestrator.client.definitions import read_defined_kind
 from orchestrator.client.kinds import Kind
+from orchestrator.client.served_kinds import build_kind
 from orchestrator.client.view import View
 
 
@@ -31,7 +33,7 @@ def builtin_kinds_by_name() -> dict[str, Kind]:
     """The built-in kinds by each of their names. The first kind in the schema gets a name that several share."""
     kinds: dict[str, Kind] = {}
     for resource in load_schema().resources:
-        kind = Kind(resource.group, resource.version, resource.plural, resource.kind, resource.namespaced)
+        kind = build_kind(resource)
         for name in (resource.plural, resource.singular, resource.kind.lower(), *resource.short_names):
             kinds.setdefault(name, kind)
             kinds.setdefault(f"{name}.{resource.group}", kind)
@@ -42,9 +44,7 @@ def builtin_kinds_by_name() -> dict[str, Kind]:
 @cache
 def _kinds_by_type() -> dict[tuple[str, str], Kind]:
     return {
-        (resource.api_version, resource.kind): Kind(
-            resource.group, resource.version, resource.plural, resource.kind, resource.namespaced
-        )
+        (resource.api_version, resource.kind): build_kind(resource)
         for resource in (*load_schema().resources, *map(build_prerelease_resource, PRERELEASE_APIS))
     }
 
@@ -61,12 +61,9 @@ def kind_of_object(obj: Object) -> Kind | None:
 def custom_kinds_by_name(definitions: Iterable[Object]) -> dict[str, Kind]:
     """The kinds of CustomResourceDefinitions by each of their names, in the version that is stored, if it is served."""
     kinds: dict[str, Kind] = {}
-    for spec in (definition["spec"] for definition in definitions):
+    for definition in definitions:
+        spec, kind = definition["spec"], read_defined_kind(definition)
         names, group = spec["names"], spec["group"]
-        version = max(
-            spec["versions"], key=lambda candidate: (candidate.get("served", False), candidate.get("storage", False))
-        )
-        kind = Kind(group, version["name"], names["plural"], names["kind"], spec.get("scope") == "Namespaced")
         aliases = (names["plural"], names.get("singular"), names["kind"].lower(), *(names.get("shortNames") or ()))
         for name in aliases:
             if name:

@@ -7,11 +7,12 @@ import asyncio
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.status_error import StatusError
 from orchestrator.bench.failure import BenchmarkError
-from orchestrator.client.client import Client, decode_response
+from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.https import HttpTransport
 from orchestrator.client.kinds import Kind
 from orchestrator.client.protocol import Options, Request, Response, Target, Verb
+from orchestrator.client.served_kinds import discover_kinds
 
 PAGE_SIZE = 500
 RETRY_SECONDS = (0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 4.0, 8.0)
@@ -60,12 +61,8 @@ class ClusterApi:
 
     async def find_kind(self, api_version: str, name: str) -> Kind | None:
         if (api_version, name) not in self._kinds:
-            group, _, version = api_version.rpartition("/")
-            response = await self.send_tolerating(Request(Verb.GET, Target(group, version, "")), NOT_FOUND)
-            for entry in decode_response(response).get("resources") or () if response else ():
-                if "/" not in entry["name"]:
-                    kind = Kind(group, version, entry["name"], entry["kind"], entry["namespaced"])
-                    self._kinds[api_version, entry["kind"]] = kind
+            served = await discover_kinds(lambda request: self.send_tolerating(request, NOT_FOUND), api_version)
+            self._kinds |= {(api_version, kind.kind): kind for kind in served.values()}
         return self._kinds.get((api_version, name))
 
     async def require_kind(self, api_version: str, name: str) -> Kind:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
+from functools import cached_property
 from os.path import commonprefix
 from typing import Any, ClassVar, NamedTuple, assert_never
 
@@ -14,9 +16,11 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.client.cache import Cache
+from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind, find_kind, parse_kind
 from orchestrator.client.protocol import Request
 from orchestrator.client.requests import delete, patch
+from orchestrator.client.served_kinds import discover_kinds
 from orchestrator.client.view import View
 from orchestrator.controllers.framework import actions
 from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner_keys
@@ -27,7 +31,7 @@ from orchestrator.controllers.framework.reconciler import Reconciler
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
 MAX_CONDITION_CONFLICTS = 5
-"""How often a status with a list is written again at once. After that, the whole reconcile is repeated with back-off."""
+"""How often a list is written again at once. After that, the whole reconcile is repeated with back-off."""
 
 
 class KnownStatus(NamedTuple):
@@ -67,7 +71,13 @@ class Controller(Reconciler):
         """The controller's own kind and the kinds in ``owns``."""
         owns = [self.owns] if isinstance(self.owns, str) else self.owns
         owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in owns]
-        return [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, owner_keys(self.kind)) for kind in owned)]
+        keys = owner_keys(self.kind) if self.kind.kind else self._list_owner_keys
+        return [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, keys) for kind in owned)]
+
+    def _list_owner_keys(self, old: View | None, new: View | None) -> list[str]:
+        """A kind that was given as text does not tell its scope, but the keys of its objects do."""
+        owners = self.caches.get(self.kind.label, ())
+        return [name if (name := key.rpartition("/")[2]) in owners else key for key in owner_keys(self.kind)(old, new)]
 
     def plan(self, obj: View, observed: Any, now: datetime) -> actions.Actions:
         """Pure: the actions that bring the cluster to the state that ``obj`` describes."""
@@ -95,7 +105,12 @@ class Controller(Reconciler):
         planned = decide(view, observed, datetime.fromtimestamp(now, UTC))
         source = f"{type(self).__name__}.{'cleanup' if view.deleting else 'plan'}"
         planned_actions = actions.list_actions(planned, source)
-        outcome = await self._perform_actions(key, view, planned_actions, now)
+        try:
+            outcome = await self._perform_actions(key, view, planned_actions, now)
+        except StatusError as error:
+            if error.reason != "Conflict":
+                self._discovered_kinds.clear()  # A definition may have been installed or replaced.
+            raise
         if view.deleting and outcome == DONE:
             other_finalizers = [name for name in view.meta.finalizers if name != self.finalizer]
             return await self._set_finalizers(key, view, other_finalizers)
@@ -121,13 +136,14 @@ class Controller(Reconciler):
                 case actions.Apply(obj, owned):
                     await self._apply_object(key, view, obj, owned)
                 case actions.Delete(target):
-                    kind = self._resolve_kind(target.rest)
+                    kind = await self._resolve_kind(target.rest)
                     request = delete(kind, target.name, target.namespace, uid=target.uid)
                     self.expect(key, kind, (await self.client.request(request)).revision)
                 case actions.SetStatus() | actions.SetCondition():
                     status = await self._report_status(key, view, status, action, now)
                 case actions.Emit(reason, text, warning):
-                    self.event(self._resolve_kind(view.rest), view, reason, text, warning=warning)
+                    kind = msgspec.structs.replace(self.kind, kind=view.rest["kind"])
+                    self.event(kind, view, reason, text, warning=warning)
                 case actions.RequeueAt(requeue_time):
                     delays.append(max(MIN_REQUEUE_SECONDS, requeue_time.timestamp() - now))
                 case actions.RequeueAfter(delay):
@@ -182,7 +198,7 @@ class Controller(Reconciler):
 
     async def _apply_object(self, key: str, view: View, obj: Any, owned: bool) -> None:
         metadata = {"namespace": view.namespace, **obj.get("metadata", {})}
-        kind = self._resolve_kind(obj)
+        kind = await self._resolve_kind(obj)
         if owned:
             if view.namespace and kind.namespaced and metadata["namespace"] not in (view.namespace, "", None):
                 # The garbage collector would delete the object at once.
@@ -191,12 +207,21 @@ class Controller(Reconciler):
         written = await self.client.apply(kind, {**obj, "metadata": metadata}, manager=self.manager)
         self.expect(key, kind, int(written["metadata"]["resourceVersion"]))
 
-    def _resolve_kind(self, obj: Mapping[str, Any]) -> Kind:
-        """The kind of an object: a built-in one, one that this controller watches, or else with a guessed plural."""
+    @cached_property
+    def _discovered_kinds(self) -> dict[str, dict[str, Kind]]:
+        return {}
+
+    async def _resolve_kind(self, obj: Mapping[str, Any]) -> Kind:
+        """The kind of an object. Its plural and scope are guessed only if discovery is refused or lacks the kind."""
         api_version, name = obj["apiVersion"], obj["kind"]
         built_in = find_kind(api_version, name)
-        if built_in is not None:
+        if built_in is not None and built_in.api_version == api_version:
             return built_in
+        if api_version not in self._discovered_kinds:
+            with suppress(StatusError, TransportError):
+                self._discovered_kinds[api_version] = await discover_kinds(self.client.transport.request, api_version)
+        if kind := self._discovered_kinds.get(api_version, {}).get(name, built_in):
+            return kind
         group, _, version = api_version.rpartition("/")
         caches = [cache for cache in self.caches.values() if cache.kind.api_version == api_version]
         watched = _find_watched_kind(caches, name)

@@ -29,6 +29,7 @@ from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, SERVICEACCOUNTS, Kind
 from orchestrator.client.protocol import Options
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
+from orchestrator.client.served_kinds import discover_kinds
 from orchestrator.daemon.manifests.files import FileVersion
 from orchestrator.embedding import kind_names
 
@@ -179,9 +180,7 @@ class ManifestApplier(Actor):
         return ""
 
     async def _find_custom_kind(self, obj: Object) -> Kind:
-        group, _, version = obj["apiVersion"].rpartition("/")
-        definitions = (await self._client.list(CUSTOMRESOURCEDEFINITIONS)).objects()
-        kind = kind_names.custom_kinds_by_name(definitions).get(f"{obj['kind'].lower()}.{group}")
+        kind = (await discover_kinds(self._client.transport.request, obj["apiVersion"])).get(obj["kind"])
         if kind is None:
             raise errors.bad_request(f"the server has no kind {obj['kind']!r} in {obj['apiVersion']!r}")
-        return msgspec.structs.replace(kind, version=version)
+        return kind

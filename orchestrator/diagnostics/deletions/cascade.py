@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client import kinds
+from orchestrator.client.definitions import read_defined_kind
 from orchestrator.client.kinds import (
     CUSTOMRESOURCEDEFINITIONS,
     NAMESPACES,
@@ -97,9 +98,3 @@ def _list_kinds() -> Search[list[Kind]]:
     built_in = (*kinds.WELL_KNOWN, *ROLE_KINDS.values(), *BINDING_KINDS, *WEBHOOK_KINDS)
     custom = map(read_defined_kind, (yield from list_objects(CUSTOMRESOURCEDEFINITIONS, optional=True)))
     return [kind for kind in dict.fromkeys((*built_in, *custom)) if kind not in UNSEARCHED_KINDS]
-
-
-def read_defined_kind(definition: Object) -> Kind:
-    spec = definition["spec"]
-    version = next((entry["name"] for entry in spec["versions"] if entry.get("served")), spec["versions"][0]["name"])
-    return Kind(spec["group"], version, spec["names"]["plural"], spec["names"]["kind"], spec["scope"] == "Namespaced")

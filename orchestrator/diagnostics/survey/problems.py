@@ -11,10 +11,10 @@ import msgspec
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client import kinds
+from orchestrator.client.definitions import read_defined_kind
 from orchestrator.client.kinds import Kind
 from orchestrator.client.nodes.joining import SETUP_NOTES_ANNOTATION
 from orchestrator.client.view import View
-from orchestrator.diagnostics.deletions.cascade import read_defined_kind
 from orchestrator.diagnostics.diagnosis import explain_object
 from orchestrator.diagnostics.history.overwrites import explain_overwrites
 from orchestrator.diagnostics.node import NO_NODES_ADVICE, has_only_control_plane_taint
