@@ -24,6 +24,7 @@ In reading order:
 - ``custom/``: kinds that CustomResourceDefinitions add
 - ``discovery``, ``openapi/``: documents that tell clients what is served
 - ``reason``: why a component decided as it did, with the deciding object and field
+- ``rollout_state``: whether the rollout of a workload has finished
 - ``ingress``: the classes and annotations of the built-in Ingress router
 - ``load_balancers``: which Services belong to the built-in load balancer
 - ``volumes``, ``usage``: annotations of volumes, and the objects of ``metrics.k8s.io``

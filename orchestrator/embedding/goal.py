@@ -1,4 +1,4 @@
-"""The goals of ``wait``: a condition, a phase, existence, deletion, or a function. Pure."""
+"""The goals of ``wait``: a condition, a phase, a finished rollout, existence, deletion, or a function. Pure."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
 
+from orchestrator.api.rollout_state import get_rollout_state
 from orchestrator.apimachinery.conditions import find_condition as find_condition
 from orchestrator.apimachinery.conditions import has_current_condition, is_status_outdated, read_status
 from orchestrator.apimachinery.encoded import Object
@@ -14,7 +15,8 @@ from orchestrator.embedding.fields import Fields, wrap_as_fields
 
 GoalPredicate = Callable[[Object | None], bool]
 Goal = str | Callable[[Any], object]
-"""``"Available"``, ``"Ready=False"``, ``"phase=Running"``, ``"exists"``, ``"deleted"``, or a function of the object."""
+"""A condition such as "Ready=False", "phase=Running", "rolled-out", "exists", "deleted", or a function."""
+ROLLED_OUT = "rolled-out"
 
 
 def build_goal_predicate(goal: Goal) -> GoalPredicate:
@@ -25,12 +27,22 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
         return lambda obj: obj is not None
     if goal == "deleted":
         return lambda obj: obj is None
+    if goal == ROLLED_OUT:
+        return lambda obj: obj is not None and _is_rolled_out(obj)
     name, _, wanted = goal.removeprefix("condition=").partition("=")  # kubectl's spelling has the prefix.
     if name == "jsonpath":
         raise ValueError("a goal cannot be a JSONPath; pass a function, as in lambda pod: pod.status.podIP")
     if name == "phase":
         return lambda obj: obj is not None and read_status(obj).get("phase") == wanted
     return lambda obj: obj is not None and has_current_condition(obj, name, wanted or "True")
+
+
+def _is_rolled_out(obj: Object) -> bool:
+    if obj["apiVersion"] != "apps/v1" or obj["kind"] not in ("Deployment", "StatefulSet", "DaemonSet"):
+        raise ValueError(f"{ROLLED_OUT}: expected a Deployment, a StatefulSet or a DaemonSet, found {obj['kind']}")
+    if obj["spec"].get("updateStrategy", {}).get("type") == "OnDelete":
+        raise ValueError(f"{ROLLED_OUT}: a {obj['kind']} with the update strategy OnDelete has no rollout")
+    return get_rollout_state(obj).done
 
 
 class DeletionGoal:

@@ -18,6 +18,7 @@ import msgspec
 from actors import Ref, System
 from actors.deprecation.members import DeprecatedAlias
 from orchestrator.api.files.refusals import explain_refusal
+from orchestrator.api.rollout_state import get_rollout_state
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError, no_such_route
 from orchestrator.client import requests
@@ -34,6 +35,7 @@ from orchestrator.embedding.errors import NotServed, TimeIsReal
 from orchestrator.embedding.evidence import gather_evidence, has_lost_ready_pods
 from orchestrator.embedding.fields import Fields, wrap_object
 from orchestrator.embedding.goal import (
+    ROLLED_OUT,
     DeletionGoal,
     FunctionGoal,
     Goal,
@@ -289,10 +291,10 @@ class ClusterVerbs(ReleasedMembers):
     ) -> Fields | Any:  # With ``None`` here, type checkers would demand a check after every goal.
         """Return the object as soon as it meets ``goal``; None for "deleted". ``timeout`` is on the cluster's clock.
 
-        ``goal`` is a condition ("Available", "Ready=False"), "phase=Running", "exists", "deleted", or a function of the
-        object, which may read fields that do not exist yet. A status counts only if it describes the object's last
-        change. An object that was replaced by another of the same name is deleted. Raises ``Unmet``, which
-        says the cause.
+        ``goal`` is a condition ("Available", "Ready=False"), "phase=Running", "rolled-out" (as ``kubectl rollout
+        status``), "exists", "deleted" (also if a new object has taken the name), or a function of the object, which may
+        read fields that do not exist yet. A status counts only if it describes the object's last change. Raises
+        ``Unmet``, which says the cause.
         """
         kind, name = await self._resolve_kind_and_name(what, "")
         if kind.label == HORIZONTALPODAUTOSCALERS.label and is_condition_goal(goal):
@@ -318,6 +320,10 @@ class ClusterVerbs(ReleasedMembers):
                         obstacle = "its status counts pods that are no longer ready"
                     if not (obstacle and relies_on_status(is_met, obj)):
                         return obj
+                elif obj is not None and goal == ROLLED_OUT:
+                    obstacle, _, has_failed = get_rollout_state(obj)
+                    if has_failed:
+                        break
                 now = clock.monotonic()
                 if now >= deadline:
                     if not (self.virtual and await extension.wait_for_clients()):
@@ -473,6 +479,7 @@ class ClusterVerbs(ReleasedMembers):
         lines = iter_log_lines(self._runtime, location, previous=previous, tail_lines=tail, follow=follow)
         return lines if follow else "".join([line async for line in lines])
 
+    @overload
     async def exec(
         self,
         what: str,
@@ -482,11 +489,36 @@ class ClusterVerbs(ReleasedMembers):
         namespace: str = "",
         input: str | bytes = "",
         timeout: float = 60.0,
-    ) -> CompletedProcess[str]:
+        text: Literal[True] = True,
+    ) -> CompletedProcess[str]: ...
+    @overload
+    async def exec(
+        self,
+        what: str,
+        command: Sequence[str],
+        *,
+        container: str = "",
+        namespace: str = "",
+        input: str | bytes = "",
+        timeout: float = 60.0,
+        text: Literal[False],
+    ) -> CompletedProcess[bytes]: ...
+    async def exec(
+        self,
+        what: str,
+        command: Sequence[str],
+        *,
+        container: str = "",
+        namespace: str = "",
+        input: str | bytes = "",
+        timeout: float = 60.0,
+        text: bool = True,
+    ) -> CompletedProcess[Any]:
         """Run a command in a container, without a shell: ``exec("pod/db", ["psql", "-c", "select 1"])``.
 
-        The result has ``returncode``, ``stdout`` and ``stderr``, as that of ``subprocess.run``. Raises ``StatusError``,
-        and ``subprocess.TimeoutExpired`` after ``timeout`` real seconds.
+        The result has ``returncode``, ``stdout`` and ``stderr``, as that of ``subprocess.run``. With ``text=False``,
+        the output is unchanged bytes. Raises ``StatusError``, and ``subprocess.TimeoutExpired`` after
+        ``timeout`` real seconds.
         """
         from orchestrator.embedding.containers.sessions import run_command
 
@@ -494,7 +526,9 @@ class ClusterVerbs(ReleasedMembers):
             raise ValueError(f'command: expected a list such as ["sh", "-c", "date"], found {command!r}')
         pod, words = await self._find_target_pod(what, namespace), list(map(str, command))
         stdin = input.encode() if isinstance(input, str) else input
-        return await run_command(self._runtime, pod, words, container=container, stdin=stdin, timeout=timeout)
+        result = await run_command(self._runtime, pod, words, container=container, stdin=stdin, timeout=timeout)
+        outputs = (data.decode(errors="replace") if text else data for data in (result.stdout, result.stderr))
+        return CompletedProcess(words, result.returncode, *outputs)
 
     async def port_forward(self, what: str, port: int | str, *, namespace: str = "") -> tuple[str, int]:
         """A local host and port that lead to a TCP port of a pod, a workload or a Service until the cluster stops.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Iterator
 from itertools import pairwise
 from typing import Any
@@ -34,15 +35,19 @@ For real containers, use the mark cluster(runtime="docker") or `podium test --ru
 
 async def build_overview(cluster: Cluster) -> list[tuple[str, str]]:
     """The state of the cluster, as titled sections."""
+    record = get_runtime(cluster).record
+    sessions = dict(record.sessions)
     sections = [
         ("cluster", await _format_summary(cluster)),
         *list_simulation_sections(cluster),
         ("pods that are not ready", await _format_unready_pods(cluster)),
         ("logs of failed containers", "\n".join([line async for line in _iter_failed_container_logs(cluster)])),
+        ("logs of running containers", "\n".join([line async for line in _iter_running_container_logs(cluster)])),
         ("faults", "\n".join(cluster.faults.history)),
         ("requests that failed", "\n".join(_list_failed_requests(cluster))),
         ("events", await _format_events(cluster)),
     ]
+    record.sessions = sessions  # A later report must not list the log reads of this report.
     return [(title, text) for title, text in sections if text]
 
 
@@ -92,15 +97,40 @@ async def _format_unready_pods(cluster: Cluster) -> str:
 
 async def _iter_failed_container_logs(cluster: Cluster) -> AsyncIterator[str]:
     """The last lines of the containers that ended with an error, newest first."""
-    from orchestrator.embedding.diagnosis import read_cluster_log  # Only failures need the diagnostics.
-
     runs = [run for pod in (await cluster.client.list(PODS)).objects() for run in _iter_failed_runs(pod)]
     runs.sort(key=lambda run: run[0].get("finishedAt") or "", reverse=True)
     for ending, query in runs[:MAX_LOGS]:
         yield f"{query.namespace}/{query.pod}  container {query.container} ended with {ending['exitCode']}"
-        text = await read_cluster_log(cluster.system, get_runtime(cluster).api, query)
-        for line in text.splitlines()[-LOG_LINES:]:
-            yield f"  {escape_text(line)}"
+        for line in await _read_last_lines(cluster, query):
+            yield line
+
+
+async def _iter_running_container_logs(cluster: Cluster) -> AsyncIterator[str]:
+    """The last lines of running containers: first those in the test's namespace, and among them the unready ones."""
+    running = [
+        (
+            container.get("ready", False),
+            ReadLog(pod["metadata"]["namespace"], pod["metadata"]["name"], container["name"], False),
+        )
+        for pod in (await cluster.client.list(PODS)).objects()
+        for container in (*pod["status"].get("initContainerStatuses", ()), *pod["status"].get("containerStatuses", ()))
+        if "running" in container.get("state", ()) and pod["spec"].get("nodeName") not in cluster.off
+    ]
+    running.sort(key=lambda run: (run[1].namespace != cluster.namespace, run[0]))
+    queries = [query for _, query in running[:MAX_PODS]]
+    logs = await asyncio.gather(*(_read_last_lines(cluster, query) for query in queries))
+    for query, lines in zip(queries, logs, strict=True):
+        if lines:
+            yield "\n".join([f"{query.namespace}/{query.pod}  container {query.container}", *lines])
+    if any(logs) and len(running) > MAX_PODS:
+        yield f"and {len(running) - MAX_PODS} more containers"
+
+
+async def _read_last_lines(cluster: Cluster, query: ReadLog) -> list[str]:
+    from orchestrator.embedding.diagnosis import read_cluster_log  # Only failures need the diagnostics.
+
+    text = await read_cluster_log(cluster.system, get_runtime(cluster).api, query)
+    return [f"  {escape_text(line)}" for line in text.splitlines()[-LOG_LINES:]]
 
 
 def _iter_failed_runs(pod: Object) -> Iterator[tuple[Object, ReadLog]]:

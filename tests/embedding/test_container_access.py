@@ -83,6 +83,29 @@ def test_the_log_of_a_failed_job_is_followed_read_and_reported(site):
     assert report["logs of failed containers"].endswith("container main ended with 3\n  first\n  last")
 
 
+def test_a_command_can_return_unchanged_bytes(site):
+    data = bytes(range(256))
+    result = site.exec("service/web", ["busybox", "cat"], input=data, text=False)
+    assert (result.stdout, result.stderr) == (b"out\n" if site.virtual else data, b"")
+
+
+def test_an_unfinished_log_iterator_logs_no_error(caplog):
+    with Cluster.start(nodes=1, behaviours=[Rule(Behaviour(log_lines=("up",)))]) as cluster:
+        cluster.apply(build_server("web"))
+        cluster.wait("pod/web")
+        logs = [cluster.logs("pod/web", follow=True) for _ in range(10)]  # A loop closes them in a random order.
+        assert {next(log) for log in logs} == {"up\n"}
+    assert [record.message for record in caplog.records if record.name == "asyncio"] == []
+
+
+async def test_the_report_has_the_last_lines_of_running_containers():
+    async with Cluster(nodes=1, clock="virtual", behaviours=[Rule(Behaviour(log_lines=("up",)))]) as cluster:
+        await cluster.apply(build_server("web"))
+        await cluster.wait("pod/web")
+        assert dict(await build_overview(cluster))["logs of running containers"] == "default/web  container main\n  up"
+        assert "requests to simulated containers" not in dict(await build_overview(cluster))
+
+
 def test_a_command_returns_its_output_and_exit_code(site):
     result = site.exec("service/web", ["busybox", "sh", "-c", "cat; echo error >&2; exit 4"], input="out\n")
     assert (result.returncode, result.stdout, result.stderr) == (4, "out\n", "" if site.virtual else "error\n")

@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import nullcontext
 from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from actors import Actor, ChildSpec, Context, Ref, Supervisor, child, rest_for_one
+from orchestrator.api.usage import Usage
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.cluster import membership
@@ -147,6 +149,11 @@ class ServerBranch:
         keys = load_keys(self._config.encryption_keys) if self._config.encryption_keys else None
         return EncryptedLog(SqliteLog(self._config.data_dir / "store" / "log.sqlite"), keys)
 
+    async def _measure_usage(self) -> Usage:
+        """A rate needs two samples, so virtual time must pass while a client waits for metrics."""
+        with getattr(self._system.clock, "passing", nullcontext)():
+            return await self._components.usage_reader()
+
     def _create_api_server(self, plugins: Sequence[Plugin], create_mirror: Callable[[Context], ObjectMirror]) -> Actor:
         components, pki = self._components, self._components.pki
         return ApiServer(
@@ -155,7 +162,7 @@ class ServerBranch:
             tokens=pki.tokens if pki else None,
             nodes=partial(membership.get_kubelet_ref, self._system, self._config),
             client_ca=pki.client_authorities if pki else "",
-            measure=components.usage_reader,
+            measure=self._measure_usage,
             recorder=self._system.ref("server/recorder") if self._config.history else None,
             plugins=plugins,
             local_store=components.local_store,

@@ -16,7 +16,7 @@ from orchestrator.apiserver.streaming.sink import KubeletSession
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import SERVICES, Kind
 from orchestrator.client.nodes.sessions import MAX_FRAME_BYTES, OpenPort, SessionFinished
-from orchestrator.embedding.containers.sessions import create_session, locate_pod, open_session
+from orchestrator.embedding.containers.sessions import OwnedSession, locate_pod, open_session
 from orchestrator.embedding.containers.targets import find_pod, find_port_number, find_target_port
 from orchestrator.embedding.https_setup import HOST, listen_on_loopback
 from orchestrator.embedding.kind_names import object_title
@@ -59,7 +59,7 @@ class PortForward:
         try:
             pod, port = await self._find_backend()
             location = await locate_pod(self.runtime, pod, "portforward", ports=[port])
-            async with create_session(self.runtime.system) as session, RequestTasks(OSError) as tasks:
+            async with OwnedSession(self.runtime.system) as session, RequestTasks(OSError) as tasks:
                 await open_session(self.runtime, session, location, OpenPort(location.pod_uid, port, session.sink))
                 tasks.start(_copy_input(reader, session), "port input")
                 while not isinstance(frame := await session.next_frame(), SessionFinished):

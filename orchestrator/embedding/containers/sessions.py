@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from collections.abc import AsyncGenerator, Callable
 from subprocess import CompletedProcess, TimeoutExpired
 from typing import Any
 
@@ -36,14 +35,19 @@ class SessionOwner(Actor):
         self._session.frames.put_nowait(SessionFinished(error="the cluster has stopped"))
 
 
-@asynccontextmanager
-async def create_session(system: System) -> AsyncIterator[KubeletSession]:
-    sessions: list[KubeletSession] = []
-    owner = await system.spawn(SessionOwner, sessions.append, restart=temporary)
-    try:
-        yield sessions[0]
-    finally:
-        await system.stop_actor(owner)
+class OwnedSession:
+    """The context of a session. It is not a generator, because a closing loop ends nested generators in any order."""
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+
+    async def __aenter__(self) -> KubeletSession:
+        sessions: list[KubeletSession] = []
+        self._owner = await self._system.spawn(SessionOwner, sessions.append, restart=temporary)
+        return sessions[0]
+
+    async def __aexit__(self, *error: object) -> None:
+        await self._system.stop_actor(self._owner)
 
 
 async def locate_pod(
@@ -67,7 +71,7 @@ async def open_session(runtime: EmbeddedRuntime, session: KubeletSession, locati
 
 async def iter_log_lines(runtime: EmbeddedRuntime, location: PodLocation, **options: Any) -> AsyncGenerator[str, None]:
     """The lines of a container's log, with their line ends. ``options`` are fields of ``OpenLog``."""
-    async with create_session(runtime.system) as session:
+    async with OwnedSession(runtime.system) as session:
         request = OpenLog(location.pod_uid, location.container, session.sink, **options)
         await open_session(runtime, session, location, request)
         rest = b""
@@ -90,12 +94,12 @@ async def iter_log_lines(runtime: EmbeddedRuntime, location: PodLocation, **opti
 
 async def run_command(
     runtime: EmbeddedRuntime, pod: Object, command: list[str], *, container: str, stdin: bytes, timeout: float
-) -> CompletedProcess[str]:
+) -> CompletedProcess[bytes]:
     """Also raises ``TimeoutExpired``."""
     streams = {"stdin": bool(stdin), "stdout": True, "stderr": True}
     location = await locate_pod(runtime, pod, "exec", container, command=command, **streams)
     output = {STDOUT: bytearray(), STDERR: bytearray()}
-    async with create_session(runtime.system) as session, RequestTasks() as tasks:
+    async with OwnedSession(runtime.system) as session, RequestTasks() as tasks:
         request = OpenExec(location.pod_uid, location.container, command, session.sink, **streams)
         await open_session(runtime, session, location, request)
         if stdin:
@@ -108,7 +112,7 @@ async def run_command(
             raise TimeoutExpired(command, timeout, bytes(output[STDOUT]), bytes(output[STDERR])) from None
     if frame.exit_code is None:
         raise errors.internal(frame.error)
-    return CompletedProcess(command, frame.exit_code, *(data.decode(errors="replace") for data in output.values()))
+    return CompletedProcess(command, frame.exit_code, *map(bytes, output.values()))
 
 
 async def _send_input(session: KubeletSession, data: bytes) -> None:

@@ -24,7 +24,7 @@ class ClusterMembers(Proxy):
     delete = forward_method("delete", ClusterVerbs.delete)
     do = forward_method("do", ClusterVerbs.do)
     drop = forward_method("drop", ClusterVerbs.drop)
-    exec = forward_method("exec", ClusterVerbs.exec)
+    exec: Callable[..., Any] = forward_method("exec", ClusterVerbs.exec)
     fail_pod = forward_method("fail_pod", ClusterVerbs.fail_pod)
     fail_pull = forward_method("fail_pull", ClusterVerbs.fail_pull)
     fail_write = forward_method("fail_write", ClusterVerbs.fail_write)

@@ -1,0 +1,55 @@
+"""The goals "rolled-out" and "deleted"."""
+
+import pytest
+
+from podium import Behaviour, Cluster, Rule, Unmet
+from tests.controllers.manifests import build_container, build_pod, build_workload
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+async def test_after_a_rollout_only_new_pods_serve(kind):
+    async with Cluster(nodes=2, clock="virtual", behaviours=[Rule(Behaviour(start_seconds=2))]) as cluster:
+        for image in ("app:1", "app:2"):
+            replicas = {} if kind == "DaemonSet" else {"replicas": 2}
+            await cluster.apply(build_workload(kind, pod={"containers": [build_container(image=image)]}, **replicas))
+            await cluster.wait(f"{kind}/web", "rolled-out")
+            pods = [pod for pod in await cluster.list("pods") if "deletionTimestamp" not in pod.metadata]
+            assert [(pod.spec.containers[0].image, pod.status.phase) for pod in pods] == [(image, "Running")] * 2
+
+
+async def test_a_stuck_rollout_fails_at_its_deadline_and_can_be_undone():
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await cluster.apply(build_workload("Deployment"))
+        await cluster.wait("deployment/web", "rolled-out")
+        await cluster.apply(build_workload("Deployment", pod={"nodeSelector": {"a": "b"}}, progressDeadlineSeconds=5))
+        await cluster.wait("deployment/web", "Available")
+        with pytest.raises(Unmet, match="1 old replicas are pending termination"):
+            await cluster.wait("deployment/web", "rolled-out", timeout=1)
+        with pytest.raises(Unmet, match="exceeded its progress deadline"):
+            await cluster.wait("deployment/web", "rolled-out")
+        assert cluster.age() < 30
+        await cluster.apply(build_workload("Deployment"))
+        await cluster.wait("deployment/web", "rolled-out")
+
+
+@pytest.mark.parametrize("obj", [build_pod(), build_workload("DaemonSet", updateStrategy={"type": "OnDelete"})])
+async def test_an_object_without_rollouts_is_refused(obj):
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        await cluster.apply(obj)
+        with pytest.raises(ValueError, match="rolled-out: "):
+            await cluster.wait(f"{obj['kind']}/web", "rolled-out")
+
+
+@pytest.mark.parametrize("grace_seconds", [None, 0])
+async def test_a_replaced_pod_counts_as_deleted(grace_seconds):
+    async with Cluster(nodes=1, clock="virtual") as cluster:
+        await cluster.apply(build_workload("StatefulSet", replicas=2))
+        await cluster.wait("statefulset/web", "rolled-out")
+        pods = await cluster.list("pods")
+        for pod in pods:
+            await cluster.delete("pod", pod.metadata.name, grace_seconds=grace_seconds)
+        for pod in pods:
+            assert await cluster.wait(f"pod/{pod.metadata.name}", "deleted") is None
+        assert (await cluster.wait("pod/web-0")).metadata.uid != pods[0].metadata.uid
+        with pytest.raises(Unmet):
+            await cluster.wait("pod/web-0", "deleted", timeout=1)
