@@ -11,7 +11,7 @@ In reading order:
 
 - ``search`` (the reads and their drivers), ``diagnosis`` (the entry point and its table of kinds), ``text``
 - ``permissions`` (what follows from a forbidden read), ``suspension`` (objects on which a component fails)
-- pods: ``pod``, ``scheduling``, ``containers``, ``sources``, ``storage``, ``devices``, ``remedies/``
+- pods: ``pod``, ``scheduling``, ``containers``, ``sources``, ``mounts``, ``storage``, ``devices``, ``remedies/``
 - ``workloads/``, and ``admission`` (why an object cannot be created)
 - other kinds: ``node``, ``service``, ``policy``, ``references``, ``other`` (also the answer for an unknown cause)
 - ``owners`` (advice that fits a pod's workload), ``surprises`` and ``facts`` (objects that work)

@@ -9,6 +9,7 @@ from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import format_short_duration, parse_time
 from orchestrator.client.kinds import PODS, SECRETS
+from orchestrator.diagnostics.mounts import explain_wrong_mount
 from orchestrator.diagnostics.node import (
     BEHAVIOUR_REMEDY,
     PULL_REMEDY,
@@ -290,6 +291,8 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
         )
     if code is None:
         message = to_clause(waiting.get("message") or waiting.get("reason", ""))
+        if mount := (yield from explain_wrong_mount(pod, container, message, cannot_exec=True)):
+            return RootCause(f"{name} cannot be started: {mount.sentence}", mount.next)
         return RootCause(
             f"{name} cannot be started: {message}",
             _suggest_program_remedy(pod, container, message)
@@ -312,6 +315,9 @@ def _explain_crash(pod: Object, container: Object, status: Object, waiting: Obje
         last_message = pick_error_line((yield from read_log(pod, container["name"], previous=running and count > 0)))
     details = "".join(f": {text}" for text in (meaning, last_message) if text)
     never_ran = ended.get("reason") == "StartError"
+    if mount := (yield from explain_wrong_mount(pod, container, last_message, cannot_exec=never_ran or code == 126)):
+        symptom = "cannot be started:" if never_ran else f"ended with exit code {code}{details};"
+        return RootCause(f"{name} {symptom} {mount.sentence}{times}", mount.next)
     remedy = "Correct its command, image or mounts." if never_ran else f"Read its log: {logs}"
     if code in EXIT_CODE_MEANINGS or never_ran:
         remedy = _suggest_program_remedy(pod, container, last_message) or remedy

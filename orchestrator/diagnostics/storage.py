@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from orchestrator.api.reason import MAX_LISTED, format_names
+from orchestrator.api.volumes import DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, PERSISTENTVOLUMES, PODS, STORAGECLASSES
 from orchestrator.controllers.volumes.matching import explain_unusable_volume, get_storage_class_name
@@ -78,10 +80,15 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | No
         return (yield from _explain_missing_class(name, claim, class_name))
     since = storage_class["metadata"].get("creationTimestamp", "")
     failed = yield from find_latest_event(claim, "ProvisioningFailed", since=since)
+    remedy = f"Check that the provisioner {provisioner} runs, and read its log."
+    classes = {entry["metadata"]["name"]: entry for entry in (yield from list_objects(STORAGECLASSES, optional=True))}
+    default = find_newest_default(classes.values(), DEFAULT_CLASS_ANNOTATIONS)
+    if default and not failed and classes[default]["provisioner"] != provisioner:
+        remedy += f" If it is not installed, set spec.storageClassName to the default class {default} in a new claim."
     return RootCause(
         f"{name} waits for the provisioner {provisioner} of storageclass/{class_name}"
         + (f": {quote_event(failed)}" if failed else ""),
-        f"Check that the provisioner {provisioner} runs, and read its log.",
+        remedy,
         state=State.FAILING if failed else (yield from judge_wait(claim["metadata"].get("creationTimestamp"))),
     )
 
