@@ -66,7 +66,7 @@ async def test_objects_are_made_waited_for_scaled_and_watched(cluster: Cluster, 
     await web.create()
     await web.wait("condition=Available")
     await web.scale(3)
-    await cluster.wait("deployment/web", lambda found: found.get("status", {}).get("readyReplicas") == 3)
+    await cluster.wait("deployment/web", "rolled-out")
     [pod, *_] = [pod async for pod in Pod.list(api=api, namespace="default", label_selector={"app": "web"})]
     await pod.label({"seen": "yes"})
     assert (await cluster.get(f"pod/{pod.name}")).metadata.labels["seen"] == "yes"
