@@ -244,6 +244,7 @@ def _explain_image_failure(pod: Object, container: Object, waiting: Object) -> S
                 "does not exist",
                 f"kubectl create secret docker-registry{format_namespace_flag(pod)} {secret['name']} "
                 "--docker-server=HOST --docker-username=USER --docker-password=PASSWORD",
+                culprit=f"secret/{secret['name']}",
             )
     remedy = yield from choose_remedy(pod, remedy, f"Correct the name or tag. {PULL_REMEDY}")
     return RootCause(f"{name}: the {where} cannot be pulled{detail}", remedy)

@@ -175,9 +175,13 @@ def _explain_missing_claim(pod: Object, volume: Object, name: str) -> Search[Roo
         manifest = build_ephemeral_claim(to_view(pod), volume)
         if refusal := (yield from explain_refusal(PODS, pod, PERSISTENTVOLUMECLAIMS, manifest)):
             return refusal
+    return report_missing_claim(object_title(PODS, pod), pod["metadata"]["namespace"], volume, name)
+
+
+def report_missing_claim(title: str, namespace: str, volume: Object, name: str) -> RootCause:
     return RootCause(
-        f"{object_title(PODS, pod)} needs persistentvolumeclaim/{name}, which does not exist (spec.volumes)",
-        f"Create the claim in {pod['metadata']['namespace']}, or correct spec.volumes[{volume['name']}].",
+        f"{title} needs persistentvolumeclaim/{name}, which does not exist (spec.volumes)",
+        f"Create the claim in {namespace}, or correct spec.volumes[{volume['name']}].",
     )
 
 

@@ -62,7 +62,7 @@ def explain_service(service: Object) -> Search[RootCause | None]:
         namespace_pods = yield from list_objects(PODS, namespace)
         elsewhere = yield from list_objects(PODS, labels=format_labels(selector), optional=True)
         return _explain_unmatched_selector(name, selector, namespace_pods, elsewhere)
-    port_reason = _explain_port_mismatch(service, pods)
+    port_reason = explain_port_mismatch(service, pods)
     if port_reason is not None:
         return port_reason
     if any(is_condition_true(pod, "Ready") for pod in pods) or spec.get("publishNotReadyAddresses"):
@@ -162,7 +162,7 @@ def _explain_unmatched_selector(
     )
 
 
-def _explain_port_mismatch(service: Object, pods: Sequence[Object]) -> RootCause | None:
+def explain_port_mismatch(service: Object, pods: Sequence[Object]) -> RootCause | None:
     name, ports = object_title(SERVICES, service), service["spec"].get("ports") or ()
     declared = [port for pod in pods for port in list_container_ports(pod)]
     names, numbers = {port.get("name") for port in declared}, {port["containerPort"] for port in declared}
@@ -239,45 +239,63 @@ def explain_ingress(ingress: Object) -> Search[RootCause | None]:
     options = read_options(ingress)
     if options.access_control and (yield from _is_built_in(options.class_name)):
         return RootCause(f"{name} {options.describe_access_control()}", OTHER_CONTROLLER_ADVICE)
-    paths = [path for rule in spec.get("rules") or () for path in (rule.get("http") or {}).get("paths") or ()]
-    backends = [path["backend"] for path in paths] + ([spec["defaultBackend"]] if spec.get("defaultBackend") else [])
-    for backend in backends:
-        service_ref = backend.get("service")
-        if service_ref is None:
-            continue
-        service = yield from get_object(SERVICES, service_ref["name"], namespace)
-        if service is None:
-            if not (yield from is_missing(SERVICES, service_ref["name"], namespace)):
-                continue
-            return RootCause(
-                f"{name} leads to service/{service_ref['name']}, "
-                f"which does not exist in {namespace} (backend.service.name)",
-                "Create the Service, or correct the backend.",
-            )
-        ports = {value for port in service["spec"].get("ports") or () for value in (port["port"], port.get("name"))}
-        port = service_ref.get("port") or {}
-        requested_port = port.get("number", port.get("name"))
-        is_alias = service["spec"].get("type") == "ExternalName" and "number" in port
-        if requested_port not in ports and not is_alias:
-            return RootCause(
-                f"{name} leads to port {requested_port} (backend.service.port) of service/{service_ref['name']}, "
-                "which has "
-                f"{format_names(str(service_port['port']) for service_port in service['spec'].get('ports') or ())}",
-                "Correct the port of the backend.",
-            )
-        reason = yield from explain_service(service)
-        if reason is not None:
+    for _, backend in list_ingress_backends(ingress):
+        if reason := (yield from explain_ingress_backend(ingress, backend)):
+            return reason
+        service = yield from get_object(SERVICES, backend["name"], namespace)
+        if service is not None and (reason := (yield from explain_service(service))):
             return reason.explain(name)
     for tls in spec.get("tls") or ():
-        secret = tls.get("secretName")
-        if secret and (yield from is_missing(SECRETS, secret, namespace)):
-            return RootCause(
-                f"{name} has no certificate: secret/{secret} (spec.tls) does not exist in {namespace}",
-                f"kubectl create secret tls{format_namespace_flag(ingress)} {secret} --cert=FILE --key=FILE",
-            )
+        if reason := (yield from explain_missing_certificate(ingress, tls.get("secretName", ""))):
+            return reason
     if not ((ingress.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return (yield from _explain_unserved_ingress(name, options.class_name))
     return None
+
+
+def list_ingress_backends(ingress: Object) -> list[tuple[str, Object]]:
+    """Host and path of each rule that leads to a Service, with the rule's ``backend.service``."""
+    spec = ingress["spec"]
+    backends = [
+        (f"{rule.get('host') or '*'}{path.get('path', '/')}", path["backend"])
+        for rule in spec.get("rules") or ()
+        for path in (rule.get("http") or {}).get("paths") or ()
+    ]
+    backends.append(("all other requests", spec.get("defaultBackend") or {}))
+    return [(route, backend["service"]) for route, backend in backends if backend.get("service")]
+
+
+def explain_ingress_backend(ingress: Object, backend: Object) -> Search[RootCause | None]:
+    """Explains a backend whose Service or port does not exist."""
+    name, namespace = object_title(INGRESSES, ingress), ingress["metadata"]["namespace"]
+    service = yield from get_object(SERVICES, backend["name"], namespace)
+    if service is None:
+        if not (yield from is_missing(SERVICES, backend["name"], namespace)):
+            return None
+        return RootCause(
+            f"{name} leads to service/{backend['name']}, which does not exist in {namespace} (backend.service.name)",
+            "Create the Service, or correct the backend.",
+        )
+    ports = {value for port in service["spec"].get("ports") or () for value in (port["port"], port.get("name"))}
+    port = backend.get("port") or {}
+    requested_port = port.get("number", port.get("name"))
+    if requested_port in ports or (service["spec"].get("type") == "ExternalName" and "number" in port):
+        return None
+    return RootCause(
+        f"{name} leads to port {requested_port} (backend.service.port) of service/{backend['name']}, which has "
+        f"{format_names(str(service_port['port']) for service_port in service['spec'].get('ports') or ())}",
+        "Correct the port of the backend.",
+    )
+
+
+def explain_missing_certificate(ingress: Object, secret: str) -> Search[RootCause | None]:
+    name, namespace = object_title(INGRESSES, ingress), ingress["metadata"]["namespace"]
+    if not secret or not (yield from is_missing(SECRETS, secret, namespace)):
+        return None
+    return RootCause(
+        f"{name} has no certificate: secret/{secret} (spec.tls) does not exist in {namespace}",
+        f"kubectl create secret tls{format_namespace_flag(ingress)} {secret} --cert=FILE --key=FILE",
+    )
 
 
 def explain_ignored_annotations(ingress: Object) -> Search[RootCause | None]:

@@ -30,20 +30,27 @@ class SourceReference(msgspec.Struct, frozen=True):
     name: str
     keys: Sequence[str] = ()
 
+    @property
+    def is_provided(self) -> bool:
+        """Whether the cluster has added the reference. It provides the ConfigMap, or has no certificate to provide."""
+        return self.field.startswith("spec.volumes[kube-api-access-")
 
-def iter_environment_sources(container: Object) -> Iterator[SourceReference]:
+
+def iter_environment_sources(container: Object, *, optional: bool = False) -> Iterator[SourceReference]:
+    """The required references, or the ``optional`` ones."""
     for prefix, kind in SOURCE_KINDS.items():
         for entry in container.get("envFrom") or ():
-            if (source := entry.get(f"{prefix}Ref")) and not source.get("optional"):
+            if (source := entry.get(f"{prefix}Ref")) and bool(source.get("optional")) == optional:
                 yield SourceReference(f"envFrom.{prefix}Ref", kind, source.get("name", ""))
         for entry in container.get("env") or ():
-            if (source := (entry.get("valueFrom") or {}).get(f"{prefix}KeyRef")) and not source.get("optional"):
+            source = (entry.get("valueFrom") or {}).get(f"{prefix}KeyRef")
+            if source and bool(source.get("optional")) == optional:
                 field = f"env[{entry['name']}].valueFrom.{prefix}KeyRef"
                 yield SourceReference(field, kind, source.get("name", ""), [source["key"]])
 
 
-def iter_volume_sources(pod: Object) -> Iterator[SourceReference]:
-    """A node ignores the volumes that no container mounts."""
+def iter_volume_sources(pod: Object, *, optional: bool = False) -> Iterator[SourceReference]:
+    """The required references, or the ``optional`` ones. A node ignores the volumes that no container mounts."""
     groups = (pod["spec"].get(group) or () for group in ("initContainers", "containers", "ephemeralContainers"))
     mounted = {
         mount["name"] for group in groups for container in group for mount in container.get("volumeMounts") or ()
@@ -53,7 +60,7 @@ def iter_volume_sources(pod: Object) -> Iterator[SourceReference]:
             continue
         for entry in (volume, *((volume.get("projected") or {}).get("sources") or ())):
             for prefix, kind in SOURCE_KINDS.items():
-                if (source := entry.get(prefix)) and not source.get("optional"):
+                if (source := entry.get(prefix)) and bool(source.get("optional")) == optional:
                     name, keys = source.get("secretName") or source.get("name", ""), source.get("items") or ()
                     yield SourceReference(f"spec.volumes[{volume['name']}]", kind, name, [item["key"] for item in keys])
 
@@ -61,8 +68,8 @@ def iter_volume_sources(pod: Object) -> Iterator[SourceReference]:
 def explain_missing_source(references: Iterable[SourceReference], namespace: str) -> Search[Reason | None]:
     """The reason for the first reference that leads nowhere now; None if all lead somewhere or cannot be read."""
     for reference in references:
-        if reference.field.startswith("spec.volumes[kube-api-access-"):
-            continue  # The cluster provides this volume's ConfigMap, or has no certificate and needs none.
+        if reference.is_provided:
+            continue
         kind, name = reference.kind, reference.name
         if not name:
             return Reason(f"the reference to a {kind.kind} has no name", reference.field, remedy="Add the name.")

@@ -15,7 +15,12 @@ from orchestrator.controllers.nodes.fit import check_node_fit
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, get_taints, tolerates
 from orchestrator.controllers.workloads.daemonset_pod import DaemonSetInfo, get_target_node, read_daemonset_info
 from orchestrator.diagnostics.search import RootCause, Search, State, get_object, list_objects, list_views, to_view
-from orchestrator.diagnostics.service import explain_ignored_annotations, explain_shadowed_route, list_container_ports
+from orchestrator.diagnostics.service import (
+    explain_ignored_annotations,
+    explain_shadowed_route,
+    list_container_ports,
+    list_ingress_backends,
+)
 from orchestrator.diagnostics.text import format_labels, format_taint, is_condition_true, name_workload, object_title
 from orchestrator.diagnostics.workloads.pods import filter_owned, list_selected
 
@@ -107,14 +112,7 @@ def explain_served_ingress(ingress: Object) -> Search[RootCause | None]:
 
 def list_ingress_routes(ingress: Object) -> list[tuple[str, str]]:
     """Host and path of each rule that leads to a Service, with the name of that Service."""
-    spec = ingress["spec"]
-    backends = [
-        (f"{rule.get('host') or '*'}{path.get('path', '/')}", path["backend"])
-        for rule in spec.get("rules") or ()
-        for path in (rule.get("http") or {}).get("paths") or ()
-    ]
-    backends.append(("all other requests", spec.get("defaultBackend") or {}))
-    return [(route, backend["service"]["name"]) for route, backend in backends if backend.get("service")]
+    return [(route, backend["name"]) for route, backend in list_ingress_backends(ingress)]
 
 
 SURPRISE_FINDERS: dict[Kind, Callable[[Object], Search[RootCause | None]]] = {

@@ -69,10 +69,10 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
         if not namespace or view.spec["scope"] == "Namespaced"
     )
     entries: list[Entry] = []
-    if kinds.NODES in snapshot.indexes and not _list_views(snapshot, kinds.NODES):
+    if kinds.NODES in snapshot.indexes and not snapshot.list_views(kinds.NODES):
         no_nodes = RootCause("the cluster has no nodes, so no pod can run", NO_NODES_ADVICE)
         entries.append(Entry(Subject(kinds.NODES, "", ""), no_nodes, ("", "node/")))
-    for (pod, *others), conflict in islice(find_shared_addresses(_list_views(snapshot, kinds.PODS)), MAX_ENTRIES):
+    for (pod, *others), conflict in islice(find_shared_addresses(snapshot.list_views(kinds.PODS)), MAX_ENTRIES):
         entries.append(Entry(pod, conflict, (pod.namespace, pod.title), others))
     idle: list[Subject] = []
     partly_checked: list[Subject] = []
@@ -107,9 +107,7 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
 
 def _iter_subjects(snapshot: Snapshot) -> Iterator[Subject]:
     """The objects to diagnose. A workload speaks for the objects that it controls, unless these are being deleted."""
-    workloads = {
-        view.uid for kind in WORKLOAD_KINDS if kind in snapshot.indexes for view in _list_views(snapshot, kind)
-    }
+    workloads = {view.uid for kind in WORKLOAD_KINDS if kind in snapshot.indexes for view in snapshot.list_views(kind)}
     for kind, index in snapshot.indexes.items():
         for view in index.views:
             is_represented = kind in WORKLOAD_KINDS or kind == kinds.PODS
@@ -129,10 +127,6 @@ def _list_last_written(snapshot: Snapshot, subjects: list[Subject]) -> list[Subj
 def _is_provided(kind: Kind, view: View) -> bool:
     """Whether the object is a default binding of Kubernetes. These name ServiceAccounts that need not exist."""
     return kind in BINDING_KINDS and "kubernetes.io/bootstrapping" in view.labels
-
-
-def _list_views(snapshot: Snapshot, kind: Kind) -> list[View]:
-    return snapshot.indexes[kind].views if kind in snapshot.indexes else []
 
 
 def _find_culprit(snapshot: Snapshot, subject: Subject, cause: RootCause) -> tuple[str, str]:
@@ -166,7 +160,7 @@ def _describe_gaps(snapshot: Snapshot, entries: list[Entry]) -> Iterator[str]:
     listed = {subject for entry in entries for subject in (entry.subject, *entry.affected)}
     unprobed = [
         subject
-        for view in _list_views(snapshot, kinds.SERVICES)
+        for view in snapshot.list_views(kinds.SERVICES)
         if (subject := Subject(kinds.SERVICES, view.namespace, view.name)) not in listed
         and _lacks_probe(snapshot, view)
     ]
@@ -191,13 +185,13 @@ def _lacks_probe(snapshot: Snapshot, service: View) -> bool:
 
 def _list_notes(snapshot: Snapshot, idle: list[Subject]) -> Iterator[str]:
     """Settings without effect, states that are usually intended, and Warning Events that no diagnosis has judged."""
-    nodes = _list_views(snapshot, kinds.NODES)
+    nodes = snapshot.list_views(kinds.NODES)
     notes = (line for node in nodes for line in node.annotations.get(SETUP_NOTES_ANNOTATION, "").splitlines())
     yield from islice(dict.fromkeys(notes), MAX_ENTRIES)
     reserved = {Subject(kinds.NODES, "", node.name) for node in nodes if has_only_control_plane_taint(node.object)}
     if titles := [subject.full_title for subject in idle if subject not in reserved]:
         yield f"held back by a setting, which may be intended: {format_names(titles)}"
-    services, warnings = _list_views(snapshot, kinds.SERVICES), snapshot.warnings or {}
+    services, warnings = snapshot.list_views(kinds.SERVICES), snapshot.warnings or {}
     yield from describe_port_limits((view.object, event) for view in services for event in warnings.get(view.uid, ()))
     existing = {view.uid for index in snapshot.indexes.values() for view in index.views}
     existing |= {node.name for node in nodes}

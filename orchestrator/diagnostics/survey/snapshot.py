@@ -74,6 +74,9 @@ class Snapshot:
             for event in map(EncodedObject.decode, items):
                 self.warnings.setdefault(event["involvedObject"].get("uid", ""), []).append(event)
 
+    def list_views(self, kind: Kind) -> list[View]:
+        return self.indexes[kind].views if kind in self.indexes else []
+
     def _list_items(self, kind: Kind, fields: str = "") -> Search[list[EncodedObject] | None]:
         items = yield ReadAll(kind, self.namespace if kind.namespaced else "", fields=fields, limit=MAX_OBJECTS)
         if isinstance(items, list):

@@ -94,12 +94,17 @@ def _iter_filter_types(route: Object) -> Iterator[str]:
 def find_unresolved_backend(route: Object, info: ClusterInfo) -> ConditionError | None:
     """The error of the route's first unusable backend, including mirror backends; None if all are usable."""
     namespace = route["metadata"]["namespace"]
-    for rule in route["spec"].get("rules") or ():
-        for backend in (*(rule.get("backendRefs") or ()), *list_mirror_backends(rule.get("filters") or ())):
-            error = check_backend(backend, route["kind"], namespace, info)
-            if error is not None:
-                return error
+    for backend in iter_backends(route):
+        error = check_backend(backend, route["kind"], namespace, info)
+        if error is not None:
+            return error
     return None
+
+
+def iter_backends(route: Object) -> Iterator[Object]:
+    for rule in route["spec"].get("rules") or ():
+        yield from rule.get("backendRefs") or ()
+        yield from list_mirror_backends(rule.get("filters") or ())
 
 
 def list_mirror_backends(filters: Sequence[Object]) -> list[Object]:
@@ -119,9 +124,12 @@ def check_backend(backend: Object, kind: str, namespace: str, info: ClusterInfo)
         return ConditionError("InvalidKind", f"expected a Service, found {description}")
     if not info.grants.allows(kind, namespace, target):
         return ConditionError("RefNotPermitted", f"no ReferenceGrant allows {description}")
-    service = info.service(target.namespace, target.name)
+    return check_service_port(description, info.service(target.namespace, target.name), backend.get("port"))
+
+
+def check_service_port(description: str, service: Object | None, number: int | None) -> ConditionError | None:
     if service is None:
         return ConditionError("BackendNotFound", f"{description} does not exist")
-    if not any(port["port"] == backend.get("port") for port in service["spec"].get("ports") or ()):
-        return ConditionError("BackendNotFound", f"{description} has no port {backend.get('port')}")
+    if not any(port["port"] == number for port in service["spec"].get("ports") or ()):
+        return ConditionError("BackendNotFound", f"{description} has no port {number}")
     return None
