@@ -67,7 +67,7 @@ async def build_why_response(
     With ``connect``, a pod of a Service or an Ingress must accept a connection. ``host`` is passed to ``find_address``.
     """
     search = _answer_why(subject, with_facts=with_facts, may_connect=connect is not None, host=host)
-    return await _perform_search(api, identity, search, offloader, now, read_log, connect)
+    return await perform_search(api, identity, search, offloader, now, read_log, connect)
 
 
 def _answer_why(subject: Subject, *, with_facts: bool, may_connect: bool, host: str) -> Search[Object]:
@@ -105,7 +105,7 @@ async def build_problems_response(
     read_log: LogReader | None = None,
 ) -> Object:
     """Everything that needs attention in ``namespace``, or in the whole cluster."""
-    return await _perform_search(api, identity, survey_cluster(namespace), offloader, now, read_log)
+    return await perform_search(api, identity, survey_cluster(namespace), offloader, now, read_log)
 
 
 async def build_chain_response(
@@ -119,8 +119,8 @@ async def build_chain_response(
 ) -> Object:
     """The writes that led to the object's state, and for a bound pod why the scheduler chose its node."""
     diagnosis = explain_object(requested.kind, requested.name, requested.namespace)
-    subject = find_cause_subject(requested, await _perform_search(api, identity, diagnosis, offloader, now))
-    steps = await _perform_search(api, identity, trace_chain(subject), offloader, now)
+    subject = find_cause_subject(requested, await perform_search(api, identity, diagnosis, offloader, now))
+    steps = await perform_search(api, identity, trace_chain(subject), offloader, now)
     binding_step = next((step for step in reversed(steps) if step.node and step.subject == subject), None)
     placement = (
         None if binding_step is None or replay is None else await _replay_placement(api, identity, binding_step, replay)
@@ -128,7 +128,7 @@ async def build_chain_response(
     return {"steps": [_encode_step(step) for step in steps], "placement": placement}
 
 
-async def _perform_search(
+async def perform_search(
     api: Ref[ServerRequest],
     identity: Identity,
     search: Search[Result],

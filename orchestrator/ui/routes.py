@@ -35,6 +35,8 @@ WHY_PATH, CHAIN_PATH = "/podium/v1/why", "/podium/v1/chain"
 led to it."""
 PROBLEMS_PATH = "/podium/v1/problems"
 """GET: everything that needs attention, in the cluster or in a ``namespace``."""
+MAP_PATH = "/podium/v1/map"
+"""GET: the objects of a ``namespace`` and the links between them."""
 MAX_CODE_BYTES = 1024
 REQUEST_SECONDS = 10.0
 
@@ -53,6 +55,7 @@ def list_ui_routes(replay: ReplayScheduling | None = None, *, cluster_name: str 
         Route(ANY_METHOD, TIMELINE, serve_timeline, Access.AUTHENTICATED),
         Route(ANY_METHOD, WHY_PATH, serve_why, Access.AUTHENTICATED),
         Route(("GET",), PROBLEMS_PATH, serve_problems, Access.AUTHENTICATED),
+        Route(("GET",), MAP_PATH, serve_map, Access.AUTHENTICATED),
         Route(ANY_METHOD, CHAIN_PATH, partial(serve_chain, replay), Access.AUTHENTICATED),
     ]
 
@@ -147,6 +150,20 @@ async def serve_problems(exchange: Exchange) -> web.Response:
         read_log=partial(read_log_tail, server.actor, server.api, exchange.user),
     )
     return json_response(problems)
+
+
+async def serve_map(exchange: Exchange) -> web.Response:
+    """Serve the map of a namespace."""
+    from orchestrator.ui.log_tail import read_log_tail
+    from orchestrator.ui.namespace_map import build_map, list_route_kinds
+    from orchestrator.ui.reasons import perform_search
+
+    server, namespace = exchange.server, exchange.request.query.get("namespace", "default")
+    if check_dns_label(namespace):
+        raise errors.bad_request("namespace: expected the name of a namespace")
+    search = build_map(namespace, list_route_kinds(await server.definitions.refresh_catalog()))
+    now, read_log = server.actor.context.clock.time(), partial(read_log_tail, server.actor, server.api, exchange.user)
+    return json_response(await perform_search(server.api, exchange.user, search, server.offloader, now, read_log))
 
 
 async def serve_chain(replay: ReplayScheduling | None, exchange: Exchange) -> web.Response:

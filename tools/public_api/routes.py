@@ -26,6 +26,7 @@ ROUTES = (
     "GET /podium/v1/cluster",
     "GET /podium/v1/faults",
     "GET /podium/v1/history?path={path}",
+    "GET /podium/v1/map",
     "GET /podium/v1/problems",
     "GET /podium/v1/profile?seconds=0.01",
     "GET /podium/v1/status",
