@@ -21,6 +21,19 @@ from tests.e2e.daemon import COMMAND
 
 WAIT_MS = 60_000
 MARKUP = "<img src=x onerror=document.title=1>"
+DELAY_RESPONSES = """seed => {
+    const send = fetch, counts = new Map();
+    window.fetch = async (path, options) => {
+        const key = `${seed} ${path} ${options?.body}`;
+        counts.set(key, (counts.get(key) ?? 0) + 1);
+        let hash = counts.get(key);
+        for (const letter of key) hash = Math.imul(hash ^ letter.charCodeAt(0), 0x9e3779b1) >>> 0;
+        const response = await send(path, options);
+        await new Promise(resolve => setTimeout(resolve, 400 * (hash / 2 ** 32) ** 2));
+        return response;
+    };
+}"""
+"""Delays each response by up to 400 ms. The seed, the request and its repetition determine the delay."""
 
 
 @contextmanager
@@ -42,9 +55,10 @@ def launch_chromium() -> Iterator[Browser]:
         chromium.close()
 
 
-def open_page(browser: Browser, width: int = 1280) -> Page:
-    """Open a page in a context of its own, which shares no login with other pages."""
+def open_page(browser: Browser, width: int = 1280, seed: int = 0) -> Page:
+    """Open a page in a context of its own, which shares no login with other pages. Responses are delayed."""
     page = browser.new_context(ignore_https_errors=True, viewport={"width": width, "height": 900}).new_page()
+    page.add_init_script(f"({DELAY_RESPONSES})({seed})")
     page.set_default_timeout(WAIT_MS)
     expect.set_options(timeout=WAIT_MS)
     return page
@@ -56,6 +70,19 @@ def create_login_link(cluster: BlockingCluster) -> str:
         file.flush()
         command = [*COMMAND, "ui", "--print", "--kubeconfig", file.name]
         return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
+
+
+def show_screen(page: Page, address: str) -> None:
+    """Go to a screen as the browser's Forward button does, without loading the page again."""
+    script = "address => { history.pushState(null, '', address); dispatchEvent(new PopStateEvent('popstate')) }"
+    page.evaluate(script, f"/ui/{address}")
+
+
+def log_in_as_admin(browser: Browser, cluster: BlockingCluster, seed: int = 0) -> Page:
+    page = open_page(browser, seed=seed)
+    page.goto(create_login_link(cluster))
+    expect(page.get_by_role("navigation", name="Screens")).to_be_visible()
+    return page
 
 
 def list_accessibility_violations(page: Page) -> list[str]:

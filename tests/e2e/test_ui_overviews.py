@@ -13,10 +13,11 @@ from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.client.kinds import INGRESSES
 from tests.e2e.browser import (
     MARKUP,
-    create_login_link,
     launch_chromium,
     list_accessibility_violations,
+    log_in_as_admin,
     open_page,
+    show_screen,
 )
 from tests.support.grants import build_binding, build_cluster_role
 from tests.support.object_names import PUNCTUATED_NAMES, build_role
@@ -113,10 +114,7 @@ def browser():
 
 @pytest.fixture(scope="module")
 def page(browser, cluster):
-    logged_in = open_page(browser)
-    logged_in.goto(create_login_link(cluster))
-    expect(logged_in.get_by_role("navigation", name="Screens")).to_be_visible()
-    return logged_in
+    return log_in_as_admin(browser, cluster)
 
 
 def set_ingress_ports(cluster, ports, namespace="shop"):
@@ -124,12 +122,6 @@ def set_ingress_ports(cluster, ports, namespace="shop"):
     entry = {"ip": "127.0.0.1", "ports": [{"port": port, "protocol": "TCP"} for port in ports]}
     change = {"status": {"loadBalancer": {"ingress": [entry]}}}
     cluster.call(cluster.cluster.client.patch(INGRESSES, "storefront", namespace, change, subresource="status"))
-
-
-def show_screen(page, address):
-    """Go to a screen as the browser's Forward button does, without loading the page again."""
-    script = "address => { history.pushState(null, '', address); dispatchEvent(new PopStateEvent('popstate')) }"
-    page.evaluate(script, f"/ui/{address}")
 
 
 def show_object(page, address):

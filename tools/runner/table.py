@@ -150,7 +150,7 @@ STEPS = [
         f"{PYTEST} -m 'e2e and not nightly'",
         Part("tools", "ci", "e2e/test_kubectl.py e2e/test_helm.py e2e/test_charts.py"),
         Part("runtimes", "ci", "kubelet e2e/test_pod_fields.py e2e/test_node_life.py"),
-        Part("browser", "ci", "e2e/test_ui.py e2e/test_degradations.py"),
+        Part("browser", "ci", "e2e/test_ui.py e2e/test_ui_editor.py e2e/test_ui_map.py e2e/test_degradations.py"),
         Part("other", "ci", "."),
         serial=True,
     ),

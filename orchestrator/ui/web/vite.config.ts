@@ -33,7 +33,7 @@ export default defineConfig({
   // `npm run dev` serves the source and asks a local Podium for everything else.
   server: {
     proxy: Object.fromEntries(
-      ["/api", "/apis", "/podium", "/ui/session"].map((path) => [
+      ["/api", "/apis", "/openapi", "/podium", "/ui/session"].map((path) => [
         path,
         { target: process.env["PODIUM"] ?? "https://127.0.0.1:6443", secure: false, ws: true, changeOrigin: true },
       ]),

@@ -12,6 +12,7 @@ import { Browse } from "./screens/browse";
 import { Create } from "./screens/create";
 import { EventsScreen } from "./screens/events";
 import { Login } from "./screens/login";
+import { MapScreen } from "./screens/map";
 import { Nodes } from "./screens/nodes";
 import { Now } from "./screens/now";
 import { ObjectScreen } from "./screens/object";
@@ -20,6 +21,7 @@ import { Workloads } from "./screens/workloads";
 
 const SCREENS = {
   "": Now,
+  map: MapScreen,
   workloads: Workloads,
   nodes: Nodes,
   events: EventsScreen,
@@ -35,6 +37,7 @@ const buildListPath = ({ group, version, resource }: Kind) => ["browse", group |
 /** The entries of the navigation, with the parts of their addresses. */
 const MENU: [title: string, path: string[]][] = [
   ["Now", []],
+  ["Map", ["map"]],
   ["Workloads", ["workloads"]],
   ["Pods", buildListPath(PODS)],
   ["Services", buildListPath(SERVICES)],

@@ -72,8 +72,22 @@ export function loadKinds(): Promise<Kind[]> {
 
 export function useKinds(): Kind[] | null {
   const [kinds, setKinds] = useState(discovered);
-  useEffect(() => void loadKinds().then(setKinds, () => setKinds([])), []);
+  useEffect(() => void loadKinds().then(setKinds, () => setKinds(discovered ?? [])), []);
   return kinds;
+}
+
+/** The known kinds at once. They are discovered again for each `screen`, because a definition can be newer than the page. */
+export function useFreshKinds(screen: string): { kinds: Kind[] | null; isFresh: boolean } {
+  const [latest, setLatest] = useState<{ kinds: Kind[] | null; screen?: string }>({ kinds: discovered });
+  useEffect(() => {
+    let isCurrent = true;
+    known = null;
+    void loadKinds()
+      .catch(() => discovered ?? [])
+      .then((kinds) => isCurrent && setLatest({ kinds, screen }));
+    return () => void (isCurrent = false);
+  }, [screen]);
+  return { kinds: latest.kinds, isFresh: latest.screen === screen };
 }
 
 export function forgetKinds(): void {

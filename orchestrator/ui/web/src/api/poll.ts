@@ -1,7 +1,7 @@
 /** Reads the parts of the API that cannot be watched. */
 
-import { useEffect, useState } from "preact/hooks";
-import { type ApiError, request } from "./http";
+import { useEffect, useRef, useState } from "preact/hooks";
+import { type ApiError, type Call, request } from "./http";
 
 const REST_FACTOR = 10;
 const MAX_REST_MS = 60_000;
@@ -47,4 +47,18 @@ export function usePolled<T>(path: string, { intervalMs, version, accept, isCost
     };
   }, [path, version]);
   return latest.path === path ? latest : {};
+}
+
+/** A `request` that never settles once a later request has, so that a slow response cannot replace a newer one. */
+export function useLatestRequest(): typeof request {
+  const counts = useRef({ sent: 0, settled: 0 }).current;
+  return <T>(path: string, call?: Call) =>
+    new Promise<T>((resolve) => {
+      const [number, response] = [++counts.sent, request<T>(path, call)];
+      const settle = () => {
+        counts.settled = Math.max(counts.settled, number);
+        if (counts.settled === number) resolve(response);
+      };
+      response.then(settle, settle);
+    });
 }

@@ -7,9 +7,10 @@
 
 import type { ComponentChildren } from "preact";
 import { TABLE } from "../api/http";
-import { type Kind, pathOf } from "../api/kinds";
+import { pathOf } from "../api/kinds";
 import { usePolled } from "../api/poll";
 import type { Fields, Table } from "../api/types";
+import { findKindSchema, getOpenApiPath, resolveSchema } from "../model/openapi";
 import { formatCell } from "../model/text";
 import type { Subject } from "../parts/pods";
 import { LongText, renderChips, renderLink, renderReference, renderTime } from "../parts/values";
@@ -33,17 +34,6 @@ interface Scope {
   namespace?: string;
 }
 
-function resolveSchema(schema: Fields | undefined, { schemas }: Scope): Fields {
-  const reference: string | undefined = schema?.$ref ?? schema?.allOf?.[0]?.$ref;
-  return { ...(reference && schemas[reference.split("/").at(-1)!]), ...schema };
-}
-
-function findKindSchema(schemas: Fields, { group, version, kind }: Kind): Fields | undefined {
-  return Object.values<Fields>(schemas).find((schema) =>
-    schema["x-kubernetes-group-version-kind"]?.some((entry: Fields) => entry.group === group && entry.version === version && entry.kind === kind),
-  );
-}
-
 const isObject = (value: unknown): value is Fields => typeof value === "object" && value !== null;
 const findReferredKind = (field: string) => KINDS_BY_FIELD.find(([pattern]) => pattern.test(field))?.[1];
 
@@ -60,7 +50,7 @@ function renderValue(field: string, value: unknown, schema: Fields, scope: Scope
   if (!Object.keys(value).length) return <span class="quiet">empty</span>;
   if (Array.isArray(value)) {
     if (!value.some(isObject)) return renderChips(value.map(String));
-    return value.map((entry) => <div class="entry">{renderValue(field, entry, resolveSchema(schema.items, scope), scope)}</div>);
+    return value.map((entry) => <div class="entry">{renderValue(field, entry, resolveSchema(schema.items, scope.schemas), scope)}</div>);
   }
   const kind = value.kind ?? findReferredKind(field);
   const isReference = kind && value.name && REFERENCE_FIELDS.every((name) => ["string", "undefined"].includes(typeof value[name]));
@@ -82,7 +72,7 @@ function FieldTree({ value, schema, scope }: { value: Fields; schema: Fields; sc
   return (
     <dl class="details fields">
       {Object.entries(value).map(([field, content]) => {
-        const fieldSchema = resolveSchema(schema.properties?.[field] ?? schema.additionalProperties, scope);
+        const fieldSchema = resolveSchema(schema.properties?.[field] ?? schema.additionalProperties, scope.schemas);
         const description: string = schema.properties?.[field] ? (fieldSchema.description ?? "") : "";
         const summary = description && <small title={description}>{description.split(/(?<=\.)\s+(?=[A-Z])|\n\n/)[0]}</small>;
         return (
@@ -114,13 +104,13 @@ function PrinterColumns({ kind, item }: Subject) {
 }
 
 function SchemaFields({ kind, item }: Subject) {
-  const { value: document } = usePolled<Fields>(`/openapi/v3/${kind.group ? `apis/${kind.group}` : "api"}/${kind.version}`);
+  const { value: document } = usePolled<Fields>(getOpenApiPath(kind));
   const scope = { schemas: document?.components?.schemas ?? {}, namespace: item.metadata.namespace };
   const schema = findKindSchema(scope.schemas, kind) ?? {};
   const status = isObject(item.status) && Array.isArray(item.status.conditions) ? omitFields(item.status, ["conditions"]) : item.status;
   const parts: [string, unknown, Fields][] = [
-    ["Spec", item.spec, resolveSchema(schema.properties?.spec, scope)],
-    ["Status", status, resolveSchema(schema.properties?.status, scope)],
+    ["Spec", item.spec, resolveSchema(schema.properties?.spec, scope.schemas)],
+    ["Status", status, resolveSchema(schema.properties?.status, scope.schemas)],
     ["Fields", omitFields(item, STANDARD_FIELDS), schema],
   ];
   const present = parts.filter(([, value]) => (isObject(value) ? Object.keys(value).length : value !== undefined));

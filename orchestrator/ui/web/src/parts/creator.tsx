@@ -6,6 +6,7 @@ import type { Obj } from "../api/types";
 import { EXAMPLES } from "../model/examples";
 import { createObject, parseManifests } from "../model/manifests";
 import { Action, Problem, messageOf } from "./common";
+import { createFieldHelp } from "./completion";
 import { Text } from "./editor";
 import { renderReference } from "./values";
 
@@ -94,7 +95,7 @@ export default function Creator({ namespace }: { namespace: string }) {
         ))}
       </div>
       <Problem text={error} />
-      <Text value={FIRST_EXAMPLE} extensions={[]} onMake={(editorView) => (view.current = editorView)} />
+      <Text value={FIRST_EXAMPLE} extensions={[createFieldHelp()]} onMake={(editorView) => (view.current = editorView)} />
     </section>
   );
 }

@@ -4,30 +4,31 @@ import { yaml } from "@codemirror/lang-yaml";
 import { unifiedMergeView } from "@codemirror/merge";
 import { EditorState, type Extension } from "@codemirror/state";
 import { EditorView, basicSetup } from "codemirror";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { parse, stringify } from "yaml";
 import { ApiError, YAML, request } from "../api/http";
 import type { Obj } from "../api/types";
 import { difference, merged } from "../model/merge";
 import { Problem, messageOf } from "./common";
+import { createFieldHelp } from "./completion";
 
 /** The object as text, without the bookkeeping of server-side apply. YAML 1.1 quotes texts such as "yes". */
 export function textOf(item: Obj): string {
   const { managedFields: _, ...metadata } = item.metadata;
-  return stringify({ ...item, metadata }, { version: "1.1", lineWidth: 0, aliasDuplicateObjects: false });
+  return stringify({ apiVersion: item.apiVersion, kind: item.kind, ...item, metadata }, { version: "1.1", lineWidth: 0, aliasDuplicateObjects: false });
 }
 
 interface TextProperties {
   value: string;
   extensions: Extension[];
   onMake?: (view: EditorView) => void;
-  /** The editor is made anew when this or the value changes. */
+  /** The editor is made anew when this or the value changes. Changed `extensions` need a new version. */
   version?: string;
 }
 
 export function Text({ value, extensions, onMake, version = "" }: TextProperties) {
   const box = useRef<HTMLDivElement>(null);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const state = EditorState.create({ doc: value, extensions: [basicSetup, yaml(), EditorView.contentAttributes.of({ "aria-label": "YAML" }), ...extensions] });
     const view = new EditorView({ state, parent: box.current! });
     onMake?.(view);
@@ -62,9 +63,12 @@ export default function Editor({ path, item, editable }: { path: string; item: O
   const current = () => view.current?.state.doc.toString() ?? draft;
   const review = () =>
     attempt(async () => {
-      const text = current();
+      let text, after;
+      do {
+        text = current();
+        after = textOf(await put(text, true));
+      } while (text !== current()); // The user has typed on during the dry run.
       setDraft(text);
-      const after = textOf(await put(text, true));
       setPreview({ before: textOf(base), after });
     });
   const save = () =>
@@ -103,6 +107,7 @@ export default function Editor({ path, item, editable }: { path: string; item: O
         <Problem text={error} />
         <Text
           value={preview.after}
+          version="review"
           extensions={[EditorState.readOnly.of(true), unifiedMergeView({ original: preview.before, mergeControls: false, collapseUnchanged: {} })]}
         />
       </section>
@@ -125,11 +130,11 @@ export default function Editor({ path, item, editable }: { path: string; item: O
           </button>
         )}
         <span class="quiet" role="status">
-          {note || (newer ? "The object has changed since." : "")}
+          {note || (newer ? "The object has changed since." : editable ? "" : "Read-only.")}
         </span>
       </div>
       <Problem text={error} />
-      <Text value={draft} extensions={editable ? [] : [EditorState.readOnly.of(true)]} onMake={(made) => (view.current = made)} />
+      <Text value={draft} version={String(editable)} extensions={[createFieldHelp(), EditorState.readOnly.of(!editable)]} onMake={(made) => (view.current = made)} />
     </section>
   );
 }

@@ -1,7 +1,7 @@
 /** The recorded versions of an object, any two of them compared. Loaded only when it is opened. */
 
 import { useEffect, useState } from "preact/hooks";
-import { request } from "../api/http";
+import { useLatestRequest } from "../api/poll";
 import type { Obj } from "../api/types";
 import { go, usePlace, withQuery } from "../router";
 import { Age, Loading, Problem, messageOf } from "./common";
@@ -37,9 +37,10 @@ export default function History({ path, version }: { path: string; version: stri
   const [page, setPage] = useState<Page | null>(null);
   const [error, setError] = useState("");
   const status = query.get("status") === "true";
+  const request = useLatestRequest();
   const load = (before: number, newer: Version[]) =>
     request<Page>(`/podium/v1/history?path=${encodeURIComponent(path)}&status=${status}&before=${before}`).then(
-      (found) => setPage({ versions: [...found.versions, ...newer], next: found.next }),
+      (found) => (setPage({ versions: [...found.versions, ...newer], next: found.next }), setError("")),
       (problem: unknown) => setError(messageOf(problem)),
     );
   useEffect(() => void load(0, []), [path, version, status]);

@@ -45,7 +45,7 @@ export function Replicas({ kind, item }: { kind: Kind; item: Obj }) {
           <Action run={() => scale(kind, item, wanted + 1)} title="One replica more">
             +
           </Action>
-          <Action kind="primary" isSubmit disabled={!valid || number === wanted} run={() => scale(kind, item, number).then(() => setTyped(null))}>
+          <Action kind="primary" isSubmit disabled={!valid || number === wanted} run={() => scale(kind, item, number).then(() => setTyped((latest) => (latest === typed ? null : latest)))}>
             Scale
           </Action>
         </form>

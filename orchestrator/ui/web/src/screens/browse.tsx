@@ -2,7 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { ApiError, TABLE, request } from "../api/http";
-import { type Kind, POD_METRICS, getBuiltInName, pathOf, useKinds } from "../api/kinds";
+import { type Kind, POD_METRICS, getBuiltInName, pathOf, useFreshKinds } from "../api/kinds";
 import { openSocket } from "../api/socket";
 import type { Meta, Table } from "../api/types";
 import { type Resource, useUsage } from "../api/usage";
@@ -135,10 +135,11 @@ function usePodUsageColumns(namespace: string | null): GridColumn<Row>[] {
 
 export function Browse() {
   const { parts, query } = usePlace();
-  const kinds = useKinds();
+  const { kinds, isFresh } = useFreshKinds(parts.join("/"));
   if (!kinds) return <Loading />;
   if (parts.length < 4) return <Kinds kinds={kinds} />;
   const found = chosen(parts, kinds);
+  if (!found && !isFresh) return <Loading />;
   if (!found) return <Problem text={`The server has no ${parts[3]} in ${parts[1]}/${parts[2]}.`} />;
   return <List key={pathOf(found.kind)} kind={found.kind} namespace={query.get("ns") ?? ""} search={query.get("q") ?? ""} />;
 }

@@ -3,7 +3,7 @@
 import { useEffect, useState } from "preact/hooks";
 import { useAccess, useCan } from "../api/access";
 import { useObject } from "../api/feed";
-import { type Kind, NODES, PODS, getBuiltInName, pathOf, useKinds } from "../api/kinds";
+import { type Kind, NODES, PODS, getBuiltInName, pathOf, useFreshKinds } from "../api/kinds";
 import type { Obj } from "../api/types";
 import { type Why, useWhy } from "../api/why";
 import { cordon, drain, remove } from "../model/actions";
@@ -24,9 +24,10 @@ const WITH_REVISIONS = ["Deployment", "StatefulSet", "DaemonSet"];
 
 export function ObjectScreen() {
   const { parts } = usePlace();
-  const kinds = useKinds();
+  const { kinds, isFresh } = useFreshKinds(parts.slice(1, 4).join("/"));
   if (!kinds) return <Loading />;
   const found = chosen(parts, kinds);
+  if (!found && !isFresh) return <Loading />;
   if (!found?.name) return <Problem text="The server does not know this kind of object." />;
   return <Shown key={pathOf(found.kind, found.namespace, found.name)} {...found} />;
 }
@@ -210,7 +211,7 @@ function HistoryTab({ kind, item, path }: { kind: Kind; item: Obj; path: string 
 
 function YamlTab({ kind, item, path }: { kind: Kind; item: Obj; path: string }) {
   const Editor = useLoaded(() => import("../parts/editor"));
-  const editable = useCan("update", kind, item.metadata.namespace, item.metadata.name);
+  const editable = useAccess("update", kind, item.metadata.namespace, item.metadata.name);
   const [shown, setShown] = useState(kind.kind !== "Secret");
   if (!shown) {
     return (
@@ -219,7 +220,7 @@ function YamlTab({ kind, item, path }: { kind: Kind; item: Obj; path: string }) 
       </button>
     );
   }
-  if (!Editor) return <Loading />;
+  if (!Editor || editable === undefined) return <Loading />;
   const apiVersion = kind.group ? `${kind.group}/${kind.version}` : kind.version;
   return <Editor path={path} item={{ apiVersion, kind: kind.kind, ...item }} editable={editable} />;
 }

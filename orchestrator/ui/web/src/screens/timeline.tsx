@@ -2,6 +2,7 @@
 
 import { useEffect, useState } from "preact/hooks";
 import { request } from "../api/http";
+import { useLatestRequest } from "../api/poll";
 import { ChangedFields } from "../parts/changes";
 import { Age, Link, Loading, Problem, messageOf, useLoaded } from "../parts/common";
 import { Search } from "../parts/search";
@@ -28,8 +29,8 @@ interface Page {
   next: number;
 }
 
-function read(query: Record<string, string | number | boolean>): Promise<Page> {
-  return request<Page>(`/podium/v1/timeline?${new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]))}`);
+function read(query: Record<string, string | number | boolean>, send = request): Promise<Page> {
+  return send<Page>(`/podium/v1/timeline?${new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)]))}`);
 }
 
 function titleOf(change: Change): string {
@@ -43,12 +44,16 @@ export function Timeline() {
   const namespace = query.get("ns") ?? "";
   const components = query.get("components") === "true";
   const [from, to] = [Number(query.get("from")), Number(query.get("to"))];
+  const requestLatest = useLatestRequest();
   const load = (before: number, newer: Change[]) =>
-    read({ namespace, components, before, limit: PAGE }).then(
+    read({ namespace, components, before, limit: PAGE }, requestLatest).then(
       (found) => (setPage({ changes: [...newer, ...found.changes], next: found.next }), setError("")),
       (problem: unknown) => setError(messageOf(problem)),
     );
-  useEffect(() => void load(0, []), [namespace, components]);
+  useEffect(() => {
+    setPage(null);
+    void load(0, []);
+  }, [namespace, components]);
   const words = (query.get("q") ?? "").toLowerCase().split(/\s+/).filter(Boolean);
   const shown = page?.changes.filter((one) => words.every((word) => `${titleOf(one)} ${one.namespace} ${one.by} ${one.verb}`.toLowerCase().includes(word)));
   const choice = (name: "from" | "to", chosen: number, { revision }: Change) => (
