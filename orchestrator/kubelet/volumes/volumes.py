@@ -207,7 +207,9 @@ class PodVolumes:
         return self._volume_path(pod.uid, name)
 
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
-        """Whether the setting ``hostPaths`` forbids writes to a volume."""
+        """Whether the volume's own field ``readOnly``, or the setting ``hostPaths``, forbids writes to a volume."""
+        if any((volume.get(source) or {}).get("readOnly") for source in ("persistentVolumeClaim", "csi", "nfs")):
+            return True
         if "hostPath" in volume:
             mapping = find_mapping(self._host_paths, volume["hostPath"]["path"])
             return mapping is not None and mapping.read_only

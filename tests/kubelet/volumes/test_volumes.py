@@ -199,6 +199,13 @@ async def test_an_unsupported_or_undefined_volume_is_named(node, kind):
         await node.find_path("other")
 
 
+@pytest.mark.parametrize("read_only", [False, True])
+@pytest.mark.parametrize("source", ["persistentVolumeClaim", "csi", "nfs"])
+async def test_a_read_only_source_makes_all_mounts_of_its_volume_read_only(node, source, read_only):
+    await node.prepare()
+    assert await node.volumes.is_read_only(node.pod, {"name": "data", source: {"readOnly": read_only}}) is read_only
+
+
 @pytest.mark.parametrize(
     ("path", "real", "read_only"), [("node/x", "wide/x", False), ("node/ro/x", "narrow/x", True), ("x", "x", False)]
 )
