@@ -54,8 +54,8 @@ class Site(Members):
 
 
 @pytest.fixture
-def site(tmp_path):
-    with run_etcd(tmp_path / "etcd") as url:
+def site(tmp_path, request):
+    with run_etcd(tmp_path / "etcd", *getattr(request, "param", ())) as url:
         site = Site(tmp_path, url)
         try:
             yield site
@@ -214,6 +214,19 @@ def test_a_move_changes_nothing_if_an_object_is_too_large(site, size):
     site.ask("first", "delete", "controllerrevision", "large")
     site.manage("first", *DOWN)
     assert "moved the cluster" in site.manage("first", *site.move)
+
+
+@pytest.mark.parametrize("site", [["--quota-backend-bytes=500000"]], indirect=True, ids=["small quota"])
+def test_a_move_changes_nothing_if_the_state_exceeds_the_quota(site):
+    if asyncio.run(call_etcd(site.url, "maintenance/status", {}))["version"].startswith(("3.4.", "3.5.")):
+        pytest.skip("etcd reports its quota since version 3.6")
+    (site.folder / "text").write_text("a" * 600_000)
+    site.manage("first", *UP)
+    site.ask("first", "create", "configmap", "large", "--from-file", str(site.folder / "text"))
+    site.manage("first", *DOWN)
+    site.expect_refusal("of its 500,000 bytes; raise --quota-backend-bytes", "first", *site.move)
+    site.manage("first", "up", "--detach")
+    assert "large" in site.list_uids("first")
 
 
 @pytest.mark.parametrize("on_etcd", [False, True], ids=["built-in", "etcd"])
