@@ -19,8 +19,9 @@ LOAD, LOAD_POLICIES = b"L", b"P"
 CONNTRACK = b"C"
 """Pass a netlink message to netfilter. The reply has the kernel's messages."""
 NETLINK_NETFILTER, NLMSG_ERROR, NLMSG_DONE = 12, 2, 3
-RTM_SETLINK, CHANGE_FLAGS, IFLA_AF_SPEC, IFLA_INET_CONF = 19, 0x5, 26, 1
+RTM_SETLINK, CHANGE_FLAGS, IFLA_ADDRESS, IFLA_AF_SPEC, IFLA_INET_CONF = 19, 0x5, 1, 26, 1
 FORWARDING, SEND_REDIRECTS = 1, 6
+MAC_PREFIX = b"\x02\x70"
 TOO_LONG = os.strerror(errno.EMSGSIZE).encode()
 
 
@@ -74,13 +75,27 @@ class Router:
 
 def set_forwarding(is_enabled: bool) -> None:
     """Change the settings of the interface by netlink, because ``/proc/sys`` is read-only in a container."""
-    body = struct.pack("HHIHHI", 8, FORWARDING, is_enabled, 8, SEND_REDIRECTS, 0)
-    for attribute in (IFLA_INET_CONF, socket.AF_INET, IFLA_AF_SPEC):
-        body = struct.pack("HH", 4 + len(body), attribute) + body
+    settings = struct.pack("HHIHHI", 8, FORWARDING, is_enabled, 8, SEND_REDIRECTS, 0)
+    change_interface("forwarding", (IFLA_AF_SPEC, socket.AF_INET, IFLA_INET_CONF), settings)
+
+
+def take_mac_address(service_range: str) -> None:
+    """Take the MAC address that all routers of this range have, and that pods have cached.
+
+    The engine must not assign that address. It connects a container before it turns the container's forwarding off,
+    so packets would pass without any policy meanwhile.
+    """
+    first_address = int.from_bytes(socket.inet_aton(service_range.partition("/")[0])) + 1
+    change_interface("the MAC address", (IFLA_ADDRESS,), MAC_PREFIX + first_address.to_bytes(4))
+
+
+def change_interface(description: str, nested_attributes: tuple[int, ...], body: bytes) -> None:
+    for attribute in reversed(nested_attributes):
+        body = struct.pack("HH", 4 + len(body), attribute) + body + bytes(-len(body) % 4)
     body = struct.pack("4I", 0, socket.if_nametoindex("eth0"), 0, 0) + body
     request = struct.pack("IHHII", 16 + len(body), RTM_SETLINK, CHANGE_FLAGS, 0, 0) + body
     if code := -struct.unpack_from("i", exchange_messages(socket.NETLINK_ROUTE, request), 16)[0]:
-        sys.exit(f"forwarding cannot be switched: {os.strerror(code)}")
+        sys.exit(f"{description} cannot be set: {os.strerror(code)}")
 
 
 def exchange_messages(protocol: int, request: bytes) -> bytes:
@@ -103,5 +118,6 @@ def import_source(variable: str) -> Any:
 
 if __name__ == "__main__":
     server = import_source("SOCKET_SERVER")
+    take_mac_address(sys.argv[1])
     server.add_local_route(sys.argv[1])
     server.serve_sockets(sys.argv[2], Router(import_source("WORKER"), os.environ["RULES"].encode()).answer_request)

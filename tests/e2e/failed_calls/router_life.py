@@ -7,8 +7,9 @@ import asyncio
 import ctypes
 import os
 import socket
+import threading
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 
 from orchestrator.client.kinds import ENDPOINTSLICES, NETWORKPOLICIES, PODS, SERVICES
@@ -52,6 +53,28 @@ async def find_source(sender, address, receiver):
     return None
 
 
+@contextmanager
+def forbid_datagrams(sender, address, receiver):
+    """Send a datagram each millisecond, because a router may forward for only a moment of its start."""
+
+    def send():
+        while not has_ended.wait(0.001):
+            with suppress(BlockingIOError):
+                sender.sendto(b"no", address)
+
+    has_ended = threading.Event()
+    with ThreadPoolExecutor(1) as thread:
+        sending = thread.submit(send)
+        try:
+            yield
+        finally:
+            has_ended.set()
+    sending.result()
+    with suppress(BlockingIOError):
+        while True:
+            assert receiver.recv(8) != b"no", "a forbidden packet has passed"
+
+
 class RouterLife(InformerHarness):
     async def create(self, kind, name, labels=None, **fields):
         await self.client.create(kind, {"metadata": {"name": name, "labels": labels or {}}, **fields}, "default")
@@ -76,11 +99,10 @@ class RouterLife(InformerHarness):
         )
         await self.create(SERVICES, "app", spec={"clusterIP": address, "clusterIPs": [address], "ports": ports})
 
-        async def wait_for_service(is_isolated=False):
+        async def wait_for_service():
             async with asyncio.timeout(STEP_SECONDS):
                 while True:
                     is_served = await find_source(client, (address, PORT), server) == client_ip
-                    assert not is_isolated or not await reaches_client(), "a forbidden packet has passed"
                     if is_served and not list_lasting_failures(self.system):
                         return
                     await asyncio.sleep(0.1)
@@ -101,8 +123,9 @@ class RouterLife(InformerHarness):
             while await reaches_client():  # noqa: ASYNC110
                 await asyncio.sleep(0.1)
         injector.step = "replace"
-        await asyncio.to_thread(dockerd, "kill", f"{contained.network.name}-network")
-        await wait_for_service(is_isolated=True)
+        with forbid_datagrams(server, (client_ip, PORT + 1), second):
+            await asyncio.to_thread(dockerd, "kill", f"{contained.network.name}-network")
+            await wait_for_service()
         assert not self.system.crashes, "an actor has crashed"
 
 

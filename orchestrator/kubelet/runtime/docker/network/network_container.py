@@ -42,6 +42,7 @@ SYSCTLS = {
     "net.ipv4.ip_unprivileged_port_start": "0",
     "net.ipv4.ip_forward": "0",  # The program begins to forward when it has the policies.
     "net.ipv4.conf.all.send_redirects": "0",
+    "net.ipv4.conf.all.arp_notify": "1",  # Announces the MAC address that the program sets.
 }
 CONNTRACK_SYSCTLS = {
     "net.netfilter.nf_conntrack_tcp_timeout_close_wait": "3600",  # As with kube-proxy, late replies still arrive.
@@ -221,8 +222,6 @@ def network_container_spec(
     python, prefix, borrowed = locate_python()
     borrowed += filter(os.path.exists, [PROTOCOLS_FILE])
     source, environment = program
-    # Pods cache the MAC address, so every replacement container gets the same one.
-    hardware = {"MacAddress": f"02:70:{services[1].packed.hex(':')}"}
     host = {
         "NetworkMode": network.name,
         "Mounts": [
@@ -243,6 +242,5 @@ def network_container_spec(
         "Env": [f"LD_LIBRARY_PATH={prefix}/lib", *(f"{name}={value}" for name, value in environment.items())],
         "Labels": {OWNER_LABEL: f"{owner}-"},
         "HostConfig": host,
-        "NetworkingConfig": {"EndpointsConfig": {network.name: hardware}},
-        **hardware,
+        "NetworkingConfig": {"EndpointsConfig": {network.name: {}}},
     }
