@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 
 from actors._core.links import Linked, propagate_exit
 from actors.codec import Frame, Routes, UrgentFrame
-from actors.errors import MailboxFull
+from actors.errors import MailboxFull, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.log import log
 from actors.mailbox import MailboxQueue, Policy
@@ -293,6 +293,8 @@ class Cell:
             listener(self.path, exit_)
 
     def _report_crash(self, exit_: Exit, error: BaseException | None) -> None:
+        if isinstance(error, SystemClosed) and not self.system._running:
+            return  # The actor has tried to spawn a child while it waited for its turn to stop.
         self._count_crash(exit_)
         log.error(
             "actor crashed",
