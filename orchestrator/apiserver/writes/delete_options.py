@@ -18,6 +18,8 @@ ORPHAN = "orphan"
 FOREGROUND = "foregroundDeletion"
 FINALIZER_BY_POLICY = {"Orphan": ORPHAN, "Foreground": FOREGROUND, "Background": ""}
 """Propagation policies and the finalizer that stands for each."""
+EMPTY_PRECONDITION = '""'
+"""Stands for a precondition that is present but empty, which no object meets. In ``Options``, empty means absent."""
 UNSAFE_OPTION = "ignoreStoreReadErrorWithClusterBreakingPotential"
 MAX_OPTIONS_BYTES = 64 * 1024
 """The maximum size of DeleteOptions as MessagePack. They are checked on the event loop, and have few fields."""
@@ -35,10 +37,13 @@ def parse_delete_options(call: Call) -> Options:
             _refuse_unsafe_deletion(call, body)
         options = merge_body_options(options, body)
     if options.propagation_policy and options.propagation_policy not in FINALIZER_BY_POLICY:
-        supported = 'supported values: "Foreground", "Background", "Orphan", "nil"'
-        message = f"Unsupported value: {quote(options.propagation_policy)}: {supported}"
-        raise _build_invalid_options_error("propagationPolicy", "NotSupported", message)
+        raise _build_unknown_policy_error(options.propagation_policy)
     return options
+
+
+def _build_unknown_policy_error(policy: str) -> errors.StatusError:
+    message = f'Unsupported value: {quote(policy)}: supported values: "Foreground", "Background", "Orphan", "nil"'
+    return _build_invalid_options_error("propagationPolicy", "NotSupported", message)
 
 
 def validate_delete_options(body: Any) -> Object:
@@ -61,6 +66,8 @@ def validate_delete_options(body: Any) -> Object:
         raise _build_invalid_options_error(
             "dryRun", "NotSupported", f'Unsupported value: {value_text}: supported values: "All"'
         )
+    if options.get("propagationPolicy") == "":
+        raise _build_unknown_policy_error("")
     if options.get("orphanDependents") is not None and options.get("propagationPolicy"):
         value_text = quote(options["propagationPolicy"])
         message = f"Invalid value: {value_text}: orphanDependents and deletionPropagation cannot be both set"
@@ -100,9 +107,8 @@ def merge_body_options(options: Options, body: Object) -> Options:
     if body.get("dryRun"):
         changes["dry_run"] = True
     preconditions = body.get("preconditions") or {}
-    changes["precondition_uid"] = preconditions.get("uid") or options.precondition_uid
-    changes["precondition_resource_version"] = (
-        preconditions.get("resourceVersion") or options.precondition_resource_version
-    )
+    for name, field in (("uid", "precondition_uid"), ("resourceVersion", "precondition_resource_version")):
+        if preconditions.get(name) is not None:
+            changes[field] = preconditions[name] or EMPTY_PRECONDITION
     query_values = {field: getattr(options, field) for field in options.__struct_fields__}
     return Options(**(query_values | changes))

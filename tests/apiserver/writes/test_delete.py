@@ -53,6 +53,17 @@ async def test_a_precondition_on_the_uid_is_held() -> None:
         assert (await api.delete("configmaps", "a", precondition_uid="other")).code == 409
 
 
+async def test_an_empty_option_in_the_body_prevents_the_deletion() -> None:
+    bodies = ({"preconditions": {"uid": ""}}, {"preconditions": {"resourceVersion": ""}}, {"propagationPolicy": ""})
+    async with start_api_server() as api:
+        await api.create("configmaps", config_map("a"))
+        for verb, name in ((Verb.DELETE, "a"), (Verb.DELETECOLLECTION, "")):
+            responses = [await api.ask(request(verb, "configmaps", name, body=body)) for body in bodies]
+            assert [response.code for response in responses] == [409, 409, 422]
+        absent = {"preconditions": {"uid": None}, "propagationPolicy": None}
+        assert (await api.ask(request(Verb.DELETE, "configmaps", "a", body=absent))).code == 200
+
+
 async def test_a_namespace_waits_for_its_finalizer() -> None:
     async with start_api_server() as api:
         await api.create("namespaces", {"metadata": {"name": "n"}})
