@@ -34,12 +34,16 @@ def has_true_condition(obj: Object, type: str) -> bool:
     return is_true(list_conditions(obj), type)
 
 
-def has_current_condition(obj: Object, name: str, status: str) -> bool:
-    """The rule of ``kubectl wait``: the condition has this status, and does not describe an earlier generation."""
+def has_current_condition(obj: Object, name: str, status: str, *, zero_is_unset: bool = False) -> bool:
+    """The rule of ``kubectl wait``: the condition has this status, and does not describe an earlier generation.
+
+    With ``zero_is_unset``, the generation of the status applies to a condition whose own generation is 0.
+    """
     condition = find_condition(obj, name)
     if condition is None or str(condition["status"]).lower() != status.lower():
         return False
-    generation = read_observed_generation(obj, condition)
+    is_unset = zero_is_unset and not condition.get("observedGeneration")
+    generation = read_observed_generation(obj, {} if is_unset else condition)
     return generation is None or generation >= obj["metadata"].get("generation", 0)
 
 

@@ -34,7 +34,7 @@ def build_goal_predicate(goal: Goal) -> GoalPredicate:
         raise ValueError("a goal cannot be a JSONPath; pass a function, as in lambda pod: pod.status.podIP")
     if name == "phase":
         return lambda obj: obj is not None and read_status(obj).get("phase") == wanted
-    return lambda obj: obj is not None and has_current_condition(obj, name, wanted or "True")
+    return lambda obj: obj is not None and has_current_condition(obj, name, wanted or "True", zero_is_unset=True)
 
 
 def _is_rolled_out(obj: Object) -> bool:

@@ -8,6 +8,7 @@ from random import Random
 import msgspec
 import pytest
 
+from orchestrator.apimachinery.conditions import list_conditions
 from orchestrator.kubelet.pods import resize
 from orchestrator.kubelet.pods.pod import PodSpec
 from orchestrator.scheduler.requests import pod_requests
@@ -66,6 +67,8 @@ def test_waits_accept_the_objects_that_kubectl_accepts(served_cluster, run_podiu
         accepted, expected = (set(re.findall(r"/(\w+) condition met", output)) for output in outputs)
         assert accepted == expected != set(), goal
         for name in names if goal.startswith("condition") else ():
+            if any(entry.get("observedGeneration") == 0 for entry in list_conditions(objects[names.index(name)])):
+                continue  # Unlike kubectl, Cluster.wait takes that generation as unset.
             result = None
             with suppress(Unmet):
                 result = served_cluster.wait(f"proxy/{name}", goal, timeout=0)

@@ -1,7 +1,8 @@
-"""The goals "rolled-out" and "deleted"."""
+"""The goals of ``Cluster.wait``."""
 
 import pytest
 
+from orchestrator.embedding.goal import build_goal_predicate
 from podium import Behaviour, Cluster, Rule, Unmet
 from tests.controllers.manifests import build_container, build_pod, build_workload
 
@@ -53,3 +54,12 @@ async def test_a_replaced_pod_counts_as_deleted(grace_seconds):
         assert (await cluster.wait("pod/web-0")).metadata.uid != pods[0].metadata.uid
         with pytest.raises(Unmet):
             await cluster.wait("pod/web-0", "deleted", timeout=1)
+
+
+@pytest.mark.parametrize(
+    ("status", "is_met"), [({}, True), ({"observedGeneration": 2}, True), ({"observedGeneration": 1}, False)]
+)
+def test_a_condition_with_the_generation_zero_has_that_of_its_status(status, is_met):
+    conditions = [{"type": "Ready", "status": "True", "observedGeneration": 0}]
+    obj = {"metadata": {"generation": 2}, "status": status | {"conditions": conditions}}
+    assert build_goal_predicate("Ready")(obj) is is_met
