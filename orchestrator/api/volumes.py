@@ -11,6 +11,7 @@ SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
 PROVISIONER: Final = "volume.kubernetes.io/storage-provisioner"
 BETA_PROVISIONER: Final = "volume.beta.kubernetes.io/storage-provisioner"
 """The former name of ``PROVISIONER``, which older provisioners read."""
+DEFAULT_CLASS: Final = "standard"
 DEFAULT_CLASS_ANNOTATIONS: Final = (
     "storageclass.kubernetes.io/is-default-class",
     "storageclass.beta.kubernetes.io/is-default-class",

@@ -340,12 +340,12 @@ def generation(obj: Object) -> int:
     return int(obj.get("metadata", {}).get("generation") or 0)
 
 
-def find_newest_default(classes: Iterable[Object], annotation_keys: tuple[str, ...]) -> str:
+def find_newest_default(classes: Iterable[Object], annotation_keys: tuple[str, ...], built_in: str = "") -> str:
     """The name of the newest class with one of the annotations ``annotation_keys``, "" for none. Among classes created
-    in the same second, the first by name wins."""
+    in the same second, the first by name wins, except that the class named ``built_in`` counts as the oldest."""
     defaults = [
-        (-parse_time(metadata["creationTimestamp"]), metadata["name"])
+        (-parse_time(metadata["creationTimestamp"]), metadata["name"] == built_in, metadata["name"])
         for metadata in (candidate["metadata"] for candidate in classes)
         if any((metadata.get("annotations") or {}).get(key) == "true" for key in annotation_keys)
     ]
-    return min(defaults)[1] if defaults else ""
+    return min(defaults)[-1] if defaults else ""

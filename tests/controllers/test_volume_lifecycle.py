@@ -37,6 +37,14 @@ async def get_claim(harness: ControlPlaneHarness, name: str = "data") -> Object:
     return await harness.client.get(PERSISTENTVOLUMECLAIMS, name, "default")
 
 
+async def test_an_installed_default_class_wins_over_the_built_in_class_of_the_same_second(cluster):
+    metadata = {"name": "topolvm", "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}}
+    await cluster.client.create(STORAGECLASSES, {"metadata": metadata, "provisioner": "topolvm.io"})
+    standard, installed = (entry["metadata"] for entry in (await cluster.client.list(STORAGECLASSES)).objects())
+    assert standard["creationTimestamp"] == installed["creationTimestamp"]
+    assert (await cluster.client.create(PERSISTENTVOLUMECLAIMS, claim()))["spec"]["storageClassName"] == "topolvm"
+
+
 async def test_a_claim_without_a_class_gets_a_default_class_that_comes_later() -> None:
     async with start_control_plane("volume-binder") as harness:
         await harness.client.create(PERSISTENTVOLUMECLAIMS, claim())

@@ -2,7 +2,13 @@
 
 from __future__ import annotations
 
-from orchestrator.api.ingress import LEGACY_CLASS_ANNOTATION, get_class_name, is_built_in_class, list_warnings
+from orchestrator.api.ingress import (
+    INGRESS_CLASS,
+    LEGACY_CLASS_ANNOTATION,
+    get_class_name,
+    is_built_in_class,
+    list_warnings,
+)
 from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -19,7 +25,7 @@ def set_ingress_class(mirror: ObjectMirror, write: Write) -> None:
         obj["metadata"].get("annotations") or {}
     ):
         return
-    name = find_newest_default(mirror.items("networking.k8s.io", "ingressclasses"), (DEFAULT,))
+    name = find_newest_default(mirror.items("networking.k8s.io", "ingressclasses"), (DEFAULT,), INGRESS_CLASS)
     if name:
         obj["spec"] = {**spec, "ingressClassName": name}
 

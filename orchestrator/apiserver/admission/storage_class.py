@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from orchestrator.api.volumes import DEFAULT_CLASS_ANNOTATIONS
+from orchestrator.api.volumes import DEFAULT_CLASS, DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.writes.write import Write
@@ -16,6 +16,8 @@ def set_storage_class(mirror: ObjectMirror, write: Write) -> None:
     spec, annotations = obj["spec"], obj["metadata"].get("annotations") or {}
     if spec.get("storageClassName") is not None or BETA_CLASS in annotations:
         return
-    name = find_newest_default(mirror.items("storage.k8s.io", "storageclasses"), DEFAULT_CLASS_ANNOTATIONS)
+    name = find_newest_default(
+        mirror.items("storage.k8s.io", "storageclasses"), DEFAULT_CLASS_ANNOTATIONS, DEFAULT_CLASS
+    )
     if name:
         spec["storageClassName"] = name

@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from contextlib import closing
 from pathlib import Path
 
+from orchestrator.api.volumes import DEFAULT_CLASS
 from orchestrator.apimachinery.conditions import has_true_condition
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.kind.plan import NodePlan
@@ -40,7 +41,7 @@ def prepare_cluster(data_dir: Path, nodes: Sequence[NodePlan], wait_seconds: flo
 
 def _delay_volume_binding(api: ApiConnection) -> None:
     """Replace the default StorageClass, whose binding mode cannot be changed."""
-    from orchestrator.controllers.volumes.default_class import DEFAULT_CLASS, build_default_storage_class
+    from orchestrator.controllers.volumes.default_class import build_default_storage_class
     from orchestrator.controllers.volumes.local_path import LOCAL_PATH_FIELDS
 
     api.request("DELETE", f"{STORAGE_CLASSES}/{DEFAULT_CLASS}")

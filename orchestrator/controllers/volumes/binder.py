@@ -17,6 +17,7 @@ from orchestrator.api.volumes import (
     BETA_PROVISIONER,
     BIND_COMPLETED,
     BOUND_BY_CONTROLLER,
+    DEFAULT_CLASS,
     DEFAULT_CLASS_ANNOTATIONS,
     LOCAL_PROVISIONER,
     NO_PROVISIONER,
@@ -436,7 +437,9 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
             named_volume,
             classes.get_key(get_storage_class_name(claim)),
             self._find_consumer_node(claim),
-            find_newest_default(({"metadata": view.metadata} for view in defaults), DEFAULT_CLASS_ANNOTATIONS),
+            find_newest_default(
+                ({"metadata": view.metadata} for view in defaults), DEFAULT_CLASS_ANNOTATIONS, DEFAULT_CLASS
+            ),
             sorted(pod.name for pod in users if not get_pod_info(pod).node and not get_pod_info(pod).finished),
         )
 

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from orchestrator.api.volumes import LOCAL_PROVISIONER
+from orchestrator.api.volumes import DEFAULT_CLASS, LOCAL_PROVISIONER
 from orchestrator.apimachinery.encoded import Object
-
-DEFAULT_CLASS = "standard"
 
 
 def build_default_storage_class() -> Object:

@@ -129,6 +129,14 @@ async def test_an_ingress_without_class_gets_the_newest_default_one() -> None:
         assert created["spec"]["ingressClassName"] == "new"
 
 
+async def test_an_installed_default_ingress_class_wins_over_the_built_in_class_of_the_same_second():
+    async with start_api_server() as api:
+        for name in ("podium", "traefik"):
+            await create_ingress_class(api, name, "true")
+        created = body_of(await create_object(api, "networking.k8s.io", "ingresses", ingress()))
+        assert created["spec"]["ingressClassName"] == "traefik"
+
+
 @pytest.mark.parametrize(
     ("spec", "annotations"), [({"ingressClassName": "mine"}, {}), ({}, {"kubernetes.io/ingress.class": "mine"})]
 )
