@@ -44,6 +44,11 @@ def list_volume_nodes(spec: Mapping[str, Any]) -> list[str]:
     ]
 
 
+def get_volume_path(spec: Mapping[str, Any]) -> str:
+    """The path of a ``hostPath`` or ``local`` PersistentVolume; "" for other volumes."""
+    return str((spec.get("hostPath") or spec.get("local") or {}).get("path") or "")
+
+
 def is_legacy_volume(spec: Mapping[str, Any]) -> bool:
     """Whether a volume of the built-in provisioner is from a release whose nodes created the directory on demand."""
     return (spec.get("hostPath") or {}).get("type") == "DirectoryOrCreate"

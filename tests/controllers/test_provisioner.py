@@ -252,6 +252,15 @@ async def install_real_provisioner(harness, *args):
     await harness.client.create(DEPLOYMENTS, deployment("real", container, 1), "default")
 
 
+async def test_a_local_path_class_can_ask_for_volumes_of_the_type_local(harness):
+    await start_provisioner(harness, machine := Machine("n1"), serves_local_path=True)
+    await create_local_path_claim(harness, metadata={"name": "fast", "annotations": {"defaultVolumeType": "local"}})
+    [volume] = await harness.objects(PERSISTENTVOLUMES)
+    assert [f"/data/claims/{name}" for name in machine.directories] == [volume["spec"]["local"]["path"]]
+    await delete_claim(harness)
+    assert (await harness.objects(PERSISTENTVOLUMES), machine.directories) == ([], {})
+
+
 async def test_a_local_path_volume_grows_and_is_removed_even_after_the_real_provisioner_came(harness):
     machine = Machine("n1")
     await start_provisioner(harness, machine, serves_local_path=True)

@@ -9,7 +9,7 @@ from collections.abc import Collection
 from datetime import UTC, datetime
 from pathlib import Path
 
-from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, list_volume_nodes
+from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, get_volume_path, list_volume_nodes
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.cli.backup.errors import BackupError
@@ -46,7 +46,7 @@ def list_uncovered_nodes(snapshot: Path, volume_names: Collection[str]) -> list[
         if value.key.startswith(VOLUME_KEYS):
             volume = to_encoded_object(value).decode()
             is_local = (volume["metadata"].get("annotations") or {}).get(PROVISIONED_BY) == LOCAL_PROVISIONER
-            path = (volume["spec"].get("hostPath") or {}).get("path")
+            path = get_volume_path(volume["spec"])
             if is_local and path and Path(path).name not in volume_names:
                 nodes.update(list_volume_nodes(volume["spec"]))
     return sorted(nodes)

@@ -17,6 +17,12 @@ LOCAL_PATH_FIELDS: Object = {
 """These fields are immutable, so they must be those of the real provisioner's manifest, which can then be applied."""
 
 
+def asks_for_local_type(claim: View, storage_class: View) -> bool:
+    """Whether the real provisioner would create a ``local`` volume. Velero skips ``hostPath`` volumes."""
+    volume_type = claim.annotations.get("volumeType", storage_class.annotations.get("defaultVolumeType", ""))
+    return storage_class.rest["provisioner"] == LOCAL_PATH_PROVISIONER and volume_type.lower() == "local"
+
+
 @mark_spec_index
 def index_by_provisioner(deployment: View) -> tuple[str, ...]:
     """Index the Deployments that run the real provisioner under its usual name, even if they have no pod yet."""

@@ -25,6 +25,7 @@ from orchestrator.api.volumes import (
     PROVISIONER,
     SELECTED_NODE,
     build_node_affinity,
+    get_volume_path,
     is_legacy_volume,
     list_volume_nodes,
 )
@@ -50,7 +51,12 @@ from orchestrator.controllers.framework.controller import Controller
 from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import PENDING, get_pod_info
-from orchestrator.controllers.volumes.local_path import BY_PROVISIONER, LOCAL_PATH_PROVISIONER, index_by_provisioner
+from orchestrator.controllers.volumes.local_path import (
+    BY_PROVISIONER,
+    LOCAL_PATH_PROVISIONER,
+    asks_for_local_type,
+    index_by_provisioner,
+)
 from orchestrator.controllers.volumes.matching import (
     BY_CLAIM,
     build_claim_ref,
@@ -113,12 +119,14 @@ def build_volume(claim: View, storage_class: View, path: str, nodes: tuple[str, 
     }
     if nodes:
         spec["nodeAffinity"] = build_node_affinity(nodes)
+        if asks_for_local_type(claim, storage_class):  # Such a volume is valid only with a node affinity.
+            spec["local"] = {"path": spec.pop("hostPath")["path"]}
     metadata = {"name": f"pvc-{claim.uid}", "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
 
 
 def is_local_volume(volume: View) -> bool:
-    return volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and "hostPath" in volume.spec
+    return volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and bool(get_volume_path(volume.spec))
 
 
 def needs_placement(volume: View) -> bool:
@@ -319,7 +327,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     async def _place_volume(self, volume: View) -> Outcome:
         """Give a volume its node affinity, as soon as a machine holds its directory."""
-        claim_key, path = _get_claim_key(volume), volume.spec["hostPath"]["path"]
+        claim_key, path = _get_claim_key(volume), get_volume_path(volume.spec)
         if is_legacy_volume(volume.spec):
             directory = await self._find_legacy_directory(volume)
         else:
@@ -359,7 +367,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         """The directory that an earlier release created; None if no pod has used the volume yet. Raises
         ``PlacementError`` unless the answer is certain."""
         directories, errors = await self._request_from_all_machines(
-            "inspect", volume.spec["hostPath"]["path"], legacy=True
+            "inspect", get_volume_path(volume.spec), legacy=True
         )
         consumers = self._list_consumers(_get_claim_key(volume))
         consumer_nodes = {get_pod_info(pod).node for pod in consumers}
@@ -370,7 +378,7 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         if holders:
             return holders[0]
         paths = [directory.path for directory in directories if directory.path]
-        if paths and not may_be_unused(volume.spec["hostPath"]["path"], self._base_path, consumers):
+        if paths and not may_be_unused(get_volume_path(volume.spec), self._base_path, consumers):
             raise PlacementError(f"no node has the volume's directory; restore or create {paths[0]}")
         return None
 
@@ -391,9 +399,9 @@ class VolumeProvisioner(Controller, kind=PERSISTENTVOLUMECLAIMS):
         name, legacy = volume.name, is_legacy_volume(volume.spec)
         if holders := list_volume_nodes(volume.spec):
             node = next((holder for holder in holders if holder in self.cache(NODES)), holders[0])
-            await self._request_action(node, "remove", volume.spec["hostPath"]["path"], legacy=legacy)
+            await self._request_action(node, "remove", get_volume_path(volume.spec), legacy=legacy)
         elif legacy or volume.spec.get("nodeAffinity"):
-            _, errors = await self._request_from_all_machines("remove", volume.spec["hostPath"]["path"], legacy=legacy)
+            _, errors = await self._request_from_all_machines("remove", get_volume_path(volume.spec), legacy=legacy)
             if errors:
                 raise errors[0]
         request = delete(PERSISTENTVOLUMES, name, uid=volume.uid, want=ResponseDetail.REVISION)

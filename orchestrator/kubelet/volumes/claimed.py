@@ -8,7 +8,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from actors.log import Log
-from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, is_legacy_volume, list_volume_nodes
+from orchestrator.api.volumes import (
+    LOCAL_PROVISIONER,
+    PROVISIONED_BY,
+    get_volume_path,
+    is_legacy_volume,
+    list_volume_nodes,
+)
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.kubelet.container_config.paths import check_paths
 from orchestrator.kubelet.pods.pod import Pod
@@ -57,6 +63,8 @@ class ClaimedVolumes:
         self._groups: dict[Path, int] = {}
         self._users: dict[Path, set[str]] = {}
         """The UIDs of the pods that use each directory."""
+        self.local_directories: dict[str, dict[str, Path]] = {}
+        """For each pod, the directories of its managed volumes by the names of the PersistentVolumes."""
 
     async def prepare(self, pod: Pod, volume: Object, volume_access: VolumeAccess) -> None:
         location = await self._locate_volume(pod, volume)
@@ -74,6 +82,9 @@ class ClaimedVolumes:
             await self._apply_fs_group(location.path, group, read_only=read_only, on_mismatch=volume_access.on_mismatch)
         elif group is not None and group not in (self._groups.get(location.path), location.path.stat().st_gid):
             log.warning("the volume is in use with another fsGroup", pod=pod.title, volume=volume["name"], group=group)
+        if location.managed:
+            name = await self._sources.get_bound_volume_name(pod, volume)
+            self.local_directories.setdefault(pod.uid, {})[name] = location.path
         users.add(pod.uid)
 
     async def _apply_fs_group(self, path: Path, group: int, *, read_only: bool, on_mismatch: bool) -> None:
@@ -98,16 +109,17 @@ class ClaimedVolumes:
         volume_name = await self._sources.get_bound_volume_name(pod, volume)
         persistent_volume = await self._sources.get_persistent_volume(volume_name) or {}
         source = persistent_volume.get("spec", {})
-        path = (source.get("hostPath") or source.get("local") or {}).get("path")
+        path = get_volume_path(source)
         if not path:
             raise RuntimeFailure("FailedMount", f'persistentvolume "{volume_name}" has no path on this node')
         check_paths(path, f'the path of persistentvolume "{volume_name}"', "FailedMount")
+        block = source.get("volumeMode") == "Block"
         annotations = persistent_volume.get("metadata", {}).get("annotations") or {}
-        if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and "hostPath" in source:
+        if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and not block:
             return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True)
         managed = "local" in source and not self._is_mapped_read_only(path)
         machine_path = Path(map_node_path(self._host_paths, path))
-        if (block := source.get("volumeMode") == "Block") or "hostPath" not in source:
+        if block or "hostPath" not in source:
             return VolumeLocation(machine_path, managed, block=block)
         kind = source["hostPath"].get("type") or ""
         try:
@@ -120,7 +132,7 @@ class ClaimedVolumes:
         """Whether the setting ``hostPaths`` forbids writes to the path of a claimed volume."""
         name = await self._sources.get_bound_volume_name(pod, volume)
         source = (await self._sources.get_persistent_volume(name) or {}).get("spec", {})
-        return self._is_mapped_read_only((source.get("hostPath") or source.get("local") or {}).get("path", ""))
+        return self._is_mapped_read_only(get_volume_path(source))
 
     def _is_mapped_read_only(self, path: str) -> bool:
         mapping = find_mapping(self._host_paths, path)
@@ -130,7 +142,7 @@ class ClaimedVolumes:
         """The directory of a volume of the built-in provisioner. Raises ``RuntimeFailure`` if another machine holds the
         volume, or no machine does yet."""
         legacy = is_legacy_volume(spec)
-        path = await asyncio.to_thread(self._local.resolve_path, spec["hostPath"]["path"], legacy=legacy)
+        path = await asyncio.to_thread(self._local.resolve_path, get_volume_path(spec), legacy=legacy)
         if not spec.get("nodeAffinity"):
             if legacy and (await asyncio.to_thread(self._local.describe_directory, path)).has_files:
                 return path
@@ -141,6 +153,7 @@ class ClaimedVolumes:
         return path
 
     def forget_pod(self, pod_uid: str) -> None:
+        self.local_directories.pop(pod_uid, None)
         for path, users in list(self._users.items()):
             users.discard(pod_uid)
             if not users:

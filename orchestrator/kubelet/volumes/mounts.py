@@ -17,6 +17,7 @@ from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.volumes.access import VolumeAccess, read_volume_access
+from orchestrator.kubelet.volumes.links import VolumeLinks
 from orchestrator.kubelet.volumes.metrics import CSI_PLUGIN, LOCAL_PLUGIN, NFS_PLUGIN
 from orchestrator.kubelet.volumes.mount_timeout import run_with_timeout
 from orchestrator.kubelet.volumes.nfs import NfsExport, NfsVolumes, parse_export
@@ -35,6 +36,7 @@ class VolumeMounter:
         self._disks = disks
         self.root = root
         self.csi = csi
+        self.links = VolumeLinks(root.real / "pods")
         self._sources = sources
         self._nfs = NfsVolumes(root)
 

@@ -27,6 +27,7 @@ from orchestrator.kubelet.volumes.atomic import EngineOwnedFiles, depends_on_own
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.host_path import HostPathProvider
 from orchestrator.kubelet.volumes.image import ImageVolumes
+from orchestrator.kubelet.volumes.links import EMPTY_DIRS, LOCAL_DIRECTORIES
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.memory import (
@@ -122,6 +123,15 @@ class PodVolumes:
                 raise build_mount_error(volume["name"], failure) from failure
             seconds = read_clock() - started_at
             self._metrics.record_mount(pod.uid, volume["name"], seconds, succeeded=True, plugin=plugin)
+        if self.mounts is not None:
+            await self.mounts.links.add_pod(pod.uid, self._list_link_targets(pod, spec))
+
+    def _list_link_targets(self, pod: Pod, spec: Object) -> dict[str, Path]:
+        names = (volume["name"] for volume in spec.get("volumes") or () if "emptyDir" in volume)
+        targets = {f"{EMPTY_DIRS}/{name}": self._volume_path(pod.uid, name) for name in names}
+        for name, path in self._claimed.local_directories.get(pod.uid, {}).items():
+            targets[f"{LOCAL_DIRECTORIES}/{name}"] = path
+        return targets
 
     async def _prepare_secret_memory(self, folder: Path, placement: PodPlacement) -> None:
         if self._shares_memory is not None and await self._shares_memory():
@@ -277,6 +287,8 @@ class PodVolumes:
         self._metrics.forget_pod(pod_uid)
         await self.release(pod_uid)
         try:
+            if self.mounts is not None:
+                await self.mounts.links.remove_pod(pod_uid)
             for folder in await asyncio.to_thread(release_memory_volumes, self._root / pod_uid):
                 await self._remove(folder)
             await self._remove(self._root / pod_uid)
