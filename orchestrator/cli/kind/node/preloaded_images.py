@@ -1,4 +1,4 @@
-"""A step of the node image's build: writes the archive of the images that each node imports at its boot."""
+"""A step of the node image's build: puts the images that every cluster needs into containerd's store."""
 
 from __future__ import annotations
 
@@ -9,15 +9,16 @@ import shutil
 import struct
 import subprocess
 import tarfile
+import tempfile
+import time
 from collections.abc import Mapping
 from pathlib import Path
 
 from orchestrator.kubelet.runtime.cri.oci import OciImage, single_layer_image
 from orchestrator.kubelet.runtime.docker.pause import build_pause_archive
 
-ARCHIVE = Path("/kind/images.tar")
 COREDNS_NAME_FILE = Path("/kind/coredns-image")
-"""Has the name of CoreDNS' image, if the archive has that image."""
+"""Has the name of CoreDNS' image, if the store has that image."""
 SANDBOX_IMAGE = "registry.k8s.io/pause:3.6"
 AUTHORITIES = "/etc/ssl/certs/ca-certificates.crt"
 BIND_CAPABILITY = struct.pack("<5I", 0x02000001, 1 << 10, 0, 0, 0).decode()
@@ -33,7 +34,24 @@ def main() -> None:
         name, settings = f"registry.k8s.io/coredns/coredns:v{version}", {"Entrypoint": ["/coredns"], "User": "65532"}
         images[name] = single_layer_image(_build_coredns_layer(program), architecture, settings)
         COREDNS_NAME_FILE.write_text(name)
-    _write_archive(images)
+    with tempfile.TemporaryDirectory() as folder:
+        _write_archive(Path(folder, "images.tar"), images)
+        _import_archive(Path(folder, "images.tar"))
+
+
+def _import_archive(archive: Path) -> None:
+    """Both versions of containerd read the store that Debian's version writes. Unpacking would need privileges."""
+    config, address = archive.with_name("config.toml"), f"--address={archive.with_name('socket')}"
+    config.write_text('version = 2\ndisabled_plugins = ["io.containerd.grpc.v1.cri"]\n')
+    options = [address, f"--config={config}", f"--state={archive.with_name('state')}", "--log-level=error"]
+    with subprocess.Popen(["/usr/bin/containerd", *options]) as server:
+        try:
+            while server.poll() is None and not archive.with_name("socket").exists():
+                time.sleep(0.05)
+            client = ["/usr/bin/ctr", address, "--namespace=k8s.io"]
+            subprocess.run([*client, "images", "import", "--no-unpack", archive], check=True)
+        finally:
+            server.terminate()
 
 
 def _build_coredns_layer(program: str) -> bytes:
@@ -47,7 +65,7 @@ def _build_coredns_layer(program: str) -> bytes:
     return buffer.getvalue()
 
 
-def _write_archive(images: Mapping[str, OciImage]) -> None:
+def _write_archive(target: Path, images: Mapping[str, OciImage]) -> None:
     """The archive has the OCI image layout."""
     manifests = [
         image.manifest.descriptor() | {"annotations": {"io.containerd.image.name": name}}
@@ -61,7 +79,7 @@ def _write_archive(images: Mapping[str, OciImage]) -> None:
         files |= {
             f"blobs/{blob.digest.replace(':', '/')}": blob.open().read() for blob in (image.manifest, *image.parts)
         }
-    with tarfile.open(ARCHIVE, "w") as archive:
+    with tarfile.open(target, "w") as archive:
         for path, content in files.items():
             entry = tarfile.TarInfo(path)
             entry.size = len(content)
