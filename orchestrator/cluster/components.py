@@ -349,6 +349,7 @@ class ComponentFactory:
             "ask_node": self.ask_node_about_volume,
             "list_missing_nodes": partial(list_missing_nodes, self.config.data_dir),
             "serves_local_path": self.is_daemon,
+            "delays_deletion": self.is_daemon and self.config.system_pods,
             "measure": self.usage_reader,
             "read_metrics": partial(self._read_from_aggregated_api, entry.identity),
             "send_aggregated": partial(self._send_to_aggregated_api, entry.identity),

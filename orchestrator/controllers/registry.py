@@ -68,7 +68,10 @@ class ControllerEntry(msgspec.Struct, frozen=True):
 
 CONTROLLERS: list[ControllerEntry] = [
     ControllerEntry(
-        "namespace", "accounts.namespace:NamespaceController", "namespace-controller", ("send_aggregated",)
+        "namespace",
+        "accounts.namespace:NamespaceController",
+        "namespace-controller",
+        ("send_aggregated", "delays_deletion"),
     ),
     ControllerEntry("serviceaccount", "accounts.serviceaccount:ServiceAccountController", "service-account-controller"),
     ControllerEntry(

@@ -50,6 +50,18 @@ async def test_the_root_certificate_is_published_and_corrected() -> None:
         assert (await harness.client.get(CONFIGMAPS, "kube-root-ca.crt", "team"))["data"] == {"ca.crt": "PEM"}
 
 
+async def test_with_kubernetes_delay_a_client_can_delete_the_objects_that_follow_their_namespace():
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(NamespaceController, delays_deletion=True)
+        await harness.client.create(NAMESPACES, namespace("team"))
+        await harness.client.create(SECRETS, {"metadata": {"name": "key"}}, "team")
+        await harness.client.delete(NAMESPACES, "team")
+        await harness.system.clock.sleep(3)
+        await harness.client.delete(SECRETS, "key", "team")
+        await harness.system.clock.sleep(3)
+        assert "team" not in [entry["metadata"]["name"] for entry in await harness.objects(NAMESPACES)]
+
+
 @pytest.mark.slow
 async def test_a_deleted_namespace_is_emptied_pods_first() -> None:
     async with ControllerHarness.start() as harness:

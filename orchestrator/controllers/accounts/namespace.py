@@ -35,6 +35,8 @@ MIN_RECHECK_SECONDS = 0.25
 """Delay before the remaining content is deleted and counted again."""
 MAX_RECHECK_SECONDS = 5.0
 """The longest delay between two deletion passes. The delay grows while finalizers or pods hold the namespace."""
+GRACE_SECONDS = 5.0
+"""Kubernetes' delay, without which ``kubectl delete -f`` fails for the objects that follow their Namespace."""
 FINALIZER = "kubernetes"
 REQUIRED_VERBS = frozenset(("list", "delete"))
 """The verbs that an aggregated kind must support for its objects to be deleted."""
@@ -164,8 +166,15 @@ class NamespaceController(Controller, kind=NAMESPACES):
 
     workers: ClassVar[int] = 10
 
-    def __init__(self, *args: Any, send_aggregated: SendAggregatedRequest | None = None, **options: Any) -> None:
+    def __init__(
+        self,
+        *args: Any,
+        send_aggregated: SendAggregatedRequest | None = None,
+        delays_deletion: bool = False,
+        **options: Any,
+    ) -> None:
         super().__init__(*args, **options)
+        self._delays_deletion = delays_deletion
         self._aggregated = AggregatedClient(send_aggregated) if send_aggregated is not None else None
 
     def watches(self) -> list[WatchedKind]:
@@ -180,6 +189,9 @@ class NamespaceController(Controller, kind=NAMESPACES):
             return DONE
         if FINALIZER not in (namespace.spec.get("finalizers") or ()):
             return DONE
+        age = self.now() - parse_time(namespace.metadata["deletionTimestamp"])
+        if self._delays_deletion and 0 <= age < GRACE_SECONDS:
+            return requeue_after(GRACE_SECONDS - age)
         remaining = await self._delete_content(key)
         if remaining.empty:
             return await self._remove_finalizer(key, namespace)
