@@ -21,6 +21,16 @@ NODE_PROGRAMS = {
         for name in ("containerd", "containerd-shim-runc-v2", "ctr")
     },
 }
+PRELUDE = """
+podium() { "$PYTHON" -m orchestrator.cli.main "$@"; }
+retry() { until "$@"; do [ $SECONDS -lt 300 ] || return; sleep 1; done; }
+fails() { ! "$@" >&2; }
+fetch() { busybox timeout 5 busybox wget -qO- "http://127.0.0.1:$1"; }
+call() { kubectl exec "$1" -- sh -c "busybox timeout 5 wget -qO- http://$2"; }
+ready() { kubectl wait --for=condition=Ready --timeout=5m "$@" >&2; }
+create() { { echo 'kind: Cluster'; echo 'apiVersion: kind.x-k8s.io/v1alpha4'; cat; } |
+    kind create cluster --image podium-node:v1.37 --config - "$@"; }
+"""
 
 
 def prepare_kind_tools():

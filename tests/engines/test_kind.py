@@ -9,20 +9,10 @@ import pytest
 
 from tests.e2e.images import IMAGE, require_docker
 from tests.e2e.ordinary import ordinary_user
-from tests.engines.kind_tools import TOOLS, prepare_kind_tools
+from tests.engines.kind_tools import PRELUDE, TOOLS, prepare_kind_tools
 from tests.support.polling import block_until
 
 pytestmark = [pytest.mark.engines, pytest.mark.timeout(1200)]
-PRELUDE = """
-podium() { "$PYTHON" -m orchestrator.cli.main "$@"; }
-retry() { until "$@"; do [ $SECONDS -lt 300 ] || return; sleep 1; done; }
-fails() { ! "$@" >&2; }
-fetch() { busybox timeout 5 busybox wget -qO- "http://127.0.0.1:$1"; }
-call() { kubectl exec "$1" -- sh -c "busybox timeout 5 wget -qO- http://$2"; }
-ready() { kubectl wait --for=condition=Ready --timeout=5m "$@" >&2; }
-create() { { echo 'kind: Cluster'; echo 'apiVersion: kind.x-k8s.io/v1alpha4'; cat; } |
-    kind create cluster --image podium-node:v1.37 --config - "$@"; }
-"""
 CREATE = f"""
 mkdir site volumes; echo hello > site/index.html
 create --wait 5m <<EOF
@@ -130,6 +120,8 @@ def test_a_node_has_the_usual_programs_and_paths(cluster):
     kind export logs logs
     grep started logs/kind-worker/pods/default_web_*/web/0.log
     test -s logs/kind-worker/kubelet.log
+    for node in $(kind get nodes); do kubectl get --raw /api/v1/nodes/$node/proxy/logs/ | grep services; done
+    kubectl get --raw /api/v1/nodes/kind-worker/proxy/logs/services/containerd/current | grep -c containerd
     """)
 
 
@@ -253,7 +245,7 @@ def test_the_cluster_returns_after_a_restart_of_docker(cluster):
     assert cluster("retry fetch 8001; retry call client web") == ["hello", "hello"]
 
 
-def test_without_the_default_network_a_single_node_waits_for_another_plugin(shell):
+def test_without_the_default_network_a_single_node_waits_for_another_plugin_and_enforces_policies(shell):
     script = f"""
     export KUBECONFIG=$PWD/other KIND_CLUSTER_NAME=other
     trap 'kind delete cluster' EXIT
@@ -266,10 +258,14 @@ def test_without_the_default_network_a_single_node_waits_for_another_plugin(shel
     echo '{{"cniVersion": "0.4.0", "name": "own", "type": "ptp",
         "ipam": {{"type": "host-local", "subnet": "10.9.9.0/24"}}}}' |
         docker exec -i other-control-plane cp /dev/stdin /etc/cni/net.d/10-own.conf
-    kubectl run web --image {IMAGE} -- sleep 9999 >&2; ready pod/web
-    kubectl get pod web -o jsonpath='{{.status.podIP}}' | cut -d . -f 1-3
+    for pod in web client; do kubectl run $pod --image {IMAGE} -- httpd -f -h /etc >&2; done; ready pods --all
+    address=$(kubectl get pod web -o jsonpath='{{.status.podIP}}'); echo ${{address%.*}}
+    SECONDS=0; retry call client $address/hostname
+    echo '{{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {{"name": "closed"}}}}' |
+        kubectl create -f - >&2
+    retry fails call client $address/hostname
     """
-    assert shell(script) == ["False", "10.9.9"]
+    assert shell(script) == ["False", "10.9.9", "web"]
 
 
 def test_a_base_that_cannot_supply_the_programs_keeps_the_built_in_dns_and_says_so(shell):

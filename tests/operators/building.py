@@ -1,4 +1,4 @@
-"""Programs of Go modules, kept in ``.cache/operators`` of the checkout, and images that contain nothing else."""
+"""Programs of Go modules, kept in ``.cache/operators`` of the checkout, and images of those programs."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.e2e.binaries import skip_unavailable
+from tests.e2e.images import BUSYBOX, build_busybox_archive
 
 CACHE = Path(__file__).parents[2] / ".cache" / "operators"
 CA_BUNDLE = Path("/etc/ssl/certs/ca-certificates.crt")
@@ -52,6 +53,33 @@ class GoModule:
                 _run_go(build_folder, "mod", "init", "program")
                 _run_go(build_folder, "get", f"{source}@{self.version}")
             _run_go(build_folder, "build", "-ldflags=-s -w", "-o", program.name, source)
+        return program
+
+
+@dataclass(frozen=True)
+class GoProject:
+    """A released Go module that compiles only inside its own source, where its ``replace`` directives apply."""
+
+    path: str
+    version: str
+    replaced: tuple[str, ...] = ()
+
+    def folder(self) -> Path:
+        """A writable copy of the module."""
+        folder = CACHE / f"{self.path.replace('/', '_')}@{self.version}"
+        if not folder.exists():
+            draft = Path(f"{folder}.tmp")
+            shutil.copytree(GoModule(self.path, self.version).folder(), draft, dirs_exist_ok=True)
+            subprocess.run(["chmod", "-R", "u+w", draft], check=True)
+            for library, version in map(str.split, self.replaced):
+                _run_go(draft, "mod", "edit", f"-replace={library}={library}@{version}")
+            draft.rename(folder)
+        return folder
+
+    def program(self, package: str) -> Path:
+        program = self.folder() / "_programs" / Path(package).name
+        if not program.exists():
+            _run_go(self.folder(), "build", "-mod=mod", "-ldflags=-s -w", "-o", str(program), f"./{package}")
         return program
 
 
@@ -96,6 +124,25 @@ def import_image(name: str, program: Path, path: str = "/program", *, link: str 
         tar.addfile(scratch)
     changes = ("--change", f"ENTRYPOINT {json.dumps([path])}", "--change", f"USER {user}")
     subprocess.run(["docker", "import", *changes, "-", name], input=archive.getvalue(), check=True, capture_output=True)
+
+
+def import_busybox_image(name: str, programs: dict[str, Path], *changes: str) -> None:
+    """Import BusyBox with ``programs`` at their paths, and their libraries. ``changes`` are lines of a Dockerfile."""
+    listing = subprocess.run(["ldd", *programs.values()], capture_output=True, text=True).stdout
+    libraries = re.findall(r"(?:(\S+) =>)?\s(/\S+) \(0x", listing)
+    files = {f"/lib/{library}" if library else path: Path(path) for library, path in libraries}
+    files |= {"/bin/cp": BUSYBOX, "/bin/ln": BUSYBOX} | programs
+    first_paths: dict[Path, str] = {}
+    with tarfile.open(fileobj=(archive := io.BytesIO(build_busybox_archive())), mode="a") as tar:
+        for path, source in files.items():
+            if first_paths.setdefault(source, path) == path:
+                tar.add(source.resolve(), path)
+            else:
+                link = tarfile.TarInfo(path.lstrip("/"))
+                link.type, link.linkname = tarfile.SYMTYPE, first_paths[source]
+                tar.addfile(link)
+    options = [f"--change={change}" for change in changes]
+    subprocess.run(["docker", "import", *options, "-", name], input=archive.getvalue(), check=True)
 
 
 def _run_go(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
