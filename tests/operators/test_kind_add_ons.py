@@ -20,7 +20,9 @@ pytestmark = [pytest.mark.operators, pytest.mark.timeout(3600)]
 METALLB = GoProject("go.universe.tf/metallb", "v0.16.2")
 VELERO = GoProject("github.com/vmware-tanzu/velero", "v1.18.3", ("k8s.io/cli-runtime v0.33.13",))
 VELERO_AWS = GoProject("github.com/vmware-tanzu/velero-plugin-for-aws", "v1.14.3")
-ARGO = GoProject("github.com/argoproj/argo-cd/v3", "v3.6.7", ("github.com/argoproj/argo-cd/gitops-engine/v3 v3.6.7",))
+ARGO = GoProject(
+    "github.com/argoproj/argo-cd/v3", "v3.5.0", ("github.com/argoproj/argo-cd/gitops-engine e95e1be88a2d",)
+)
 VCLUSTER = GoProject("github.com/loft-sh/vcluster", "v0.36.0")
 ETCD = GoModule("go.etcd.io/etcd/server/v3", "v3.7.3", shared=False)
 FUNCTIONS = f"""

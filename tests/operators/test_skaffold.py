@@ -6,18 +6,18 @@ import subprocess
 import pytest
 
 from tests.e2e.binaries import require_binary
-from tests.e2e.images import IMAGE, require_docker
+from tests.e2e.images import build_busybox_archive, require_docker
 from tests.e2e.ordinary import ROOT, ordinary_user
 from tests.engines.kind_tools import PRELUDE
 from tests.operators.building import GoProject
 
 pytestmark = [pytest.mark.operators, pytest.mark.timeout(3600)]
 SKAFFOLD = GoProject("github.com/GoogleContainerTools/skaffold/v2", "v2.24.0")
-SCRIPT = f"""
+SCRIPT = r"""
 export PATH=$HOME:$PATH KUBECONFIG=$HOME/kubeconfig SKAFFOLD_UPDATE_CHECK=false SKAFFOLD_INTERACTIVE=false
-shows() {{ fetch 8080 | grep "$1"; }}
+shows() { fetch 8080 | grep "$1"; }
 skaffold config set --global collect-metrics false
-cp -r example devloop; cd devloop; sed -i 's/^FROM .*/FROM {IMAGE}/' Dockerfile
+cp -r example devloop; cd devloop; sed -i 's|^FROM .*|FROM scratch\nADD busybox.tar /|' Dockerfile
 podium up dev --detach --runtime docker
 trap 'jobs -p | xargs -r kill -9; podium down dev --grace-period 0; podium reset dev --yes' EXIT
 kubectl config use-context podium-dev
@@ -35,5 +35,6 @@ def test_skaffold_deploys_forwards_a_port_rebuilds_and_cleans_up():
         shutil.copy(SKAFFOLD.program("cmd/skaffold"), user.home)
         shutil.copy(require_binary("kubectl-1.37"), user.home / "kubectl")
         shutil.copytree(ROOT / "examples/devloop", user.home / "example")
+        (user.home / "example/busybox.tar").write_bytes(build_busybox_archive())
         command = [*user.switch, f"PYTHON={user.python}", "bash", "-exc", PRELUDE + SCRIPT]
         subprocess.run(command, cwd=user.home, env=user.environment, check=True)
