@@ -10,5 +10,4 @@ In reading order:
 - ``memory`` and ``limits`` (``emptyDir``), ``secret`` (Secrets and tokens in memory), ``image``, ``claimed``
   (PersistentVolumes), ``local`` (the directories of the built-in provisioner's volumes)
 - ``mounts`` (CSI, NFS and disks), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``)
-- ``links`` (the volumes in ``/var/lib/kubelet/pods``)
 """

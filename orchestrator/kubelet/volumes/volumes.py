@@ -12,6 +12,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import FilesystemStats
 from orchestrator.kubelet.container_config.downward import PodPlacement
 from orchestrator.kubelet.container_config.paths import check_paths
+from orchestrator.kubelet.csi.links import EMPTY_DIRS, LOCAL_DIRECTORIES
 from orchestrator.kubelet.devices.plugins import DEFAULT_PLUGIN_FOLDER
 from orchestrator.kubelet.logs.host_paths import is_pod_log_path, translate_host_path
 from orchestrator.kubelet.logs.publisher import LogPublisher
@@ -27,7 +28,6 @@ from orchestrator.kubelet.volumes.atomic import EngineOwnedFiles, depends_on_own
 from orchestrator.kubelet.volumes.claimed import ClaimedVolumes
 from orchestrator.kubelet.volumes.host_path import HostPathProvider
 from orchestrator.kubelet.volumes.image import ImageVolumes
-from orchestrator.kubelet.volumes.links import EMPTY_DIRS, LOCAL_DIRECTORIES
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.memory import (

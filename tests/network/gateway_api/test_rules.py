@@ -351,3 +351,11 @@ def test_a_listener_allows_the_routes_of_its_protocol() -> None:
     assert kinds == [("HTTPRoute", "GRPCRoute"), ("TLSRoute",), ("TCPRoute",)]
     mixed = validate_listeners(gateway(passthrough, listener("b", protocol="TLS", **tls("good"))), info)
     assert [validated.rejection and validated.rejection.reason for validated in mixed] == ["ProtocolConflict"] * 2
+
+
+def test_the_status_of_a_route_keeps_the_entry_of_an_installed_controller():
+    other = {"controllerName": "traefik.io/gateway-controller", "parentRef": {"name": "other"}, "conditions": []}
+    shared = {"metadata": {"generation": 1, "namespace": "default"}, "status": {"parents": [other]}}
+    shared["status"] = build_route_status(shared, [RouteAttachment({"name": "front"}, (), None)], None, NOW)
+    assert [parent["parentRef"]["name"] for parent in shared["status"]["parents"]] == ["other", "front"]
+    assert build_route_status(shared, [], None, NOW) == {"parents": [other]}
