@@ -65,12 +65,12 @@ class GoProject:
     replaced: tuple[str, ...] = ()
 
     def folder(self) -> Path:
-        """A writable copy of the module."""
+        """A copy of the module, in which files are writable and scripts executable."""
         folder = CACHE / f"{self.path.replace('/', '_')}@{self.version}"
         if not folder.exists():
             draft = Path(f"{folder}.tmp")
             shutil.copytree(GoModule(self.path, self.version).folder(), draft, dirs_exist_ok=True)
-            subprocess.run(["chmod", "-R", "u+w", draft], check=True)
+            subprocess.run(["chmod", "-R", "755", draft], check=True)
             for library, version in map(str.split, self.replaced):
                 _run_go(draft, "mod", "edit", f"-replace={library}={library}@{version}")
             draft.rename(folder)

@@ -150,6 +150,7 @@ spec:
 def test_argo_cd_deploys_a_repository_heals_a_change_and_prunes(shell):
     names = ("argocd", "argocd-repo-server", "argocd-application-controller", "argocd-applicationset-controller")
     programs = {f"/usr/local/bin/{name}": ARGO.program("cmd") for name in names} | {"/bin/git": find_program("git")}
+    programs["/bin/git-verify-wrapper.sh"] = ARGO.folder() / "hack/git-verify-wrapper.sh"
     load_image(shell, f"quay.io/argoproj/argocd:{ARGO.version}", programs, "USER 999", "ENV ARGOCD_GPG_ENABLED=false")
     load_image(shell, "podium.test/redis:1", {"/redis": find_program("redis-server")}, 'ENTRYPOINT ["/redis"]')
     shell(f"""
