@@ -128,7 +128,8 @@ def import_image(name: str, program: Path, path: str = "/program", *, link: str 
 
 def import_busybox_image(name: str, programs: dict[str, Path], *changes: str) -> None:
     """Import BusyBox with ``programs`` at their paths, and their libraries. ``changes`` are lines of a Dockerfile."""
-    listing = subprocess.run(["ldd", *programs.values()], capture_output=True, text=True).stdout
+    # ldd omits the loader of a program without libraries, so the shell supplies the loader.
+    listing = subprocess.run(["ldd", "/bin/sh", *programs.values()], capture_output=True, text=True).stdout
     libraries = re.findall(r"(?:(\S+) =>)?\s(/\S+) \(0x", listing)
     files = {f"/lib/{library}" if library else path: Path(path) for library, path in libraries}
     files |= {"/bin/cp": BUSYBOX, "/bin/ln": BUSYBOX} | programs
