@@ -149,7 +149,7 @@ def _explain_awaited(title: str, namespace: str) -> Search[RootCause | None]:
     if kind_name == "persistentvolumeclaim" and (
         claim := (yield from get_object(PERSISTENTVOLUMECLAIMS, name, namespace))
     ):
-        return (yield from explain_claim(claim))
+        return (yield from explain_claim(claim, used=True))
     return None
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Collection, Sequence
+from difflib import SequenceMatcher
+from heapq import nlargest
 
 from orchestrator.api.ingress import (
     BORROWED_CLASSES,
@@ -45,6 +47,7 @@ from orchestrator.diagnostics.workloads.pods import explain_unready_pods
 from orchestrator.diagnostics.workloads.replicas import explain_workload
 
 OTHER_CONTROLLER_ADVICE = "Change the Ingress, or install the controller for which it was written."
+MAX_SPELLING_CHECKS = 100
 
 
 def explain_service(service: Object) -> Search[RootCause | None]:
@@ -142,7 +145,12 @@ def _explain_unmatched_selector(
         equal = [key for key, value in selector.items() if labels.get(key) == value]
         return 2 * len(equal) + len(labels.keys() & selector.keys())
 
-    closest = max(pods, key=score_similarity, default=None)
+    def score_spelling(pod: Object) -> float:
+        labels = pod["metadata"].get("labels") or {}
+        return sum(SequenceMatcher(None, value, labels.get(key, "")).ratio() for key, value in selector.items())
+
+    candidates = nlargest(MAX_SPELLING_CHECKS, pods, key=score_similarity)
+    closest = max(candidates, key=lambda pod: (score_similarity(pod), score_spelling(pod)), default=None)
     hint = ""
     if closest is not None and score_similarity(closest):
         hint = (

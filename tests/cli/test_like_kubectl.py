@@ -105,3 +105,11 @@ def test_kubelet_and_scheduler_agree_on_the_requests_of_a_pod():
 def test_wait_checks_each_of_several_goals(run_podium):
     output = run_podium("wait", "node/node-1", "--for=condition=Other", "--for=condition=Ready", "--timeout=0s", code=1)
     assert "it has no condition Other" in output
+
+
+@pytest.mark.slow
+def test_events_for_an_object_omit_its_namesake_in_another_group(served_cluster, run_podium):
+    for name, api_version in (("core", "v1"), ("custom", "longhorn.io/v1"), ("unspecified", "")):
+        about = {"apiVersion": api_version, "kind": "Node", "name": "twin"}
+        served_cluster.apply({"apiVersion": "v1", "kind": "Event", "metadata": {"name": name}, "involvedObject": about})
+    assert sorted(run_podium("events", "--for=node/twin", "-o", "name").split()) == ["event/core", "event/unspecified"]

@@ -31,10 +31,11 @@ def run(options: argparse.Namespace) -> int:
     event_types = {part.strip().lower() for part in options.types.split(",") if part}
     with CommandSession.from_options(options) as session:
         events = session.find_resource("events")
-        query = {"fieldSelector": build_object_selector(session, options.about)}
+        selector, group = build_object_selector(session, options.about)
+        query = {"fieldSelector": selector}
         listing = session.connection.get(events.build_path(session.namespace), query)
         selected = sorted(listing.get("items") or (), key=event_sort_key)
-        selected = [event for event in selected if not event_types or str(event.get("type", "")).lower() in event_types]
+        selected = [event for event in selected if is_selected(event, event_types, group)]
         if output.needs_full_objects(options.output):
             type_meta = {"apiVersion": "v1", "kind": "Event"}
             full_objects = [(events, {**type_meta, **event}) for event in selected]
@@ -52,9 +53,7 @@ def run(options: argparse.Namespace) -> int:
             path = events.build_path(session.namespace)
             for change in session.connection.watch_events(path, {**query, "resourceVersion": revision}):
                 event = change["object"]
-                if change["type"] != "DELETED" and (
-                    not event_types or str(event.get("type", "")).lower() in event_types
-                ):
+                if change["type"] != "DELETED" and is_selected(event, event_types, group):
                     row = build_event_rows(
                         [event], get_reference_time(event, session.now), namespaces=not session.namespace
                     )[0]
@@ -68,11 +67,20 @@ def get_reference_time(event: Object, now: float) -> float:
     return max(now, get_last_timestamp(event) or now)
 
 
-def build_object_selector(session: CommandSession, reference: str) -> str:
+def build_object_selector(session: CommandSession, reference: str) -> tuple[str, str | None]:
+    """The field selector for the object of ``--for``, and the object's API group, which no selector can express."""
     if not reference:
-        return ""
+        return "", None
     resource, name = words.select_one_object(session, [reference])
-    return f"involvedObject.kind={resource.kind},involvedObject.name={escape_field_value(name)}"
+    return f"involvedObject.kind={resource.kind},involvedObject.name={escape_field_value(name)}", resource.group
+
+
+def is_selected(event: Object, types: set[str], group: str | None) -> bool:
+    """Kinds of different groups can have one name. An Event that names no API version may belong to any of them."""
+    api_version = (event.get("involvedObject") or {}).get("apiVersion")
+    if group is not None and api_version and api_version.rpartition("/")[0] != group:
+        return False
+    return not types or str(event.get("type", "")).lower() in types
 
 
 def print_event_table(events: Sequence[Object], session: CommandSession, options: argparse.Namespace) -> list[int]:

@@ -130,7 +130,8 @@ def explain_timeout(obj: Object | None, goal_name: str) -> str:
     condition_name = goal_name.removeprefix("condition ").partition("=")[0]
     entry = find_condition(obj, condition_name)
     if entry is not None:
-        return describe_condition(entry)
+        is_current = has_current_condition(obj, condition_name, str(entry["status"]))
+        return describe_condition(entry) + ("" if is_current else ", but its observedGeneration is outdated")
     if goal_name.startswith("condition "):
         condition_types = ", ".join(str(entry.get("type")) for entry in list_conditions(obj)) or "none"
         return f"it has no condition {condition_name}; it has {condition_types}"
