@@ -8,6 +8,7 @@ import os
 import sys
 from collections.abc import Coroutine
 from contextlib import suppress
+from hashlib import sha256
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -21,6 +22,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cluster.owner_labels import CLUSTERS_DIRECTORY, HOST_PATHS_DIRECTORY, KIND_NAME_FILE
 from orchestrator.daemon import datadir, encryption_key, named_clusters
+from orchestrator.private_files import write_private_file
 
 CONTAINER_FILES = (datadir.CONTAINER_LOCK_FILE, datadir.CONTAINER_FILE)
 """The further files of a cluster whose daemon runs in a container."""
@@ -77,12 +79,16 @@ def run(options: argparse.Namespace) -> int:
         return 0
     key_files = _list_key_files(directory, [*directories, *replaced])
     etcd_note = _describe_objects_in_etcd(directory)
-    outer_key_files = [path for path in key_files if not path.is_relative_to(directory)]
-    if etcd_note and outer_key_files:
-        etcd_note += f"\nthe encryption key {outer_key_files[0]} stays, because those Secrets may need it"
-        key_files = []
+    kept_keys: dict[Path, Path] = {}
+    if etcd_note:
+        kept_keys, key_files = _place_kept_keys(directory, key_files, [*paths, *replaced]), []
+        for path in kept_keys.values():
+            etcd_note += f"\nthe encryption key {path} stays, because those Secrets may need it"
     if not options.yes and not _ask_for_confirmation(directory, key_files, replaced, etcd_note):
         return 1
+    for key_file, path in kept_keys.items():
+        if path != key_file:
+            write_private_file(path, key_file.read_bytes())
     if container is not None:
         delete_container_and_volume(container)
     containers = 0 if is_container_cluster(directory) else _run_cleanup(_remove_pods(directories))
@@ -131,17 +137,29 @@ def _describe_objects_in_etcd(directory: Path) -> str:
 
 def _list_key_files(directory: Path, folders: list[Path]) -> list[Path]:
     """The encryption keys of the cluster, and of the clusters that restores have replaced."""
-    from orchestrator.cli.backup.settings import load_settings
-
     paths = [Path(text) for text in map(encryption_key.read_key_record, folders) if text]
-    if not paths:
-        with suppress(BackupError, OSError, ValueError):  # A reset must also work on damaged files.
-            paths += filter(None, [load_settings(datadir.inspect_data_dir(directory)).store_key_file])
     return [
         path
-        for path in dict.fromkeys(paths)
+        for path in dict.fromkeys(paths or _list_configured_key_files(directory))
         if os.path.exists(path) or os.path.exists(f"{path}{encryption_key.USERS_SUFFIX}")
     ]
+
+
+def _list_configured_key_files(directory: Path) -> list[Path]:
+    from orchestrator.cli.backup.settings import load_settings
+
+    with suppress(BackupError, OSError, ValueError):  # A reset must also work on damaged files.
+        return list(filter(None, [load_settings(datadir.inspect_data_dir(directory)).store_key_file]))
+    return []
+
+
+def _place_kept_keys(directory: Path, key_files: list[Path], deleted: list[Path]) -> dict[Path, Path]:
+    """Where each key file stays. A restore puts the file into a folder that the reset deletes."""
+    places = {path: path for path in (*_list_configured_key_files(directory), *key_files) if os.path.exists(path)}
+    for path in places:
+        if any(path.resolve().is_relative_to(folder.resolve()) for folder in deleted):
+            places[path] = directory / f"store-{sha256(path.read_bytes()).hexdigest()[:8]}.keys"
+    return places
 
 
 def _release_key_file(key_file: Path, directories: list[Path]) -> str:

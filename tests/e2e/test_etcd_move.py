@@ -216,6 +216,24 @@ def test_a_move_changes_nothing_if_an_object_is_too_large(site, size):
     assert "moved the cluster" in site.manage("first", *site.move)
 
 
+def test_a_reset_keeps_the_key_that_a_restore_has_put_into_the_data_directory(site):
+    config, archive = site.folder / "config.yaml", str(site.folder / "backup.tar.gz")
+    config.write_text("encryptionKeys: keys")
+    site.manage("first", *UP, "--config", str(config))
+    site.manage("first", "backup", "create", archive)
+    site.manage("first", *DOWN)
+    key = (site.folder / "keys").read_text()
+    (site.folder / "keys").unlink()
+    site.manage("second", "backup", "restore", archive)
+    site.manage("second", "up", "--detach")
+    site.manage("second", *DOWN)
+    site.manage("second", *site.move)
+    output = site.manage("second", "reset", "--yes")
+    [kept] = (site.folder / "second").rglob("*keys")
+    assert kept.read_text() == key
+    assert f"the encryption key {kept} stays" in output
+
+
 @pytest.mark.parametrize("site", [["--quota-backend-bytes=500000"]], indirect=True, ids=["small quota"])
 def test_a_move_changes_nothing_if_the_state_exceeds_the_quota(site):
     if asyncio.run(call_etcd(site.url, "maintenance/status", {}))["version"].startswith(("3.4.", "3.5.")):

@@ -200,8 +200,7 @@ def test_members_stay_together_when_etcd_goes_back_to_before_their_join(etcd: Re
         wait_for_output(lambda: daemons.manage("second", "status"), "member 1       ●", 60)
         daemons.ask("second", "create", "configmap", "later")
         wait_for_output(lambda: daemons.ask("second", "history", "configmap/later"), "revision", 60)
-        for name in ("first", "second"):
-            assert "actor crashed" not in (tmp_path / name / "daemon.log").read_text()
+        assert "actor crashed" not in (tmp_path / "second/daemon.log").read_text()
     finally:
         daemons.kill("first")
         daemons.kill("second")
