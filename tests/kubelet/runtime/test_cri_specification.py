@@ -211,3 +211,8 @@ def test_each_pod_keeps_its_own_user_ids_for_its_containers_and_mounts(tmp_path,
     assert first_ids[0] == first_ids[2] != first_ids[1]
     with pytest.raises(RuntimeFailure, match="empty slot"):
         user_namespaces.allocate_user_namespace(tmp_path, "c")
+
+
+def test_a_pod_that_uses_the_resolver_of_its_node_has_no_dns_configuration() -> None:
+    assert not sandbox().HasField("dns_config")
+    assert list(sandbox(dns_options=("ndots:2",)).dns_config.options) == ["ndots:2"]

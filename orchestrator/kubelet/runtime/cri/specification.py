@@ -65,7 +65,7 @@ def build_sandbox_config(owner: str, pod: SandboxConfig, folder: str, group: str
         metadata=api.SandboxMetadata(name=pod.name, uid=pod.pod_uid, namespace=pod.namespace, attempt=pod.attempt),
         hostname="" if pod.host_network else pod.kernel_hostname,
         log_directory=folder,
-        dns_config=api.Resolver(servers=pod.dns_servers, searches=pod.dns_searches, options=pod.dns_options),
+        dns_config=_build_resolver(pod),
         port_mappings=[_port_mapping(port) for port in pod.ports],
         labels=pod.labels | identity_labels,
         annotations=pod.annotations,
@@ -89,6 +89,12 @@ def _namespace_options(sharing: PodSharedSettings, *, host_network: bool, target
         ipc=api.NODE if sharing.host_ipc else api.POD,
         target_id=target,
     )
+
+
+def _build_resolver(pod: SandboxConfig) -> api.Resolver | None:
+    """None gives the pod the node's resolv.conf. For an empty message, containerd 2 would write an empty file."""
+    resolver = api.Resolver(servers=pod.dns_servers, searches=pod.dns_searches, options=pod.dns_options)
+    return resolver if resolver.ByteSize() else None
 
 
 def build_container_config(
