@@ -61,7 +61,8 @@ def test_no_benchmark_is_left_out():
     programs = {path.parent.name for path in ROOT.glob("bench/*/__main__.py")}
     programs |= {path.stem for path in ROOT.glob("bench/*.py") if "__main__" in path.read_text()}
     # `counts` is a step of CI, and tests/e2e/test_bench.py runs `kubernetes`. `without_root` needs a Git history.
-    assert programs - set(BENCHMARKS) == {"counts", "kubernetes", "page", "without_root"}
+    # `record` only runs the others.
+    assert programs - set(BENCHMARKS) == {"counts", "kubernetes", "page", "record", "without_root"}
 
 
 @pytest.mark.nightly
