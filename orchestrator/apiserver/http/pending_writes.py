@@ -13,7 +13,7 @@ import msgspec
 
 from orchestrator.apiserver.keys import object_key
 from orchestrator.client.protocol import Request, Verb
-from orchestrator.store.protocol import Changes
+from orchestrator.store.protocol import Changes, Event
 
 HOLD_SECONDS = 0.25
 """The longest wait of an event. The pending write may be a later write of the object, which a slow webhook holds up."""
@@ -31,6 +31,10 @@ class _Names(msgspec.Struct, rename="camel"):
 
 class _NewObject(msgspec.Struct):
     metadata: _Names
+
+
+class _Deletion(msgspec.Struct, rename="camel"):
+    deletion_grace_period_seconds: int | None = None
 
 
 class PendingWrite:
@@ -63,6 +67,12 @@ def _decode_names(body: bytes) -> _Names:
         return msgspec.msgpack.decode(body, type=_NewObject).metadata
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):  # The API server refuses such a body.
         return _Names()
+
+
+def _precedes_removal(event: Event) -> bool:
+    """Whether the event marks a pod for an immediate deletion. Operators must see the mark before the removal."""
+    deletion = msgspec.msgpack.decode(event.value.parts[0], type=_Deletion)
+    return not event.deleted and deletion.deletion_grace_period_seconds == 0
 
 
 class PendingWrites:
@@ -105,5 +115,7 @@ class PendingWrites:
         if not earlier:
             return
         keys = {event.value.key for event in frame.events}
+        if resource == "pods" and any(write.request.verb is Verb.DELETE for write in earlier):
+            keys = {event.value.key for event in frame.events if not _precedes_removal(event)}
         if responses := [write.responded for write in earlier if write.may_change(keys)]:
             await asyncio.wait(responses, timeout=max(arrived_at + HOLD_SECONDS - asyncio.get_running_loop().time(), 0))

@@ -138,3 +138,16 @@ async def test_a_write_whose_body_has_not_arrived_holds_lists_but_no_events():
     assert loop.time() == started_at
     await writes.wait_for_user("ada")
     assert loop.time() - started_at == pytest.approx(LIST_HOLD_SECONDS)
+
+
+@pytest.mark.parametrize(
+    ("deleted", "grace", "seconds"), [(False, 0, 0), (False, 30, HOLD_SECONDS), (True, 0, HOLD_SECONDS)]
+)
+async def test_the_immediate_deletion_of_a_pod_holds_only_its_last_event(deleted, grace, seconds):
+    writes, loop = PendingWrites(), asyncio.get_running_loop()
+    writes.add(writes, Request(Verb.DELETE, Target("", "v1", "pods", "default", "web")), "ada")
+    metadata = msgspec.msgpack.encode({"deletionGracePeriodSeconds": grace})
+    event = SimpleNamespace(deleted=deleted, value=SimpleNamespace(key="core/pods/default/web", parts=[metadata]))
+    started_at = loop.time()
+    await writes.wait_for_responses("pods", SimpleNamespace(events=[event]), started_at)
+    assert loop.time() - started_at == pytest.approx(seconds)
