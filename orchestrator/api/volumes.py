@@ -11,6 +11,8 @@ SELECTED_NODE: Final = "volume.kubernetes.io/selected-node"
 PROVISIONER: Final = "volume.kubernetes.io/storage-provisioner"
 BETA_PROVISIONER: Final = "volume.beta.kubernetes.io/storage-provisioner"
 """The former name of ``PROVISIONER``, which older provisioners read."""
+VOLUME_TYPE: Final = "podium.io/volume-type"
+"""Marks the ``local`` volumes of the built-in provisioner. Any other ``local`` volume has a user's own directory."""
 DEFAULT_CLASS: Final = "standard"
 DEFAULT_CLASS_ANNOTATIONS: Final = (
     "storageclass.kubernetes.io/is-default-class",
@@ -47,6 +49,12 @@ def list_volume_nodes(spec: Mapping[str, Any]) -> list[str]:
 def get_volume_path(spec: Mapping[str, Any]) -> str:
     """The path of a ``hostPath`` or ``local`` PersistentVolume; "" for other volumes."""
     return str((spec.get("hostPath") or spec.get("local") or {}).get("path") or "")
+
+
+def has_provisioned_directory(annotations: Mapping[str, str], spec: Mapping[str, Any]) -> bool:
+    """Whether the built-in provisioner owns the directory of a PersistentVolume."""
+    source = "local" if annotations.get(VOLUME_TYPE) == "local" else "hostPath"
+    return annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and source in spec
 
 
 def is_legacy_volume(spec: Mapping[str, Any]) -> bool:

@@ -9,7 +9,11 @@ from collections.abc import Collection
 from datetime import UTC, datetime
 from pathlib import Path
 
-from orchestrator.api.volumes import LOCAL_PROVISIONER, PROVISIONED_BY, get_volume_path, list_volume_nodes
+from orchestrator.api.volumes import (
+    get_volume_path,
+    has_provisioned_directory,
+    list_volume_nodes,
+)
 from orchestrator.apiserver.keys import resource_prefix
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.cli.backup.errors import BackupError
@@ -45,7 +49,7 @@ def list_uncovered_nodes(snapshot: Path, volume_names: Collection[str]) -> list[
     for value in read_snapshot_values(snapshot)[0]:
         if value.key.startswith(VOLUME_KEYS):
             volume = to_encoded_object(value).decode()
-            is_local = (volume["metadata"].get("annotations") or {}).get(PROVISIONED_BY) == LOCAL_PROVISIONER
+            is_local = has_provisioned_directory(volume["metadata"].get("annotations") or {}, volume["spec"])
             path = get_volume_path(volume["spec"])
             if is_local and path and Path(path).name not in volume_names:
                 nodes.update(list_volume_nodes(volume["spec"]))

@@ -24,8 +24,10 @@ from orchestrator.api.volumes import (
     PROVISIONED_BY,
     PROVISIONER,
     SELECTED_NODE,
+    VOLUME_TYPE,
     build_node_affinity,
     get_volume_path,
+    has_provisioned_directory,
     is_legacy_volume,
     list_volume_nodes,
 )
@@ -121,12 +123,13 @@ def build_volume(claim: View, storage_class: View, path: str, nodes: tuple[str, 
         spec["nodeAffinity"] = build_node_affinity(nodes)
         if asks_for_local_type(claim, storage_class):  # Such a volume is valid only with a node affinity.
             spec["local"] = {"path": spec.pop("hostPath")["path"]}
-    metadata = {"name": f"pvc-{claim.uid}", "annotations": {PROVISIONED_BY: LOCAL_PROVISIONER}}
+    annotations = {PROVISIONED_BY: LOCAL_PROVISIONER} | ({VOLUME_TYPE: "local"} if "local" in spec else {})
+    metadata = {"name": f"pvc-{claim.uid}", "annotations": annotations}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}
 
 
 def is_local_volume(volume: View) -> bool:
-    return volume.annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and bool(get_volume_path(volume.spec))
+    return has_provisioned_directory(volume.annotations, volume.spec)
 
 
 def needs_placement(volume: View) -> bool:

@@ -9,9 +9,8 @@ from typing import NamedTuple
 
 from actors.log import Log
 from orchestrator.api.volumes import (
-    LOCAL_PROVISIONER,
-    PROVISIONED_BY,
     get_volume_path,
+    has_provisioned_directory,
     is_legacy_volume,
     list_volume_nodes,
 )
@@ -115,7 +114,7 @@ class ClaimedVolumes:
         check_paths(path, f'the path of persistentvolume "{volume_name}"', "FailedMount")
         block = source.get("volumeMode") == "Block"
         annotations = persistent_volume.get("metadata", {}).get("annotations") or {}
-        if annotations.get(PROVISIONED_BY) == LOCAL_PROVISIONER and not block:
+        if has_provisioned_directory(annotations, source):
             return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True)
         managed = "local" in source and not self._is_mapped_read_only(path)
         machine_path = Path(map_node_path(self._host_paths, path))
