@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.api.reason import MAX_LISTED, format_names
-from orchestrator.api.volumes import DEFAULT_CLASS_ANNOTATIONS
+from orchestrator.api.volumes import DEFAULT_CLASS, DEFAULT_CLASS_ANNOTATIONS
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.meta import find_newest_default
 from orchestrator.apimachinery.quantity import Quantity
@@ -82,7 +82,7 @@ def explain_claim(claim: Object, *, used: bool = False) -> Search[RootCause | No
     failed = yield from find_latest_event(claim, "ProvisioningFailed", since=since)
     remedy = f"Check that the provisioner {provisioner} runs, and read its log."
     classes = {entry["metadata"]["name"]: entry for entry in (yield from list_objects(STORAGECLASSES, optional=True))}
-    default = find_newest_default(classes.values(), DEFAULT_CLASS_ANNOTATIONS)
+    default = find_newest_default(classes.values(), DEFAULT_CLASS_ANNOTATIONS, DEFAULT_CLASS)
     if default and not failed and classes[default]["provisioner"] != provisioner:
         remedy += f" If it is not installed, set spec.storageClassName to the default class {default} in a new claim."
     return RootCause(

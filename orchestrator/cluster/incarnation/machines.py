@@ -8,7 +8,7 @@ from pathlib import Path, PurePosixPath
 from typing import Never
 
 from actors import Actor, ActorError
-from orchestrator.api.volumes import is_legacy_volume, list_volume_nodes
+from orchestrator.api.volumes import get_volume_path, is_legacy_volume, list_volume_nodes
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import NODES, PERSISTENTVOLUMES
 from orchestrator.client.messages import Enqueue
@@ -108,6 +108,5 @@ def list_stray_directories(machine: VolumeDirectory, volumes: Iterable[View]) ->
             list_volume_nodes(volume.spec) if is_local_volume(volume) and not is_legacy_volume(volume.spec) else []
         )
         if not holders or not set(holders).isdisjoint(machine.nodes):
-            source = volume.spec.get("hostPath") or volume.spec.get("local") or {}
-            strays.discard(PurePosixPath(source.get("path", "")).name)
+            strays.discard(PurePosixPath(get_volume_path(volume.spec)).name)
     return [PurePosixPath(machine.path).with_name(name) for name in sorted(strays)]
