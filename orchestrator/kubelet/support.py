@@ -31,6 +31,7 @@ RUNTIME_INDEPENDENT_FIELDS = (
     *("containers.lifecycle", "containers.livenessProbe", "containers.readinessProbe", "containers.startupProbe"),
     *("containers.restartPolicy", "containers.restartPolicyRules", "containers.resources.requests"),
     *("containers.securityContext.runAsNonRoot", "resources.requests"),
+    *("securityContext.windowsOptions", "containers.securityContext.windowsOptions"),  # Linux nodes ignore these.
 )
 """The pod fields that the API server, the scheduler or the kubelet implement, whatever the runtime. Volume types that
 the kubelet lacks fail to mount."""

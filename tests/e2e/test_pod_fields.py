@@ -131,8 +131,9 @@ def test_an_unsafe_sysctl_is_refused_and_a_missing_feature_is_named(space: Names
     sysctls = {"sysctls": [{"name": "kernel.msgmax", "value": "1"}]}
     space.apply(pod(space, "unsafe", {"command": FOREVER}, securityContext=sysctls))
     space.told("SysctlForbidden", 'forbidden sysctl: "kernel.msgmax" not allowlisted')
-    space.apply(pod(space, "foreign", {"command": FOREVER}, securityContext={"windowsOptions": {"runAsUserName": "a"}}))
-    space.told("FailedCreatePodSandBox", "does not support spec.securityContext.windowsOptions")
+    if space.runtime != "cri":  # containerd 2 has user namespaces.
+        space.apply(pod(space, "isolated", {"command": FOREVER}, hostUsers=False))
+        space.told("FailedCreatePodSandBox", "does not support spec.hostUsers")
 
 
 def test_containers_of_a_pod_share_what_they_should(space: NamespaceClient) -> None:

@@ -110,6 +110,8 @@ def test_an_error_names_the_unsupported_field_and_the_reason() -> None:
         {"hostUsers": True},
         {"os": {"name": "linux"}},
         {"resourceClaims": []},
+        {"securityContext": {"windowsOptions": {"runAsUserName": "a"}}},
+        {"initContainers": [{"securityContext": {"windowsOptions": {"hostProcess": True}}}]},
         {"securityContext": {"supplementalGroupsPolicy": "Merge", "seccompProfile": {"type": "Unconfined"}}},
     ],
 )

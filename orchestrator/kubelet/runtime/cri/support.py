@@ -19,8 +19,6 @@ SUPPORT = RuntimeSupport(
         "os": "the node runs Linux",
         **dict.fromkeys(CLAIM_FIELDS, "CDI devices need containerd 2, or 1.7.2 with enable_cdi"),
         GROUPS_POLICY: "the runtime always adds the groups of the image; containerd 2 can leave them out",
-        "securityContext.windowsOptions": "the node runs Linux",
-        "containers.securityContext.windowsOptions": "the node runs Linux",
         "containers.volumeMounts.bindMountOptions": "the runtime does not take them",
         RECURSIVE_READ_ONLY: "recursive read-only mounts need containerd 2, runc 1.1 and Linux 5.12",
     },

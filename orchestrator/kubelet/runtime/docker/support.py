@@ -36,8 +36,6 @@ SUPPORT = RuntimeSupport(
         "hostUsers": "Docker has no user namespaces for single pods",
         "os": "the node runs Linux",
         **dict.fromkeys(CLAIM_FIELDS, "CDI devices need Podman 5.4, Docker 28.2, or Docker 25 with the feature cdi"),
-        "securityContext.windowsOptions": "the node runs Linux",
-        "containers.securityContext.windowsOptions": "the node runs Linux",
         "containers.volumeMounts.bindMountOptions": "Docker does not take them",
         "containers.volumeMounts.recursiveReadOnly": "Docker mounts below a read-only mount stay writable",
     },

@@ -6,7 +6,6 @@ import msgspec
 
 from orchestrator.kubelet.support import CLAIM_FIELDS, RuntimeSupport
 
-LINUX = "the node runs Linux"
 SHARED_FILES = "containers are processes that see the files of the machine"
 PLAIN_VOLUMES = "volumes are plain bind mounts or symbolic links"
 READ_ONLY_FIELDS = ("containers.volumeMounts.readOnly", "containers.volumeMounts.recursiveReadOnly")
@@ -33,12 +32,10 @@ SUPPORT = RuntimeSupport(
     ),
     refused={
         "hostUsers": "a pod cannot choose its user namespace",
-        "os": LINUX,
+        "os": "the node runs Linux",
         **dict.fromkeys(CLAIM_FIELDS, "CDI devices need a container engine"),
         "runtimeClassName": "there are no other runtimes for processes",
         "securityContext.sysctls": "processes share the kernel's settings with the machine",
-        "securityContext.windowsOptions": LINUX,
-        "containers.securityContext.windowsOptions": LINUX,
         "containers.volumeDevices": "block volumes are not mapped for processes",
         "containers.volumeMounts.bindMountOptions": PLAIN_VOLUMES,
         "containers.volumeMounts.mountPropagation": PLAIN_VOLUMES,
