@@ -12,9 +12,10 @@ from pathlib import Path
 from typing import NamedTuple
 from weakref import WeakValueDictionary
 
+from orchestrator.api.volumes import has_provisioned_directory
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.csi.expansion import VolumeExpander
+from orchestrator.kubelet.csi.expansion import GrowFileSystem, VolumeExpander
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.disks.file_systems import format_and_mount, grow_file_system, run_checked
 from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
@@ -82,7 +83,16 @@ class LocalDisks:
             except OSError as failure:
                 raise RuntimeFailure("FailedMount", f"failed to mount device {disk.device}: {failure}") from failure
             if not disk.read_only:
-                await self._expand_disk(pod.metadata.namespace, claim, disk)
+                folder = self._staging / disk.name
+                await self._expand_claim(
+                    pod, claim, disk.name, disk.size, lambda _: grow_file_system(disk.device, folder, disk.fs_type)
+                )
+
+    async def confirm_capacity(self, pod: Pod, claim: str, volume: Object) -> None:
+        """Complete the expansion of a ``local`` directory or raw device, which has no file system to enlarge."""
+        spec, metadata = volume.get("spec") or {}, volume.get("metadata") or {}
+        if "local" in spec and not has_provisioned_directory(metadata.get("annotations") or {}, spec):
+            await self._expand_claim(pod, claim, metadata["name"], str(spec["capacity"]["storage"]), _grow_nothing)
 
     async def _mount_disk(self, pod: Pod, disk: LocalDisk, volume_access: VolumeAccess) -> None:
         target, staging = locate_pod_mounts(self._root, pod.uid) / disk.name, self._staging / disk.name
@@ -99,16 +109,13 @@ class LocalDisks:
             await asyncio.to_thread(_set_group, staging, volume_access)
         await run_checked("mount", "-o", "bind,ro" if disk.read_only else "bind", str(staging), str(target))
 
-    async def _expand_disk(self, namespace: str, claim: str, disk: LocalDisk) -> None:
-        folder = self._staging / disk.name
+    async def _expand_claim(self, pod: Pod, claim: str, volume_name: str, size: str, grow: GrowFileSystem) -> None:
         try:
-            await self._expander.expand(
-                namespace, claim, disk.size, lambda _: grow_file_system(disk.device, folder, disk.fs_type)
-            )
+            await self._expander.expand(pod.metadata.namespace, claim, size, grow)
         except RuntimeFailure as failure:
-            EXPANSION.report_failure(failure.message, subject=disk.name)
+            EXPANSION.report_failure(failure.message, subject=volume_name)
         else:
-            EXPANSION.report_success(subject=disk.name)
+            EXPANSION.report_success(subject=volume_name)
 
     async def release(self, uid: str) -> None:
         """Unmount the disks of a pod. Raises ``RuntimeFailure``."""
@@ -127,6 +134,10 @@ class LocalDisks:
 
 def locate_pod_mounts(root: KubeletRoot, uid: str) -> Path:
     return root.real / "pods" / uid / "volumes" / PLUGIN
+
+
+async def _grow_nothing(size_bytes: int) -> None:
+    pass
 
 
 def _find_device(path: Path) -> Path | None:

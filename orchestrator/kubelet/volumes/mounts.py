@@ -56,6 +56,12 @@ class VolumeMounter:
                 return LOCAL_PLUGIN
         return ""
 
+    async def confirm_capacity(self, pod: Pod, volume: Object) -> None:
+        """Complete the expansion of a claimed volume that needs no mount."""
+        if self._disks is not None:
+            persistent_volume = await self._sources.get_bound_volume(pod, volume)
+            await self._disks.confirm_capacity(pod, claim_name(pod, volume), persistent_volume)
+
     async def find_mount_point(self, pod: Pod, spec: Object, volume: Object) -> Path | None:
         """The mount point of a volume, if it has one. Raises ``RuntimeFailure`` if the mount does not answer."""
         source = await self._resolve_source(pod, volume)

@@ -154,6 +154,8 @@ class PodVolumes:
             return plugin
         elif "persistentVolumeClaim" in volume or "ephemeral" in volume:
             await self._claimed.prepare(pod, volume, volume_access)
+            if self.mounts is not None:
+                await self.mounts.confirm_capacity(pod, volume)
             return LOCAL_PLUGIN
         elif "emptyDir" in volume:
             await self._prepare_empty_dir(pod, folder, volume["emptyDir"] or {}, placement, volume_access.group)

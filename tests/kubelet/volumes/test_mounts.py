@@ -2,8 +2,11 @@
 
 import pytest
 
+from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS
 from orchestrator.kubelet import mountinfo
+from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.disks.volumes import LocalDisks
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Relabel
 from orchestrator.kubelet.volumes import memory, nfs
@@ -89,3 +92,16 @@ async def test_a_csi_volume_names_the_missing_libraries(node, tmp_path, volume):
 async def test_the_directories_of_drivers_are_created_for_the_first_driver(node, tmp_path, path, real):
     await node.prepare({"name": "host", "hostPath": {"path": str(tmp_path / path), "type": "Directory"}})
     assert (await node.find_path("host"), (tmp_path / "kubelet").exists()) == (tmp_path / real, bool(path))
+
+
+@pytest.mark.parametrize(("source", "size"), [("local", "2Gi"), ("hostPath", "1Gi")])
+async def test_the_claim_of_a_local_directory_grows_with_its_volume(node, tmp_path, source, size):
+    root = KubeletRoot(tmp_path)
+    disks = LocalDisks(root, VolumeExpander(node.client, node.sources, node.system.clock))
+    node.configure(mounts=VolumeMounter(root, node.sources, None, disks))
+    await node.claim(spec={source: {"path": str(tmp_path)}, "capacity": {"storage": "2Gi"}})
+    claim = PERSISTENTVOLUMECLAIMS, "c", "default"
+    status = {"capacity": {"storage": "1Gi"}, "allocatedResourceStatuses": {"storage": "NodeResizePending"}}
+    await node.client.patch(*claim, document={"status": status}, subresource="status")
+    await node.prepare(CLAIM)
+    assert (await node.client.get(*claim))["status"]["capacity"] == {"storage": size}
