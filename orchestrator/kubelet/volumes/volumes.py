@@ -106,6 +106,8 @@ class PodVolumes:
         secrets_on_disk: bool = False,
     ) -> None:
         """Create all volumes of a pod, or update their files. Raises ``RuntimeFailure``."""
+        if self.mounts is not None and self.mounts.csi is not None:
+            self.mounts.csi.drivers.open()  # A driver outside a pod may have created the directory for its socket.
         volume_access = read_volume_access(spec)
         self._metrics.add_desired_volumes(pod.uid, spec.get("volumes") or ())
         for volume in spec.get("volumes") or ():

@@ -36,9 +36,13 @@ from orchestrator.kubelet.devices import connection
 from orchestrator.kubelet.pods.pod import Pod, PodMetadata, PodSpec
 from orchestrator.kubelet.runtime.errors import PodRejection, RuntimeFailure
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
+from orchestrator.kubelet.volumes.sources import VolumeSources
+from orchestrator.kubelet.volumes.volumes import PodVolumes
 from tests.csi.driver import NAME, TOPOLOGY
 from tests.kubelet.csi.harness import HANDLE, NODE, start_node
 from tests.kubelet.lossy_relay import start_lossy_relay
+from tests.kubelet.volumes.harness import PLACEMENT
 from tests.support.degradations import read_causes, run_in_actor
 from tests.support.polling import wait_until
 
@@ -392,3 +396,16 @@ async def test_a_new_claim_of_an_enlarged_volume_grows_without_a_resizer():
         await machine.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"capacity": {"storage": "2Gi"}}})
         await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
         assert [request.capacity_range.required_bytes for request in machine.asked("NodeExpandVolume")] == [2 * 2**30]
+
+
+async def test_any_pod_starts_the_search_for_drivers_that_run_outside_pods(tmp_path):
+    async with start_node() as machine:
+        await machine.csi.close()
+        await machine.client.delete(CSINODES, NODE)
+        sources, local = VolumeSources(machine.client, machine.system.clock), LocalVolumeDirectories(tmp_path, [NODE])
+        await PodVolumes(tmp_path, sources, mounts=machine.mounts, local=local).prepare(pod(), {}, PLACEMENT)
+
+        async def is_registered():
+            return (await machine.client.list(CSINODES)).objects()
+
+        await wait_until(is_registered)
