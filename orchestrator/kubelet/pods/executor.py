@@ -74,6 +74,7 @@ from orchestrator.kubelet.support import unenforced_fields, unsupported_fields
 from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, VolumeManager
 from orchestrator.occurrences import log_occurrence
 
+MAX_RETRIES_PER_EVENT = 64
 RETRY_SECONDS = 2.0
 """Delay before a failed volume, sandbox or container configuration is tried again."""
 IMAGE_PRESENT_MESSAGE = 'Container image "{}" already present on machine'
@@ -211,7 +212,11 @@ class ActionExecutor:
         if isinstance(action, START_ACTIONS):
             if not self._is_pod_ending(pod_state):  # A deleted pod gets no token for its volume.
                 log_occurrence("pod cannot start", warning=True, pod=pod_state.title, reason=reason)
-            observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS)
+            previous = observed.failure
+            repeats = previous.repeats + 1 if previous is not None and previous.message == failure.message else 0
+            observed.failure = StartFailure(reason, failure.message, now, retry_at=now + RETRY_SECONDS, repeats=repeats)
+            if not _is_repeat_reported(repeats):
+                return
         else:
             observed.retries = add_retry(observed.retries or {}, action, now)
         self._reporter.warning(pod_state, reason, failure.message)
@@ -581,6 +586,11 @@ class ActionExecutor:
 
     async def _delete_pod(self, pod_state: PodState, action: DeletePod) -> None:
         pod_state.finished = True
+
+
+def _is_repeat_reported(repeats: int) -> bool:
+    """Events back off, unlike the retries. Otherwise the limit for a pod's Events would hide the next cause."""
+    return repeats.bit_count() == 1 or repeats % MAX_RETRIES_PER_EVENT == 0
 
 
 def _needs_last_status(pod_state: PodState) -> bool:

@@ -30,6 +30,8 @@ class StartFailure(msgspec.Struct, frozen=True, gc=False):
     retry_at: float = 0.0
     attempt: int = -1
     """The attempt whose start has failed, and may have taken effect nevertheless."""
+    repeats: int = 0
+    """How often the pod's start has failed with this message before, without another result in between."""
 
 
 class StopProgress(msgspec.Struct, frozen=True, gc=False):

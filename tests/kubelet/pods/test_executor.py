@@ -209,3 +209,14 @@ async def test_a_container_that_succeeds_after_a_restart_reports_no_back_off(nod
     node.runtime.notify_all_pods()
     await node.watch(1)
     assert (await node.read_states(), node.events.take_reasons()) == (["Completed", "running"], STARTED)
+
+
+async def test_the_events_of_a_repeated_failure_back_off_until_the_cause_changes(node):
+    volumes = [{"name": name, "configMap": {"name": name}} for name in ("first", "second")]
+    mounts = [{"name": name, "mountPath": f"/{name}"} for name in ("first", "second")]
+    await node.create(container(volumeMounts=mounts), volumes=volumes)
+    await node.watch(70)
+    assert node.events.take_reasons().split() == ["FailedMount"] * 7
+    await node.client.create(CONFIGMAPS, {"metadata": {"name": "first", "namespace": "default"}})
+    await node.watch(8)
+    assert "FailedMount" in node.events.take_reasons()
