@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from actors import Clock
 from actors.clock_jumps import ClockJumpMonitor
 from actors.log import Log
+from orchestrator.api.features.declared import POD_LEVEL_RESIZE
 from orchestrator.client.client import Listing
 from orchestrator.client.recorder import WARNING, InvolvedObject
 from orchestrator.kubelet.garbage.collector import create_image_provider
@@ -64,7 +65,8 @@ class PodManager:
         self._shutdown: NodeShutdown | None = None
         self._reporting: asyncio.Task[None]
         """Tells the API server that the node shuts down."""
-        self._host = HostInfo(config.address, runtime.name, config.ipv6)
+        reports_total_requests = runtime.name != "simulated" and POD_LEVEL_RESIZE in config.declared_features
+        self._host = HostInfo(config.address, runtime.name, config.ipv6, reports_total_requests)
         self.clock, self._clock_jumps = _choose_clocks(parts)
         self._clock_jumps.add_listener(self._handle_clock_jump)
         self._wakes = WakeQueue(self.clock, self._send_wake)

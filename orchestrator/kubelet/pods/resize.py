@@ -12,6 +12,7 @@ from typing import Protocol
 
 import msgspec
 
+from orchestrator.api.pod_totals import sum_pod
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apimachinery.timestamps import parse_time, rfc3339
@@ -349,6 +350,20 @@ def pod_level_status(spec: PodSpec, resize: ResizeState | None) -> Object:
         actuated, allocated = resize.actuated.get(POD_LEVEL), resize.allocated.get(POD_LEVEL)
     requests = allocated.requests if allocated is not None else None
     return {"resources": resources_to_api(actuated), **({"allocatedResources": requests} if requests else {})}
+
+
+def sum_allocated_requests(spec: PodSpec, resize: ResizeState | None) -> Object:
+    """The status field ``allocatedResources`` of a pod without pod-level resources."""
+    allocated = spec_resources(spec) if resize is None else resize.allocated
+
+    def describe(containers: Iterable[Container]) -> list[Object]:
+        return [
+            {"restartPolicy": container.restart_policy, "resources": resources_to_api(allocated.get(container.name))}
+            for container in containers
+        ]
+
+    parts = {"containers": describe(spec.containers), "initContainers": describe(spec.init_containers or ())}
+    return {name: str(amount) for name, amount in sum_pod({**parts, "overhead": spec.overhead}, "requests").items()}
 
 
 def resize_event_message(summary: str, pod: Pod, generation: int, error: str = "") -> str:

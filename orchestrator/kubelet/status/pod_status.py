@@ -12,7 +12,7 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.kubelet.pods.observed import ObservedPod
 from orchestrator.kubelet.pods.pod import Container, Pod
 from orchestrator.kubelet.pods.qos import qos_class
-from orchestrator.kubelet.pods.resize import pod_level_status
+from orchestrator.kubelet.pods.resize import pod_level_status, sum_allocated_requests
 from orchestrator.kubelet.status.conditions import build_pod_conditions
 from orchestrator.kubelet.status.container_status import UNKNOWN_STATE, build_container_status
 from orchestrator.kubelet.status.phase import compute_phase, is_terminal
@@ -34,6 +34,8 @@ class HostInfo(msgspec.Struct, frozen=True):
     runtime: str
     ipv6: str = ""
     """The IPv6 address of a dual-stack node. If it is empty, pods have no IPv6 address either."""
+    reports_total_requests: bool = False
+    """Whether pods without pod-level resources also get ``allocatedResources``. Simulated nodes save that work."""
 
 
 def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
@@ -64,6 +66,8 @@ def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float
             status[field] = pod.status[field]
     if pod.spec.resources is not None:
         status |= pod_level_status(pod.spec, observed.resize)
+    elif host.reports_total_requests and (requests := sum_allocated_requests(pod.spec, observed.resize)):
+        status["allocatedResources"] = requests
     return status
 
 

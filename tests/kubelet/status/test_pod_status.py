@@ -8,7 +8,8 @@ from msgspec.structs import replace
 
 from orchestrator.kubelet.pods.backoff import Backoff
 from orchestrator.kubelet.pods.observed import ContainerState, ObservedPod, StartFailure, TerminationVerdict
-from orchestrator.kubelet.pods.pod import Pod
+from orchestrator.kubelet.pods.pod import Pod, Resources
+from orchestrator.kubelet.pods.resize import ResizeState
 from orchestrator.kubelet.probes.schedule import initial_probing_state
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from tests.kubelet.pod_builders import NOW, container, deleted, exited, manifest, observed, pod, running, view
@@ -161,3 +162,13 @@ def test_a_pod_of_a_node_with_two_addresses_has_two_as_well() -> None:
     ended = view({**manifest(), "status": status})
     assert build_pod_status(ended, observed(exited(), sandbox=None), host, NOW)["podIPs"] == status["podIPs"]
     assert build_pod_status(pod(hostNetwork=True), observed_pod, host, NOW)["podIPs"] == status["hostIPs"]
+
+
+def test_a_real_node_reports_the_sum_of_the_granted_requests():
+    host, requests = replace(HOST, reports_total_requests=True), {"requests": {"cpu": "100m"}}
+    sidecar = container("sidecar", restartPolicy="Always", resources=requests)
+    sized = pod(container(resources=requests), initContainers=[sidecar], overhead={"memory": "1Mi"})
+    assert build_pod_status(sized, observed(), host, NOW)["allocatedResources"] == {"cpu": "200m", "memory": "1Mi"}
+    resize = ResizeState(dict.fromkeys(("app", "sidecar"), Resources({"cpu": "1"})), {})
+    assert build_pod_status(sized, observed(resize=resize), host, NOW)["allocatedResources"]["cpu"] == "2"
+    assert "allocatedResources" not in build_pod_status(pod(), observed(), host, NOW)
