@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.kinds import (
@@ -18,7 +20,7 @@ from orchestrator.client.kinds import (
 from orchestrator.controllers.volumes.attachment import OUT_OF_SERVICE, UNMOUNT_SECONDS, AttachDetachController
 from orchestrator.kubelet.csi.volume_spec import attachment_name
 from tests.controllers.harness import ControllerHarness, bare_pod
-from tests.controllers.volume_builders import claim, node
+from tests.controllers.volume_builders import claim, node, read_samples
 
 DRIVER = "disks.example.com"
 IN_USE = f"kubernetes.io/csi/{DRIVER}^disk-1"
@@ -195,3 +197,26 @@ async def test_the_result_of_an_attachment_shows_in_events_and_in_the_node() -> 
         await harness.client.delete(PODS, "a", "default")
         await harness.settle()
         assert await get_attached_volumes() is None
+
+
+async def test_attachments_are_counted_and_timed():
+    plugin, gauge = f"kubernetes.io/csi:{DRIVER}", "attachdetach_controller_total_volumes"
+    async with ControllerHarness.start() as harness:
+        await create_nodes_and_claim(harness)
+        for name in "ab":
+            await create_pod_with_claim(harness, name, "n1")
+        assert read_samples(harness, gauge) == {(plugin, "desired_state_of_world"): 1}
+        await harness.settle(30)
+        [attachment] = await harness.objects(VOLUMEATTACHMENTS)
+        await harness.client.update_status(VOLUMEATTACHMENTS, attachment | {"status": {"attached": True}})
+        await harness.settle(100)
+        assert read_samples(harness, gauge)[plugin, "actual_state_of_world"] == 1
+        for name in "ab":
+            await harness.client.delete(PODS, name, "default")
+        await harness.settle()
+        assert read_samples(harness, gauge) == {}
+        durations = read_samples(harness, "storage_operation_duration_seconds")
+        assert durations == {
+            (plugin, "volume_attach"): (1, pytest.approx(30, abs=5)),
+            (plugin, "volume_detach"): (1, 0),
+        }

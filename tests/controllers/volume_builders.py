@@ -9,6 +9,7 @@ from orchestrator.client.kinds import (
     PERSISTENTVOLUMECLAIMS,
     PERSISTENTVOLUMES,
 )
+from orchestrator.client.metrics.components import collect_local_metrics
 from tests.controllers.harness import ControllerHarness, bare_pod
 
 
@@ -54,3 +55,13 @@ async def get_claim_binding(harness: ControllerHarness, name: str = "data") -> t
 
 async def get_volume_phase(harness: ControllerHarness, name: str) -> str:
     return str((await harness.client.get(PERSISTENTVOLUMES, name))["status"]["phase"])
+
+
+def read_samples(harness, name):
+    """The values of a metric by their first two labels. A histogram gives its count and its sum in whole seconds."""
+    samples = (sample for component in collect_local_metrics(harness.system) for sample in component.samples)
+    values = {sample.label_values[:2]: sample.value for sample in samples if sample.metric.name == name}
+    return {
+        labels: (sum(value.counts), int(value.total)) if hasattr(value, "counts") else value
+        for labels, value in values.items()
+    }

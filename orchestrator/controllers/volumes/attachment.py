@@ -22,6 +22,7 @@ from orchestrator.client.kinds import (
     PODS,
     VOLUMEATTACHMENTS,
 )
+from orchestrator.client.metrics.components import Sample
 from orchestrator.client.protocol import Request, ResponseDetail
 from orchestrator.client.requests import create, delete, patch
 from orchestrator.client.subscription import IdleFilteredKeys
@@ -31,6 +32,7 @@ from orchestrator.controllers.framework.keys import WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import PENDING, get_pod_info
 from orchestrator.controllers.volumes.matching import BY_CLAIM, index_by_claim_ref, list_pod_claim_keys
+from orchestrator.controllers.volumes.metrics import OperationTimer, count_attachments
 
 UNMOUNT_SECONDS = 360.0
 """After a volume has been unused for this long, it is detached from an unready node that has not unmounted it."""
@@ -134,12 +136,27 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
         """By volume, then by node: the monotonic time since which no pod of the node has needed the attachment."""
         self._reported: dict[str, set[tuple[str, tuple[str, str]]]] = {}
         """By volume: the uids of its pods, each with the last Event that the pod got."""
+        self._timer = OperationTimer()
+
+    def collect_samples(self) -> Iterable[Sample]:
+        yield from super().collect_samples()
+        yield from self._timer.list_samples()
+        if all(watched.kind.label in self.caches for watched in self.watches()):
+            needed_volumes = (
+                volume
+                for volume in self.cache(PERSISTENTVOLUMES).list()
+                if "csi" in volume.spec and self._requires_attachment(volume)
+                for _ in {get_pod_info(pod).node for pod in self._list_consuming_pods(volume)}
+            )
+            yield from count_attachments(needed_volumes, self.cache(VOLUMEATTACHMENTS).list())
 
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(PERSISTENTVOLUMES, own_keys),
             WatchedKind(PERSISTENTVOLUMECLAIMS, _keys_for_claim),
-            WatchedKind(VOLUMEATTACHMENTS, _keys_for_attachment, {BY_VOLUME: index_by_volume, BY_NODE: _index_by_node}),
+            WatchedKind(
+                VOLUMEATTACHMENTS, self._keys_for_attachment, {BY_VOLUME: index_by_volume, BY_NODE: _index_by_node}
+            ),
             WatchedKind(CSIDRIVERS, self._keys_for_driver),
             WatchedKind(
                 PODS, IdleFilteredKeys(self._has_no_volumes, self._keys_for_pod), {BY_CLAIM: list_pod_claim_keys}
@@ -153,6 +170,12 @@ class AttachDetachController(Controller, kind=PERSISTENTVOLUMES):
     def _has_no_drivers(self) -> bool:
         """Whether no driver is installed."""
         return not len(self.cache(CSIDRIVERS)) and not len(self.cache(VOLUMEATTACHMENTS))
+
+    def _keys_for_attachment(self, old: View | None, new: View | None) -> Iterable[str]:
+        if (view := new or old) is None:
+            return ()
+        self._timer.observe_attachment(view, self.context.clock.monotonic(), is_gone=new is None)
+        return (*index_by_volume(view), NODE_KEY_PREFIX + view.spec["nodeName"])
 
     def _keys_for_driver(self, old: View | None, new: View | None) -> Iterable[str]:
         name = (new or old).name  # type: ignore[union-attr]
@@ -306,8 +329,3 @@ def _keys_for_claim(old: View | None, new: View | None) -> Iterable[str]:
     """The volumes of a claim."""
     names = [view.spec.get("volumeName") for view in (new, old) if view is not None]
     return dict.fromkeys(name for name in names if name)
-
-
-def _keys_for_attachment(old: View | None, new: View | None) -> Iterable[str]:
-    view = new or old
-    return (*index_by_volume(view), NODE_KEY_PREFIX + view.spec["nodeName"]) if view is not None else ()

@@ -56,7 +56,7 @@ from orchestrator.controllers.volumes.matching import (
     is_reserved_for,
     list_pod_claim_keys,
 )
-from orchestrator.controllers.volumes.metrics import count_volumes_and_claims
+from orchestrator.controllers.volumes.metrics import OperationTimer, count_volumes_and_claims
 from orchestrator.controllers.volumes.unbound import FreeVolumes, WaitingClaims
 
 PRE_RESIZE_CAPACITY = "volume.alpha.kubernetes.io/pre-resize-capacity"
@@ -324,11 +324,13 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         self._free_volumes = FreeVolumes()
         self._waiting_claims = WaitingClaims(self._find_consumer_node)
         self._lookups = Lookups()
+        self._timer = OperationTimer()
         self._offers: dict[str, str] = {}
         """By the key of a queued claim: the free volume that goes to the next claim unless this claim takes it."""
 
     def collect_samples(self) -> Iterable[Sample]:
         yield from super().collect_samples()
+        yield from self._timer.list_samples()
         volumes, claims = self.caches.get(PERSISTENTVOLUMES.label), self.caches.get(PERSISTENTVOLUMECLAIMS.label)
         if volumes is not None and claims is not None:
             yield from count_volumes_and_claims(volumes.list(), claims.list())
@@ -354,6 +356,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
         keys = dict.fromkeys(key for view in views for key in (view.name, *index_by_claim_ref(view)))
         waiting = self.cache(PERSISTENTVOLUMECLAIMS).by_index(BY_VOLUME_NAME, views[0].name)
         self._free_volumes.set_volume(views[0].name, new)
+        self._timer.observe_volume(views[0].name, new, self.context.clock.monotonic())
         return [*keys, *(claim.key for claim in waiting)]
 
     def _keys_for_storage_class(self, old: View | None, new: View | None) -> Iterable[str]:
@@ -394,6 +397,7 @@ class VolumeBinder(Controller, kind=PERSISTENTVOLUMECLAIMS):
 
     async def _reconcile_claim(self, key: str) -> Outcome:
         claim = self.cache(PERSISTENTVOLUMECLAIMS).get_key(key)
+        self._timer.observe_claim(key, claim, self.context.clock.monotonic())
         if claim is None or claim.deleting:
             self._waiting_claims.discard_claim(key)
             return DONE
