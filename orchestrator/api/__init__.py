@@ -28,8 +28,8 @@ In reading order:
 - ``ingress``: the classes and annotations of the built-in Ingress router
 - ``load_balancers``: which Services belong to the built-in load balancer
 - ``volumes``, ``usage``: annotations of volumes, and the objects of ``metrics.k8s.io``
-- ``pod_totals``, ``quota_usage``, ``quota_scopes``: the resources of a whole pod, what an object is charged in a
-  ResourceQuota, and the scopes of ResourceQuotas
+- ``pod_totals``, ``quota_usage``, ``device_quota``, ``quota_scopes``: the resources of a whole pod, what an object is
+  charged in a ResourceQuota, and the scopes of ResourceQuotas
 
 The next folder on the path of a request is ``orchestrator/apiserver``.
 """

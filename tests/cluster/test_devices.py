@@ -10,9 +10,10 @@ from typing import Any
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.api.groups.devices.allocation import FINALIZER, allocation_results, device_id
+from orchestrator.api.groups.devices.allocation import EXTENDED_CLAIM, FINALIZER, allocation_results, device_id
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.meta import owner_reference
 from orchestrator.client.kinds import DEVICETAINTRULES, EVENTS, PODS, RESOURCECLAIMS
 from tests.scheduler.devices.objects import (
     DRIVER,
@@ -417,3 +418,53 @@ asyncio.run(main())
 sys.exit("orchestrator.scheduler.devices" in sys.modules)
 """
     subprocess.run([sys.executable, "-c", program], check=True)
+
+
+GPU, IMPLICIT_GPU = "example.com/gpu", "deviceclass.resource.kubernetes.io/gpu"
+GPU_QUOTA = {
+    "apiVersion": "v1",
+    "kind": "ResourceQuota",
+    "metadata": {"name": "q"},
+    "spec": {"hard": {f"requests.{GPU}": "3", f"requests.{IMPLICIT_GPU}": "3"}},
+}
+
+
+async def list_used_amounts(cluster):
+    return list((await cluster.get("resourcequota/q"))["status"]["used"].values())
+
+
+@pytest.mark.parametrize("resource", [GPU, IMPLICIT_GPU])
+async def test_a_device_counts_once_against_each_extended_resource_of_its_class(c, resource):
+    await apply_and_advance(c, GPU_QUOTA, resource_slice("node-2", gpus(8)), claim("own"))
+    assert await list_used_amounts(c) == ["0", "0"]
+    await apply_and_advance(c, device_class(extendedResourceName=GPU))
+    assert await list_used_amounts(c) == ["1", "1"]
+    await c.faults.refuse(403, SCHEDULER, path="*/binding", times=1)
+    await apply_and_advance(c, pod_with_limit("a", resource, 2))
+    assert (await get_running_pod_nodes(c), await list_used_amounts(c)) == ({"a": "node-2"}, ["3", "3"])
+    with pytest.raises(StatusError, match="exceeded quota"):
+        await c.apply([claim("further")])
+    await delete_and_advance(c, "pod/a")
+    assert await list_used_amounts(c) == ["1", "1"]
+
+
+@pytest.mark.parametrize("is_scheduled", [True, False])
+async def test_the_charge_of_a_pod_covers_only_one_claim(c, is_scheduled):
+    quota = GPU_QUOTA | {"spec": {"hard": {f"requests.{GPU}": "1"}}}
+    await apply_and_advance(c, quota, device_class(extendedResourceName=GPU), resource_slice("node-2", gpus(1)))
+    owner = pod_with_limit("a", GPU, 1)
+    owner["spec"]["schedulerName"] = "default-scheduler" if is_scheduled else "absent"
+    await apply_and_advance(c, owner)
+    metadata = {"annotations": {EXTENDED_CLAIM: "true"}, "ownerReferences": [owner_reference(await c.get("pod/a"))]}
+    if not is_scheduled:
+        await apply_and_advance(c, claim("") | {"metadata": metadata | {"name": "first"}})
+    with pytest.raises(StatusError, match="exceeded quota"):
+        await c.apply([claim("") | {"metadata": metadata | {"name": "second"}}])
+    assert await list_used_amounts(c) == ["1"]
+
+
+async def test_extended_resources_are_counted_while_the_api_of_claims_is_off():
+    async with Cluster(clock="virtual", runtime_config={"resource.k8s.io/v1": False}) as cluster:
+        await apply_and_advance(cluster, GPU_QUOTA, pod_with_limit("a", GPU, 2))
+        await delete_and_advance(cluster, "pod/a")
+        assert await list_used_amounts(cluster) == ["0", "0"]

@@ -12,6 +12,12 @@ from collections import defaultdict, deque
 from collections.abc import Sequence
 from weakref import WeakValueDictionary
 
+from orchestrator.api.device_quota import (
+    compute_extended_usage,
+    get_requesting_pod,
+    index_extended_resources,
+    limits_extended_resources,
+)
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.api.quota_usage import Usage, compute_quota_usage, find_unspecified_resources
 from orchestrator.api.reason import Reason
@@ -19,7 +25,7 @@ from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.cause import encode_cause
-from orchestrator.apiserver.keys import object_key
+from orchestrator.apiserver.keys import object_key, resource_prefix
 from orchestrator.apiserver.mirror import ObjectMirror
 from orchestrator.apiserver.storage import CompareFailed, SideChanges, StoreClient, to_encoded_object
 from orchestrator.apiserver.writes.commit import WriteCommitter
@@ -30,6 +36,8 @@ MAX_PIPELINED_WRITES = 64
 """The most transactions of one namespace that are sent together, so that the store can sync them to disk at once."""
 MAX_FAILED_ROUNDS = 32
 """Writes are refused as conflicts if other servers change their quotas first this many times in a row."""
+
+CLAIMS, DEVICE_CLASSES = ("resource.k8s.io", "resourceclaims"), ("resource.k8s.io", "deviceclasses")
 
 _CAUSE = encode_cause(None, "quota")
 
@@ -59,6 +67,12 @@ class QuotaAdmission:
         limited: dict[str, deque[Write]] = defaultdict(deque)
         retries: list[Write] = []
         for write in writes:
+            if write.old is None and (write.resource.group, write.resource.plural) == CLAIMS:
+                try:
+                    write.extended_usage = await self._measure_claim(write, quotas.get(write.call.namespace, ()))
+                except errors.StatusError as error:
+                    write.reject(error)
+                    continue
             if not _is_limited(write, quotas.get(write.call.namespace, ()), self._limits_part):
                 unlimited.append(write)
             elif write.predecessor is not None:
@@ -71,6 +85,24 @@ class QuotaAdmission:
             tasks = [group.create_task(self._committer.commit(unlimited))]
             tasks += [group.create_task(self._commit_namespace(*entry)) for entry in limited.items()]
         return retries + [write for task in tasks for write in task.result()]
+
+    async def _measure_claim(self, write: Write, quotas: Sequence[Object]) -> Usage:
+        """The extended resources of a new ResourceClaim, which depend on other objects."""
+        claim, namespace = write.new, write.call.namespace
+        limits = (name for quota in quotas for name in _get_hard_limits(quota, self._limits_part))
+        if claim is None or not limits_extended_resources(limits):
+            return {}
+        resources = index_extended_resources(await self._read_objects(resource_prefix(*DEVICE_CLASSES)))
+        if (owner := get_requesting_pod(claim)) is None:
+            return compute_extended_usage(claim, resources, None, ())
+        [pod] = (await self._storage.get([object_key("", "pods", namespace, owner["name"])])).values
+        earlier_claims = await self._read_objects(f"{resource_prefix(*CLAIMS)}{namespace}/")
+        return compute_extended_usage(
+            claim, resources, to_encoded_object(pod).decode() if pod else None, earlier_claims
+        )
+
+    async def _read_objects(self, prefix: str) -> list[Object]:
+        return [to_encoded_object(value).decode() for value in (await self._storage.range(prefix)).values]
 
     async def _commit_namespace(self, namespace: str, pending: deque[Write]) -> list[Write]:
         retries: list[Write] = []
@@ -189,7 +221,9 @@ def _compute_usage_delta(write: Write, quota: Object) -> Usage:
         return {}
     resource = f"{write.resource.plural}.{write.resource.group}".removesuffix(".")
     added = compute_quota_usage(resource, write.new)
-    if write.old is not None and _matches_scopes(quota, write.old):
+    if write.old is None:
+        added |= write.extended_usage or {}
+    elif _matches_scopes(quota, write.old):
         added = _subtract_usage(added, compute_quota_usage(resource, write.old))
     return added
 

@@ -16,6 +16,7 @@ from orchestrator.api.reason import EXPLAINING_MANAGER, Reason, add_reasons_to_s
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject, Object
+from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.apiserver.admission.matching.reinvocation import ReinvocationState
 from orchestrator.apiserver.authorization.rbac import RequestAttributes
 from orchestrator.apiserver.call import Call, error_response
@@ -186,6 +187,8 @@ class Write(msgspec.Struct, gc=False, eq=False):
     """The write's key and per-object strings for the ``WriteTemplateCache``; None if the cache does not apply."""
     settings_generation: int | None = None
     """``ObjectMirror.settings_generation`` before the stages ran; None if the ``NoOpCache`` has nothing to record."""
+    extended_usage: dict[str, Quantity] | None = None
+    """What a new ResourceClaim is charged in the quotas for extended resources."""
 
     @property
     def resource(self) -> Resource:

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import math
+from collections import Counter
 from collections.abc import Iterable
+from itertools import islice
 
+from orchestrator.api.device_quota import compute_extended_usage, get_requesting_pod, index_extended_resources
 from orchestrator.api.groups.devices.allocation import PER_CLASS
 from orchestrator.api.quota_scopes import is_in_quota_scope
 from orchestrator.api.quota_usage import (
@@ -56,6 +59,8 @@ class UsageCounter:
                 self._names_by_resource.setdefault(resource, []).append(name)
                 self._amounts[name] = {}
         self._total_nanos = dict.fromkeys(self._amounts, 0)
+        self._claimed_nanos: Counter[str] = Counter()
+        """What ResourceClaims add to the totals of extended resources."""
         self._stale_keys: dict[str, dict[str, None]] = {}
         """For each resource that was counted from a cache, the objects that the next count measures."""
         self.valid_until = math.inf
@@ -89,10 +94,26 @@ class UsageCounter:
         for view in views:
             self._record_usage(resource, view.key, self._measure_object(resource, view, now))
 
+    def count_claimed_devices(self, views: Iterable[View], classes: Cache, pods: Cache) -> None:
+        """Count all ResourceClaims of the namespace as the extended resources of their classes."""
+        self._claimed_nanos.clear()
+        resources = index_extended_resources(view.object for view in classes.list())
+        if not resources or not is_in_quota_scope(self.spec, "", {}, {}):
+            return
+        oldest_first = sorted(views, key=lambda view: (view.meta.creationTimestamp or "", view.name))
+        claims = [{"metadata": view.metadata, "spec": view.spec} for view in oldest_first]
+        for position, claim in enumerate(claims):
+            owner = get_requesting_pod(claim)
+            pod = pods.get_key(f"{claim['metadata']['namespace']}/{owner['name']}") if owner else None
+            usage = compute_extended_usage(claim, resources, pod.object if pod else None, islice(claims, position))
+            self._claimed_nanos.update({name: amount.nanos for name, amount in usage.items()})
+
     def format_usage(self) -> dict[str, str]:
         """The usage of each limit. Like any sum of quantities, a total has the format of its first amount."""
         return {
-            name: str(Quantity(self._total_nanos[name], next(iter(amounts.values()), _ZERO).form))
+            name: str(
+                Quantity(self._total_nanos[name] + self._claimed_nanos[name], next(iter(amounts.values()), _ZERO).form)
+            )
             for name, amounts in self._amounts.items()
         }
 

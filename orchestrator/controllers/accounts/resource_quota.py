@@ -11,15 +11,18 @@ from collections.abc import Iterable, Mapping
 from functools import partial
 from typing import Any, ClassVar
 
+from orchestrator.api.device_quota import limits_extended_resources
 from orchestrator.api.pod_totals import include_actual_resources
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.cache import Index
 from orchestrator.client.kinds import (
     CONFIGMAPS,
     CUSTOMRESOURCEDEFINITIONS,
+    DEVICECLASSES,
     PERSISTENTVOLUMECLAIMS,
     PODS,
     REPLICATIONCONTROLLERS,
+    RESOURCECLAIMS,
     RESOURCEQUOTAS,
     SECRETS,
     SERVICES,
@@ -105,6 +108,14 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
             else:
                 self.expect(key, kind, quota.revision)
                 return requeue_after(self.pace_seconds)
+        if limits_extended_resources(hard):
+            await self._watch_devices()
+            for kind in (DEVICECLASSES, RESOURCECLAIMS):
+                if not await self._wait_for_cache(kind, quota.revision):
+                    self.expect(key, kind, quota.revision)
+                    return requeue_after(self.pace_seconds)
+            claims = self.cache(RESOURCECLAIMS).list(quota.namespace)
+            counter.count_claimed_devices(claims, self.cache(DEVICECLASSES), self.cache(PODS))
         status = {"hard": hard, "used": counter.format_usage()}
         if status != quota.status:
             failures = list_failed_writes(
@@ -138,6 +149,14 @@ class ResourceQuotaController(Controller, kind=RESOURCEQUOTAS):
             )
         decoder = PartDecoder()
         return [View(encoded, decoder) for encoded in (await self.client.list(kind, namespace)).items]
+
+    async def _watch_devices(self) -> None:
+        await self._watch_counted_kind(RESOURCECLAIMS.label)
+        if DEVICECLASSES.label not in self.caches:
+            self.caches[DEVICECLASSES.label] = await self.informers.subscribe(
+                DEVICECLASSES, self.context.ref, lambda old, new: list(self._counters), tag=DEVICECLASSES.label
+            )
+        await self.informers.synced(DEVICECLASSES)
 
     async def _watch_counted_kind(self, label: str) -> Kind | None:
         """The built-in kind that a quota counts, as in ``count/deployments.apps``. The first call starts a watch."""

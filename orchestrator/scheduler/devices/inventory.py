@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 
-from orchestrator.api.groups.devices.allocation import DeviceId, get_rule_pool, taint_rule_selects
+from orchestrator.api.groups.devices.allocation import IMPLICIT_RESOURCE, DeviceId, get_rule_pool, taint_rule_selects
 from orchestrator.api.groups.devices.selectors import build_device_variable, evaluate_selector
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import NodeTerm, matches_node, parse_node_term
@@ -16,8 +16,6 @@ from orchestrator.scheduler.constraints.node_selector import NodeAnchor, list_te
 from orchestrator.scheduler.constraints.terms import Labels
 from orchestrator.scheduler.node_info import NodeInfo
 
-IMPLICIT_RESOURCE = "deviceclass.resource.kubernetes.io/"
-"""Every DeviceClass provides an extended resource whose name is this prefix plus the name of the class."""
 MAX_SELECTOR_RESULTS = 64
 """The most results of CEL selectors that are cached for one device."""
 ANY_NODE = ""

@@ -15,6 +15,8 @@ EXTENDED_CLAIM = "resource.kubernetes.io/extended-resource-claim"
 """Annotation of a claim that the scheduler made for the extended resources of a pod."""
 PER_CLASS = ".deviceclass.resource.k8s.io/devices"
 """The suffix that turns the name of a DeviceClass into a resource name of a ResourceQuota."""
+IMPLICIT_RESOURCE = "deviceclass.resource.kubernetes.io/"
+"""Every DeviceClass provides an extended resource whose name is this prefix plus the name of the class."""
 MAX_DEVICES = 32
 """The maximum number of devices in one allocation."""
 MAX_CONSUMERS = 256
