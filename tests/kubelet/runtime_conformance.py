@@ -327,8 +327,8 @@ async def input_ends_with_its_first_client_if_configured(kit: RuntimeKit) -> Non
         async with asyncio.timeout(WAIT_SECONDS):
             async for _, data in session.output():
                 assert data == b"hello\n"
-                if container_id == always:
-                    break
+                if container_id == always and kit.runtime.name == "process":
+                    break  # An engine ends the session with the client's input.
         await session.close()
     assert (await wait_for_state(kit, once, RunState.EXITED)).exit_code == 0
     if kit.keeps_input:

@@ -39,7 +39,6 @@ from orchestrator.kubelet.runtime.cri.specification import (
     CONTAINER_LABEL,
     OWNER_LABEL,
     POD_UID,
-    STDIN_ONCE,
     STOP_SIGNAL,
     TTY,
 )
@@ -559,7 +558,7 @@ class CriRuntime:
         async def fetch_exit_code() -> int:
             return (await self._runtime_view.fetch_container(container_id)).exit_code
 
-        session.get_exit_code, session.keeps_input = fetch_exit_code, not annotations[STDIN_ONCE]
+        session.get_exit_code = fetch_exit_code
         return session
 
     async def network_pid(self, pod_uid: str) -> int | None:

@@ -28,7 +28,6 @@ IMAGE_NAME = "podium.dev/image"
 IMAGE_ID = "podium.dev/image-id"
 MESSAGE_FROM_LOG = "podium.dev/termination-message-from-log"
 STOP_SIGNAL = "podium.dev/stop-signal"
-STDIN_ONCE = "podium.dev/stdin-once"
 TTY = "podium.dev/tty"
 RECURSIVE_MOUNTS = "podium.dev/recursive-read-only"
 UNCONFINED = "unconfined"
@@ -117,7 +116,6 @@ def build_container_config(
         IMAGE_ID: config.image_id,
         MESSAGE_FROM_LOG: "yes" if config.termination_message_policy == "FallbackToLogsOnError" else "",
         STOP_SIGNAL: config.stop_signal,
-        STDIN_ONCE: "yes" if config.stdin_once else "",
         TTY: "yes" if config.tty else "",
         RECURSIVE_MOUNTS: "yes" if recursive_mounts else "",
     }

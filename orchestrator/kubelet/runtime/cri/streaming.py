@@ -34,8 +34,6 @@ class StreamedSession:
     ) -> None:
         self.get_exit_code: Callable[[], Awaitable[int]] | None = None
         self.on_abort: Callable[[], Awaitable[None]] | None = None
-        self.keeps_input = False
-        """Whether ``close_input`` does nothing, because the runtime would end the session."""
         self._reader = reader
         self._writer = writer
         self._spdy = SpdyConnection()
@@ -51,7 +49,7 @@ class StreamedSession:
 
     async def close_input(self) -> None:
         name = next((name for name in INPUT_STREAMS if name in self._numbers), "")
-        if name and not self.keeps_input:
+        if name:
             await self._send_data(name, b"", last=True)
 
     async def resize(self, columns: int, rows: int) -> None:
