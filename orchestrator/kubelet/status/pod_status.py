@@ -56,8 +56,9 @@ def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float
         _add_ipv6(status, pod, observed, host)
     status["startTime"] = pod.status.get("startTime") or rfc3339(observed.start_time)
     status["qosClass"] = qos_class(pod)
-    # A pod that failed before its start has no containers. kubectl would show them as waiting in place of its reason.
-    if phase != "Failed" or observed.containers or "containerStatuses" in pod.status:
+    # A pod that was rejected has no containers. kubectl would show their states in place of the pod's reason.
+    is_rejected = phase == "Failed" and not observed.containers and (observed.verdict is not None or is_terminal(pod))
+    if not is_rejected or "containerStatuses" in pod.status:
         _add_container_statuses(status, pod, observed, now, host.runtime)
         if phase == "Failed" and not observed.has_running_container():
             _end_waiting_containers(status, pod, observed)

@@ -172,3 +172,8 @@ def test_a_real_node_reports_the_sum_of_the_granted_requests():
     resize = ResizeState(dict.fromkeys(("app", "sidecar"), Resources({"cpu": "1"})), {})
     assert build_pod_status(sized, observed(resize=resize), host, NOW)["allocatedResources"]["cpu"] == "2"
     assert "allocatedResources" not in build_pod_status(pod(), observed(), host, NOW)
+
+
+def test_a_pod_that_is_deleted_before_its_first_status_reports_ended_containers():
+    status = compute_status(view(deleted(manifest())), observed(sandbox=None, terminating_since=NOW))
+    assert (status["phase"], status["containerStatuses"][0]["state"]["terminated"]["exitCode"]) == ("Failed", 137)
