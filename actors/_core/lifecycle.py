@@ -202,8 +202,8 @@ async def _cancel_tasks(cell: Cell) -> None:
         return
     for task in tasks:
         task.cancel()
-    if not await wait_until_done(cell.system.clock, CANCEL_GRACE_SECONDS, tasks):
-        names = [get_task_name(task) for task in tasks if not task.done()]
+    await wait_until_done(cell.system.clock, CANCEL_GRACE_SECONDS, tasks)
+    if names := [get_task_name(task) for task in tasks if not task.done()]:
         log.error("tasks ignore their cancellation and are abandoned", actor=cell.path, tasks=names)
 
 

@@ -7,6 +7,7 @@ import contextlib
 from typing import Any
 
 import pytest
+from structlog.testing import capture_logs
 
 from actors import Actor, Backoff, Down, Exit, Ref, StartFailed, System, Tell, child, temporary
 from actors._core.lifecycle import CANCEL_GRACE_SECONDS
@@ -328,3 +329,30 @@ async def test_a_watch_ends_with_its_watcher() -> None:
         await probe.watch(watched)
         await system.stop_actor(probe.ref)
         assert not system.cell_of(watched).watchers
+
+
+@pytest.mark.parametrize(("is_slow", "reports"), [(False, []), (True, [["worker-1: work"]])])
+async def test_only_a_task_that_outlasts_its_grace_period_is_reported(monkeypatch, is_slow, reports):
+    monkeypatch.setattr("actors._core.lifecycle.CANCEL_GRACE_SECONDS", 0)  # As if the event loop had stalled.
+
+    async def work():
+        try:
+            await asyncio.Event().wait()
+        finally:
+            if is_slow:
+                await asyncio.sleep(0.5)
+
+    class Worker(Actor):
+        async def start(self):
+            self.context.task(work(), "work")
+
+        async def receive(self, message):
+            pass
+
+    async with System() as system:
+        ref = await system.spawn(Worker)
+        await asyncio.sleep(1)
+        with capture_logs() as logs:
+            await system.stop_actor(ref)
+        await asyncio.sleep(1)
+    assert [entry["tasks"] for entry in logs if "tasks" in entry] == reports
