@@ -1,5 +1,7 @@
 """Validation of custom objects by their schemas, with Kubernetes' messages."""
 
+# ruff: noqa: E501 (a table: one case a line)
+
 from __future__ import annotations
 
 from typing import Any
