@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 
 from actors._core.cell import Cell, State
 from actors.jobs.ownership import shared_programs
@@ -56,12 +57,18 @@ class JobScope:
         jobs.running[cell] = self
         jobs.begun_count += 1
 
-    def add_program(self, program: Program) -> None:
+    def expect_program(self) -> Callable[[Program], None]:
+        """Decide who owns a program before its start, which can outlast a clean-up."""
+        with self._lock:
+            is_own = not self.has_ended or threading.get_ident() in self.calling_threads or not self._may_serve_others()
+        return partial(self._add_program, is_own=is_own)
+
+    def _add_program(self, program: Program, *, is_own: bool) -> None:
         with self._lock:
             if not self._is_interrupted:
                 if not self.has_ended:
                     self._programs = [*filter(Program.has_handle, self._programs), program]
-            elif not self.has_ended or threading.get_ident() in self.calling_threads or not self._may_serve_others():
+            elif is_own:
                 Cleanup(self, [program], pauses_jobs=False)
             else:
                 event = "a thread or task of an interrupted job has started a program, perhaps for another job"

@@ -30,7 +30,8 @@ class ProgramOwner(Protocol):
     calling_threads: set[int]
     """The threads of pools that are now running a call which the job submitted before it ended."""
 
-    def add_program(self, program: Program) -> None: ...
+    def expect_program(self) -> Callable[[Program], None]:
+        """Return the function that records the program which the calling thread is about to start."""
 
 
 current_job: ContextVar[ProgramOwner | None] = ContextVar("the job that owns new programs", default=None)
@@ -89,11 +90,13 @@ def _attribute_to(job: ProgramOwner | None) -> Iterator[None]:
 
 
 def _start_popen(job: ProgramOwner, initialize: Any, popen: Any, /, *args: Any, **options: Any) -> None:
+    add_program = job.expect_program()
     initialize(popen, *args, **options)
-    job.add_program(Program.from_popen(popen))
+    add_program(Program.from_popen(popen))
 
 
 async def _start_on_loop(job: ProgramOwner, start: Any, /, *args: Any, **options: Any) -> Any:
+    add_program = job.expect_program()
     with shared_programs():  # asyncio's own ``Popen`` must not be recorded too.
         task = asyncio.ensure_future(start(*args, **options))
     try:
@@ -102,7 +105,7 @@ async def _start_on_loop(job: ProgramOwner, start: Any, /, *args: Any, **options
     except asyncio.CancelledError:
         task.add_done_callback(_kill_started_program)
         raise
-    job.add_program(Program.from_transport(args[2:], transport, protocol))
+    add_program(Program.from_transport(args[2:], transport, protocol))
     return transport, protocol
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import shutil
-import socket
 import subprocess
 import time
 import urllib.error
@@ -13,6 +12,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from orchestrator.cluster.host.ports import find_free_ports
 from tests.e2e.binaries import skip_unavailable
 
 START_SECONDS = 30.0
@@ -20,14 +20,6 @@ START_SECONDS = 30.0
 
 def find_etcd_binary() -> str | None:
     return os.environ.get("ETCD") or shutil.which("etcd")
-
-
-def free_ports(count: int) -> list[int]:
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [listener.getsockname()[1] for listener in sockets]
-    for listener in sockets:
-        listener.close()
-    return ports
 
 
 @contextmanager
@@ -43,7 +35,7 @@ def run_etcd_cluster(folders: list[Path], *options: str) -> Iterator[dict[str, s
     program = find_etcd_binary()
     if program is None:
         skip_unavailable("etcd is not installed")
-    ports, scheme = iter(free_ports(3 * len(folders))), "https" if "--cert-file" in options else "http"
+    ports, scheme = iter(find_free_ports(3 * len(folders))), "https" if "--cert-file" in options else "http"
     peers = {folder.name: f"http://127.0.0.1:{next(ports)}" for folder in folders}
     processes, health_urls = {}, []
     try:

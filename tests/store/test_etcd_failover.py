@@ -13,11 +13,11 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from actors.durable import etcd_client as of_actors
+from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.http.http1_client import CONNECT_SECONDS, ConnectionPool, RequestNotSent
 from orchestrator.pki import certificates
 from orchestrator.pki.client_context import create_client_context
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdUnavailable
-from tests.store.etcd import free_ports
 
 pytestmark = pytest.mark.real_loop
 
@@ -56,7 +56,7 @@ async def url():
 
 @pytest.fixture
 def dead():
-    return f"http://127.0.0.1:{free_ports(1)[0]}"
+    return f"http://127.0.0.1:{find_free_ports(1)[0]}"
 
 
 @pytest.fixture

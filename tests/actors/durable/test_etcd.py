@@ -144,7 +144,7 @@ async def test_systems_share_their_keys(url: str) -> None:
 
 
 async def test_an_etcd_that_is_not_there_is_named(tmp_path: Path) -> None:
-    (port,) = etcd.free_ports(1)
+    (port,) = etcd.find_free_ports(1)
     with pytest.raises(StoreFailed, match=f"127.0.0.1:{port}"):
         async with System(store=EtcdStore(f"127.0.0.1:{port}")):
             pass
@@ -166,7 +166,7 @@ async def test_a_new_lease_replaces_the_own_lease_but_not_that_of_a_namesake(ses
 
 
 async def test_the_next_endpoint_answers_if_the_first_is_down(url: str) -> None:
-    (port,) = etcd.free_ports(1)
+    (port,) = etcd.find_free_ports(1)
     async with System(store=EtcdStore([f"127.0.0.1:{port}", url], "endpoints")) as system:
         assert await system.journal.load("a") == Stored()
 

@@ -7,6 +7,7 @@ import socket
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, nullcontext, suppress
 from multiprocessing.pool import ThreadPool
@@ -52,8 +53,9 @@ def build_command(folder, script='sleep 600 & touch "$0/$!"; wait'):
 
 
 def run_two_programs(folder):
-    for _ in range(2):
-        subprocess.run(build_command(folder))
+    """The second program takes long to start, as on a busy machine."""
+    subprocess.run(build_command(folder))
+    subprocess.run(build_command(folder), preexec_fn=functools.partial(time.sleep, 0.3))
 
 
 @functools.cache

@@ -5,7 +5,6 @@ from __future__ import annotations
 import datetime
 import json
 import os
-import socket
 import ssl
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from urllib.error import URLError
 
 import pytest
 
+from orchestrator.cluster.host.ports import find_free_ports
 from orchestrator.pki import certificates
 from tests.support.polling import block_until
 
@@ -51,18 +51,13 @@ def assets() -> Iterator[Path]:
         command.communicate("\n", timeout=30)
 
 
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        port: int = listener.getsockname()[1]
-        return port
-
-
 class EnvtestEnvironment:
     """What envtest does, in short. In the end it kills what still runs."""
 
     def __init__(self, assets: Path, folder: Path) -> None:
         self.assets, self.folder = assets, folder
-        self.etcd_url, self.port = f"http://127.0.0.1:{free_port()}", free_port()
+        etcd_port, self.port = find_free_ports(2)
+        self.etcd_url = f"http://127.0.0.1:{etcd_port}"
         ca = certificates.make_ca(NOW)
         serving, admin = (
             certificates.make_serving_cert(ca, NOW, ["127.0.0.1"]),
@@ -114,6 +109,7 @@ class EnvtestEnvironment:
         url = f"https://127.0.0.1:{self.port}{path}"
         if body is None:
             return self.get_when_reachable(url)
+        self.ask("/healthz")  # The server may not listen yet.
         headers = {"Content-Type": "application/json"}
         request = urllib.request.Request(url, json.dumps(body).encode(), headers)
         with urllib.request.urlopen(request, context=self.context) as response:
@@ -217,7 +213,6 @@ def test_a_server_that_cannot_start_says_why(flag: str, message: str, made: Envt
 
 def test_a_killed_environment_leaves_nothing_behind(made: EnvtestEnvironment) -> None:
     started = [made.start_etcd(), made.start_server()]
-    made.ask("/healthz")
     made.ask("/api/v1/namespaces", {"metadata": {"name": "mine"}})
     for process in started:
         process.kill()
