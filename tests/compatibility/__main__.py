@@ -18,6 +18,7 @@ from tests.compatibility.selection import (
     DEFAULT_SELECTIONS,
     EXAMPLE_OPTIONS,
     IN_CI,
+    RACING_TESTS,
     REPOSITORY_TESTS,
     SELECTIONS,
     Selection,
@@ -73,7 +74,7 @@ def choose_selections(options, root):
     ]
 
 
-def run_selection(tree, selection, entries, timeout_seconds):
+def run_selection(tree, selection, changes, timeout_seconds):
     """Run pytest, print a summary, and return the problems."""
     if not selection.paths:
         return ["the release has none of the folders of a selection; choose others with --select"]
@@ -84,7 +85,8 @@ def run_selection(tree, selection, entries, timeout_seconds):
     command += ["-p", "release_recorder", f"--outcomes={results}", f"--timeout={timeout_seconds}"]
     command += ["-W", "default::DeprecationWarning"]  # A program still works if it uses a name that now warns.
     command += ["-m", selection.marks, f"--code={tree.code}"]
-    command += [f"--deselect={path}" if "::" in path else f"--ignore={path}" for path in REPOSITORY_TESTS]
+    excluded = (*REPOSITORY_TESTS, *RACING_TESTS.get(changes.release[:8], ()))
+    command += [f"--deselect={path}" if "::" in path else f"--ignore={path}" for path in excluded]
     if is_within(selection.paths[0], "examples"):
         shutil.copy(timeouts.__file__, tree.root / "release_timeouts.py")
         command += ["-p", "release_timeouts", *EXAMPLE_OPTIONS]
@@ -100,7 +102,7 @@ def run_selection(tree, selection, entries, timeout_seconds):
     print(f"{' '.join(selection.paths)}: {counts}", flush=True)
     if process.returncode not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED):
         return [f"pytest ended with status {process.returncode}: {' '.join(selection.paths)}"]
-    return list_problems(outcomes, entries, selection.paths, must_import=selection.must_import)
+    return list_problems(outcomes, changes.entries, selection.paths, must_import=selection.must_import)
 
 
 def main(arguments=None):
@@ -120,7 +122,7 @@ def main(arguments=None):
         missing = [entry for entry in changes.entries if not (tree.root / entry.partition("::")[0]).exists()]
         problems = [f"stale entry, which matches no failure: {entry}" for entry in missing]
         for selection in choose_selections(options, tree.root):
-            problems += run_selection(tree, selection, changes.entries, options.timeout)
+            problems += run_selection(tree, selection, changes, options.timeout)
     if problems:
         print("", *dict.fromkeys(problems), f"FAILED. Fix the code, or update {CHANGES_FILE}.", sep="\n")
     else:
