@@ -8,6 +8,7 @@ import pytest
 
 from orchestrator import __version__
 from tests.compatibility.__main__ import run_selection
+from tests.compatibility.changes import Changes, Failure
 from tests.compatibility.selection import Selection
 from tests.compatibility.tree import Tree
 from tests.e2e.releases import CURRENT_TREE, RELEASES
@@ -55,7 +56,8 @@ def test_the_current_code_runs_and_each_unlisted_failure_is_a_problem(tree):
     (tree.root / "tests/conftest.py").write_text("")
     tree.follow_moves({"orchestrator.former_module": "orchestrator"})
     selection = Selection(("tests/test_cases.py", "tests/test_gone.py", "tests/test_broken.py"), "")
-    assert sorted(run_selection(tree, selection, ["tests/test_cases.py::test_listed"], 2)) == [
+    changes = Changes("old", failures=[Failure(["tests/test_cases.py::test_listed"], "internal name", "It has moved.")])
+    assert sorted(run_selection(tree, selection, changes, 2)) == [
         "failed: tests/test_broken.py",
         "failed: tests/test_cases.py::test_hang",
         "failed: tests/test_cases.py::test_teardown",
@@ -65,7 +67,7 @@ def test_the_current_code_runs_and_each_unlisted_failure_is_a_problem(tree):
 
 def test_a_run_that_ends_without_a_report_fails(tree):
     (tree.root / "test_exit.py").write_text("import os\ndef test_pass(): pass\ndef test_exit(): os._exit(0)")
-    assert run_selection(tree, Selection(("test_exit.py",), ""), [], 60)
+    assert run_selection(tree, Selection(("test_exit.py",), ""), Changes("old"), 60)
 
 
 def test_an_unused_move_is_refused(tree):

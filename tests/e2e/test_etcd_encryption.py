@@ -131,8 +131,8 @@ def test_a_joining_member_receives_the_key(site, tmp_path):
     assert all(site.read_names(name) == site.written for name in NAMES)
     assert not site.snapshot_has_plaintext()
     site.manage("third", "down")
-    site.manage("third", "reset", "--yes")
-    assert not (tmp_path / "third/store.keys").exists()
+    assert "store.keys stays, because those Secrets may need it" in site.manage("third", "reset", "--yes")
+    assert (tmp_path / "third/store.keys").exists()
 
 
 def test_upgraded_members_encrypt_rotate_and_decrypt_under_writes(site, tmp_path, tmp_path_factory):
