@@ -11,6 +11,8 @@ from orchestrator.config import ConfigError, settings
 
 SECTIONS = ("apiserver", "history", "kubelet")
 VARIABLE = r"\b(?:[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+|KUBECONFIG|EDITOR)\b"
+CAPABILITIES = {"AUDIT_WRITE", "DAC_OVERRIDE", "NET_ADMIN", "NET_RAW"}
+"""The names of Linux capabilities look like variables."""
 
 
 def describe_settings(released_placements: set[str]) -> Iterator[str]:
@@ -30,7 +32,7 @@ def describe_environment_variables(root: Path, mentions: str) -> Iterator[str]:
     )
     literals = set(re.findall(r'"([A-Z][A-Z0-9_]+)"', source))
     documented = set(re.findall(VARIABLE, mentions)) | {name for name in literals if name.startswith("PODIUM_")}
-    yield from (f"variable {name}" for name in documented & literals)
+    yield from (f"variable {name}" for name in (documented & literals) - CAPABILITIES)
 
 
 def list_alternatives(document: dict[str, Any]) -> list[str]:
