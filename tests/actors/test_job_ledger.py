@@ -56,3 +56,14 @@ async def test_a_running_neighbour_is_blamed_only_if_the_process_has_ended(syste
         ledger.is_connected = lambda: False
         assert ledger.was_ended_by_neighbour("worker")
         assert not ledger.was_ended_by_neighbour("neighbour")
+
+
+async def test_a_job_gets_no_extra_time_for_blocking_the_loop_itself(system):
+    """SEMANTICS 16.10"""
+    ledger = JobLedger(system.clock)
+    ledger.count_workers(3.0, 2)
+    run, neighbour = JobRun(ledger, "worker", 3.0), JobRun(ledger, "neighbour", 3.0)
+    async with run, neighbour:
+        deadline = run.deadline
+        ledger.record_blocking(["worker"], 2.0)
+        assert (run.deadline, neighbour.deadline) == (deadline, deadline + 2.0)

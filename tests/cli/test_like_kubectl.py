@@ -1,4 +1,4 @@
-"""``wait`` and ``describe node`` give the results of the real kubectl for seeded, generated objects."""
+"""``wait``, ``drain`` and ``describe node`` give the results of kubectl."""
 
 import re
 import subprocess
@@ -113,3 +113,17 @@ def test_events_for_an_object_omit_its_namesake_in_another_group(served_cluster,
         about = {"apiVersion": api_version, "kind": "Node", "name": "twin"}
         served_cluster.apply({"apiVersion": "v1", "kind": "Event", "metadata": {"name": name}, "involvedObject": about})
     assert sorted(run_podium("events", "--for=node/twin", "-o", "name").split()) == ["event/core", "event/unspecified"]
+
+
+@pytest.mark.slow
+def test_only_a_wait_for_deletion_accepts_a_selector_without_objects(served_cluster, run_podium):
+    run_podium("wait", "pods", "-l", "app=absent", "--for=delete")
+    run_podium("wait", "pods", "-l", "app=absent", "--for=condition=Ready", code=1)
+
+
+@pytest.mark.slow
+def test_a_drain_fails_if_an_evicted_pod_stays(served_cluster, run_podium):
+    spec = {"nodeName": "node-1", "containers": [{"name": "main", "image": "app"}]}
+    metadata = {"name": "held", "finalizers": ["example.com/hold"]}
+    served_cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+    assert "still exists after the timeout" in run_podium("drain", "node-1", "--force", "--timeout=1s", code=1)

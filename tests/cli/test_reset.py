@@ -66,6 +66,16 @@ def test_a_created_encryption_key_is_deleted_with_its_last_cluster(tmp_path, cap
     assert os.listdir(key_file.parent) == []
 
 
+def test_a_created_encryption_key_is_kept_if_the_secrets_may_remain_in_etcd(tmp_path, capsys):
+    start_with_key(tmp_path / "data", tmp_path / "store.keys")
+    shutil.rmtree(tmp_path / "data/store")
+    for name in ("service-range", "kubeconfig"):
+        (tmp_path / "data" / name).touch()
+    assert run_reset(tmp_path / "data") == 0
+    assert (tmp_path / "store.keys").exists()
+    assert "store.keys stays, because those Secrets may need it" in capsys.readouterr().out
+
+
 def test_an_encryption_key_of_the_user_is_kept_and_named(tmp_path, capsys):
     load_keys(tmp_path / "store.keys")
     start_with_key(tmp_path / "data", tmp_path / "store.keys")

@@ -43,6 +43,11 @@ def test_damaged_blocks_are_decoded_or_refused_as_by_hpack():
         assert decode(TupleDecoder(), bytes(block)) == decode(hpack.Decoder(), bytes(block))
 
 
+def test_a_long_block_is_refused_before_it_is_decoded():
+    with pytest.raises(hpack.OversizedHeaderListError, match="block is too long"):
+        TupleDecoder(100).decode(hpack.Encoder().encode([(b"a", b"b" * 200)]))
+
+
 def test_the_number_of_fields_is_limited():
     assert len(TupleDecoder(1 << 20).decode(b"\x82" * MAX_FIELDS)) == MAX_FIELDS
     with pytest.raises(hpack.OversizedHeaderListError):

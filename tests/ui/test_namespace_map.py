@@ -48,6 +48,12 @@ async def test_every_broken_reference_is_reported_also_without_pods(cluster):
     assert list_targets(graph) == {"deployment/web": False, "secret/first": True, "secret/second": True}
 
 
+async def test_only_the_workload_that_lacks_the_port_of_a_service_has_a_broken_link(cluster):
+    with_port = workload("StatefulSet", container="ports: [{name: http, containerPort: 80}]")
+    graph = await read_map(cluster, workload(), with_port, service(port="port: 80, targetPort: http"))
+    assert list_targets(graph) == {"deployment/web": True, "statefulset/web": False}
+
+
 async def test_an_optional_reference_is_never_broken(cluster):
     variable = "env: [{name: A, valueFrom: {secretKeyRef: {name: first, key: absent, optional: true}}}]"
     spec = "imagePullSecrets: [{name: registry}], volumes: [{name: v, configMap: {name: extra, optional: true}}]"

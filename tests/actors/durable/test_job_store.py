@@ -87,3 +87,23 @@ async def test_a_delayed_job_follows_the_wall_clock(is_awaited: bool) -> None:
         clock.skew_seconds = 900.0
         await asyncio.sleep(0.0 if is_awaited else 200.0)
         assert await job.result(200.0) == 100.0
+
+
+async def test_a_job_whose_cancellation_was_not_stored_still_runs() -> None:
+    store = MemoryStore()
+    async with System(store=store) as system:
+        job = await submit(await system.spawn(Jobs, child(Sender, False), name="queue"), Send(), delay_seconds=50.0)
+        store.broken = "the disk is full"
+        with pytest.raises(Refused, match="the disk is full"):
+            await job.cancel()
+        store.broken = ""
+        assert await job.result() == 50.0
+
+
+async def test_a_discarded_job_does_not_crash_its_queue_when_it_would_be_due(caplog) -> None:
+    async with System(store=MemoryStore()) as system:
+        queue = await system.spawn(Jobs, child(Sender, False), name="queue")
+        job = await submit(queue, Send(), delay_seconds=5.0)
+        assert (await job.cancel(), await job.discard()) == (True, True)
+        assert await (await submit(queue, Send(), delay_seconds=10.0)).result() == 10.0
+    assert "actor crashed" not in caplog.text

@@ -342,6 +342,18 @@ async def test_only_a_stage_that_may_have_taken_effect_is_undone(status, count):
         assert (len(machine.asked("NodeUnstageVolume")), machine.asked("NodeUnpublishVolume")) == (count, [])
 
 
+async def test_a_pod_repeats_the_uncertain_publication_of_a_volume_for_one_pod():
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        await machine.client.patch(PERSISTENTVOLUMES, "pv", document={"spec": {"accessModes": ["ReadWriteOncePod"]}})
+        machine.driver.failing, machine.driver.failure_status = {"NodePublishVolume"}, Status.DEADLINE_EXCEEDED
+        with pytest.raises(RuntimeFailure, match="NodePublishVolume"):
+            await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        machine.driver.failing.clear()
+        await machine.mounts.prepare(pod(), VOLUME, VolumeAccess())
+        assert machine.target().exists()
+
+
 async def test_a_volume_for_one_pod_is_published_again_only_after_it_was_unpublished():
     async with start_node() as machine:
         await create_bound_claim(machine.client)

@@ -20,8 +20,9 @@ from orchestrator.kubelet.csi.volumes import CsiVolumes
 from orchestrator.kubelet.devices.grpc_server import DisconnectingServer
 from orchestrator.kubelet.dra import api_pb2 as api
 from orchestrator.kubelet.dra import claims, drivers, plugin
+from orchestrator.kubelet.dra.references import read_claim
 from orchestrator.kubelet.node.objects import NodeConfig
-from orchestrator.kubelet.runtime.errors import ClaimFailure
+from orchestrator.kubelet.runtime.errors import ClaimFailure, RuntimeFailure
 from orchestrator.kubelet.runtime.simulated import DEFAULT_MACHINE, SimulatedRuntime
 from orchestrator.kubelet.support import RuntimeSupport
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
@@ -173,6 +174,40 @@ async def test_an_extended_resource_gets_the_devices_of_its_claim_if_the_engine_
         {"extendedResourceClaimStatus": {"resourceClaimName": "c", "requestMappings": mappings}}, main=[]
     )
     assert node.runtime.started["main"][0] == devices
+    assert "allocatedResourcesStatus" not in (await node.wait_for_status(bool))["containerStatuses"][0]
+
+
+async def test_a_claim_is_not_given_to_the_plugin_of_another_driver(node):
+    driver = await node.start_driver()
+    await node.reserve("u1", driver="nic.example.com")
+    with pytest.raises(ClaimFailure, match=r"nic\.example\.com is not registered"):
+        await node.prepare("u1")
+    assert not driver.calls
+
+
+@pytest.mark.parametrize("owner", [{"uid": "u2", "controller": True}, {"uid": "u1"}])
+def test_a_generated_claim_must_be_controlled_by_its_pod(owner):
+    status = {"resourceClaimStatuses": [{"name": "gpus", "resourceClaimName": "c"}]}
+    pod = view(manifest(container(), uid="u1") | {"status": status})
+    metadata = {"name": "c", "namespace": "default", "uid": "c1", "ownerReferences": [owner]}
+    claim = {"metadata": metadata, "status": {"allocation": {}, "reservedFor": [{"uid": "u1"}]}}
+    with pytest.raises(RuntimeFailure, match="Pod is not owner"):
+        read_claim(pod, claim)
+    metadata["ownerReferences"] = [{"uid": "u1", "controller": True}]
+    assert read_claim(pod, claim).uid == "c1"
+
+
+async def test_a_claim_that_is_prepared_again_lists_each_device_once(node):
+    driver = await node.start_driver()
+    await node.reserve("u1", "u2")
+    await node.prepare("u1")
+    driver.error = "busy"
+    with pytest.raises(ClaimFailure):
+        await node.claims.release("u1")
+    driver.error = ""
+    await node.prepare("u2")
+    [record] = node.claims._ledger.list_claims("u2")
+    assert [device.name for device in record.devices] == ["a", "b"]
 
 
 async def test_a_driver_with_an_unknown_version_is_told_why_it_cannot_register(node):

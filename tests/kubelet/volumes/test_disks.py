@@ -77,6 +77,20 @@ async def test_a_blank_disk_is_formatted_once_and_unmounted_after_its_last_pod(n
     assert (await node.find_path("data") / "file").read_text() == "kept"
 
 
+async def test_a_file_system_with_uncorrected_errors_is_not_mounted(node, replace_program):
+    await node.prepare(CLAIM)
+    await node.volumes.remove_pod_volumes("u1")
+    replace_program("fsck", "echo bad inode; exit 4")
+    with pytest.raises(RuntimeFailure, match="could not correct them: bad inode"):
+        await node.prepare(CLAIM, uid="u2")
+    assert mount_points_below(node.folder / "node/kubelet", read_mounts()) == []
+
+
+async def test_a_new_file_system_gets_its_group_with_the_policy_on_root_mismatch(node):
+    await node.prepare(CLAIM, fsGroup=GROUP, fsGroupChangePolicy="OnRootMismatch")
+    assert await node.mode("data") == ("0o2775", GROUP)
+
+
 async def test_a_disk_with_a_partition_table_is_not_formatted(node, device):
     device.write_bytes(PARTITION_TABLE)
     with pytest.raises(RuntimeFailure, match="mount -t ext4"):
