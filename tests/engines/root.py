@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import fcntl
+import filecmp
 import os
 import platform
 import shlex
@@ -44,18 +46,24 @@ def find_missing_requirement() -> str:
 
 
 def ensure_root() -> None:
-    install_packages()
-    install_interpreter()
+    """Other steps may use the root meanwhile, so a file that is up to date stays untouched."""
+    CACHE.mkdir(parents=True, exist_ok=True)
+    with (CACHE / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        install_packages()
+        install_interpreter()
 
 
 def install_interpreter() -> None:
     """Copy the links that lead from the virtual environment to Python, such as one in ``/usr/local/bin``."""
     link, interpreter = Path(sys.executable), Path(sys.executable).resolve()
-    if sys.base_prefix == "/usr":
-        shutil.copy2(interpreter, ROOT / interpreter.relative_to("/"))
+    copy = ROOT / interpreter.relative_to("/")
+    if sys.base_prefix == "/usr" and not (copy.exists() and filecmp.cmp(interpreter, copy)):
+        shutil.copy2(interpreter, copy)
     while link.is_symlink():
-        if not any(link.is_relative_to(path) for path in list_shared_paths()):
-            link_in_root = ROOT / link.relative_to("/")
+        link_in_root = ROOT / link.relative_to("/")
+        is_current = link_in_root.is_symlink() and link_in_root.readlink() == interpreter
+        if not is_current and not any(map(link.is_relative_to, list_shared_paths())):
             link_in_root.parent.mkdir(parents=True, exist_ok=True)
             link_in_root.unlink(missing_ok=True)
             link_in_root.symlink_to(interpreter)
@@ -67,7 +75,6 @@ def install_packages() -> None:
     stamp, package_list = CACHE / "packages", ",".join(PACKAGES)
     if stamp.exists() and stamp.read_text() == package_list:
         return
-    CACHE.mkdir(parents=True, exist_ok=True)
     stamp.unlink(missing_ok=True)
     subprocess.run(["rm", "-rf", "--one-file-system", ROOT], check=True)
     apt_settings = CACHE / "apt.conf"

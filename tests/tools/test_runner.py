@@ -124,8 +124,14 @@ def test_the_release_check_repeats_only_the_checks_of_prose_after_a_change_of_pr
         status, output = run(*steps)
         assert status == 0
         assert f"Commit {commit} has passed the release check" in output
-    assert read_runs() == ["docs", "unit", "upgrade", "docs", "docs", "unit", "upgrade"]
+    assert read_runs() == ["unit", "docs", "upgrade", "docs", "unit", "docs", "upgrade"]
     assert "release check" not in run(*steps, arguments=["unit"])[1]
+
+
+def test_the_release_check_runs_four_of_its_own_steps_at_a_time(run):
+    commit_file("source.py")
+    meet = 'echo >> runs.out; until [ "$(wc -l < runs.out)" = 4 ]; do sleep 0.01; done'
+    assert run(*(Step(name, "release", meet, timeout_seconds=30) for name in "abcd"))[0] == 0
 
 
 def test_the_release_check_passes_only_on_an_unchanged_commit(run):

@@ -12,10 +12,12 @@ from pathlib import Path
 from tools.runner.execution import Executor
 from tools.runner.report import format_row, format_table
 from tools.runner.state import find_clean_commit, hash_working_tree, load_results, update_results
-from tools.runner.step import Result, Step
+from tools.runner.step import Result, Step, Suite
 
 OUTPUT = Path(".cache/steps")
 """The directory of logs, JUnit reports and stored results, relative to the working tree."""
+RELEASE_LANES = 4
+"""The steps that a release adds to CI mostly wait for clusters, so two lanes would leave the cores idle."""
 
 
 def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
@@ -40,7 +42,7 @@ def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
     executor = Executor(Path.cwd(), OUTPUT.resolve() / options.suite, threading.Event())
     for signal_number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
         signal.signal(signal_number, lambda *_: executor.interrupted.set())
-    results = _run_pending_steps(executor, table, steps, restart=options.restart)
+    results = _run_pending_steps(executor, table, steps, options.suite, restart=options.restart)
     failed_steps = [step for step in steps if results[step.name].outcome == "failed"]
     for step in failed_steps:
         print(f"\n== {step.name} failed: {step.command}\n{executor.log_path(step).read_text(errors='replace')}")
@@ -82,7 +84,7 @@ def _select_steps(table: Sequence[Step], name: str) -> list[Step]:
 
 
 def _run_pending_steps(
-    executor: Executor, table: Sequence[Step], steps: Sequence[Step], *, restart: bool
+    executor: Executor, table: Sequence[Step], steps: Sequence[Step], suite: Suite, *, restart: bool
 ) -> dict[str, Result]:
     """Run the steps that have not yet passed on this working tree, and return a result for every step."""
     executor.output.mkdir(parents=True, exist_ok=True)
@@ -105,6 +107,9 @@ def _run_pending_steps(
     executor.run_steps(gates, record_result)
     if failed_gates := ", ".join(step.name for step in gates if results[step.name].outcome != "passed"):
         results.update({step.name: Result("not run", reason=f"{failed_gates} failed") for step in others})
+    elif suite == "release":
+        executor.run_steps([step for step in others if step.suite == "ci"], record_result)
+        executor.run_steps([step for step in others if step.suite != "ci"], record_result, RELEASE_LANES)
     else:
         executor.run_steps(others, record_result)
     return {step.name: results[step.name] for step in steps}

@@ -1,4 +1,4 @@
-"""Runs steps in two lanes, one for each core."""
+"""Runs steps in parallel lanes, by default one for each of two cores."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Executor:
     output: Path
     interrupted: threading.Event
 
-    def run_steps(self, steps: Sequence[Step], on_result: Callable[[Step, Result], None]) -> None:
+    def run_steps(self, steps: Sequence[Step], on_result: Callable[[Step, Result], None], lanes: int = 2) -> None:
         """Run the serial steps in the first lane, and the other steps in whichever lane is free."""
         serial = deque(step for step in steps if step.serial)
         parallel = deque(step for step in steps if not step.serial)
@@ -50,8 +50,9 @@ class Executor:
                 with lock:
                     on_result(step, result)
 
-        with ThreadPoolExecutor(2) as pool:
-            for lane in [pool.submit(run_lane, serial, parallel), pool.submit(run_lane, parallel)]:
+        with ThreadPoolExecutor(lanes) as pool:
+            first_lane = pool.submit(run_lane, serial, parallel)
+            for lane in [first_lane, *(pool.submit(run_lane, parallel) for _ in range(lanes - 1))]:
                 lane.result()
 
     def log_path(self, step: Step) -> Path:

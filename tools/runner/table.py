@@ -143,6 +143,9 @@ STEPS = [
     build_python_step("3.14", "ci"),
     Step("examples", "ci", "make test-examples"),
     Step("compatibility-public", "ci", "make test-compatibility", serial=True),
+    # The longest steps of a release start first. Each has an engine and a network of its own.
+    Step("conformance", "release", CONFORMANCE),
+    Step("node-image", "release", "python -m tests.engines --engine docker-kind"),
     Step("compatibility-unit", "release", "make test-compatibility ARGS='--select unit'"),
     Step("compatibility-unchanged", "release", "make test-compatibility ARGS='--select unchanged'", serial=True),
     *split_tests(
@@ -240,7 +243,5 @@ STEPS = [
     Step("validation", "full", "python -m tests.oracle.validation.compare"),
     Step("endurance", "full", "python -m tests.oracle.generated.endurance --seed 1 --requests 20000"),
     Step("frozen-engine", "release", f"{PYTEST} -m nightly tests/e2e/test_outages.py -k docker-frozen-docker"),
-    Step("node-image", "release", "python -m tests.engines --engine docker-kind", serial=True),
     build_prose_step(),
-    Step("conformance", "release", CONFORMANCE, serial=True),
 ]
