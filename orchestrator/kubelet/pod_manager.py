@@ -65,7 +65,7 @@ class PodManager:
         self._shutdown: NodeShutdown | None = None
         self._reporting: asyncio.Task[None]
         """Tells the API server that the node shuts down."""
-        reports_total_requests = runtime.name != "simulated" and POD_LEVEL_RESIZE in config.declared_features
+        reports_total_requests = POD_LEVEL_RESIZE in config.declared_features
         self._host = HostInfo(config.address, runtime.name, config.ipv6, reports_total_requests)
         self.clock, self._clock_jumps = _choose_clocks(parts)
         self._clock_jumps.add_listener(self._handle_clock_jump)

@@ -35,7 +35,7 @@ class HostInfo(msgspec.Struct, frozen=True):
     ipv6: str = ""
     """The IPv6 address of a dual-stack node. If it is empty, pods have no IPv6 address either."""
     reports_total_requests: bool = False
-    """Whether pods without pod-level resources also get ``allocatedResources``. Simulated nodes save that work."""
+    """Whether pods without pod-level resources also get ``allocatedResources``."""
 
 
 def build_pod_status(pod: Pod, observed: ObservedPod, host: HostInfo, now: float) -> Object:
