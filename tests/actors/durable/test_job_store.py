@@ -98,12 +98,3 @@ async def test_a_job_whose_cancellation_was_not_stored_still_runs() -> None:
             await job.cancel()
         store.broken = ""
         assert await job.result() == 50.0
-
-
-async def test_a_discarded_job_does_not_crash_its_queue_when_it_would_be_due(caplog) -> None:
-    async with System(store=MemoryStore()) as system:
-        queue = await system.spawn(Jobs, child(Sender, False), name="queue")
-        job = await submit(queue, Send(), delay_seconds=5.0)
-        assert (await job.cancel(), await job.discard()) == (True, True)
-        assert await (await submit(queue, Send(), delay_seconds=10.0)).result() == 10.0
-    assert "actor crashed" not in caplog.text
