@@ -28,7 +28,8 @@ COVERAGE_FLOOR = "--cov-fail-under=80.8 --cov-precision=1"
 MUTANTS = "python -m tests.mutants --jobs 1"
 COMMIT_SEED = "$((16#$(git rev-parse --short=7 HEAD)))"
 """Chooses a release's samples of the long sweeps. A repeated run on the same commit has the same seed."""
-CONFORMANCE = 'python -m tests.conformance "$E2E" --ordinary-user --processes 10 --output .cache/conformance'
+CONFORMANCE = 'python -m tests.conformance "$E2E" --ordinary-user --processes 5 --output .cache/conformance'
+"""Beside other steps, ten processes delay the API's responses by seconds, and tests lose their races with the node."""
 RELEASE_TESTS = (
     *("e2e-upgrade", "e2e-release-data", "e2e-hosts-service-upgrade"),  # upgrades
     "e2e-backup",
