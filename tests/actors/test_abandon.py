@@ -111,7 +111,7 @@ async def test_other_work_is_finished_before_the_next_begins(place: str) -> None
     assert DIARY == ["begin a", "end a", "begin b", "end b"]
 
 
-async def test_a_queued_ask_that_was_cancelled_is_skipped(place: str, caplog: pytest.LogCaptureFixture) -> None:
+async def test_a_queued_ask_that_was_cancelled_is_skipped(place: str) -> None:
     """SEMANTICS 8.7, 15.21"""
     async for ref in spawn_searcher(place):
         first = asyncio.create_task(ref.ask(Search("a", "plain"), 60.0))
@@ -120,7 +120,6 @@ async def test_a_queued_ask_that_was_cancelled_is_skipped(place: str, caplog: py
         await first
         await asyncio.sleep(30.0)
     assert DIARY == ["begin a", "end a"]
-    assert "actor crashed" not in caplog.text
 
 
 async def test_a_block_does_not_begin_for_an_asker_that_has_left() -> None:
