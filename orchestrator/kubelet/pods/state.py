@@ -159,7 +159,7 @@ class PodState:
         if not removed_keys:
             if result == current:
                 return None
-            if MERGED_STATUS_FIELDS.isdisjoint(status):
+            if all(current[key] == result[key] for key in MERGED_STATUS_FIELDS.intersection(current)):
                 encoded = encode_part(result)  # once, for both
                 return StatusUpdate(Raw(encoded), encoded)
         for key in removed_keys:
