@@ -159,7 +159,8 @@ class PodState:
         if not removed_keys:
             if result == current:
                 return None
-            if all(current[key] == result[key] for key in MERGED_STATUS_FIELDS.intersection(current)):
+            merged_keys = MERGED_STATUS_FIELDS.intersection(current)
+            if not merged_keys or all(current[key] == result[key] for key in merged_keys):
                 encoded = encode_part(result)  # once, for both
                 return StatusUpdate(Raw(encoded), encoded)
         for key in removed_keys:
