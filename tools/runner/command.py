@@ -17,7 +17,7 @@ from tools.runner.step import Result, Step, Suite
 OUTPUT = Path(".cache/steps")
 """The directory of logs, JUnit reports and stored results, relative to the working tree."""
 RELEASE_LANES = 4
-"""The steps that a release adds to CI mostly wait for clusters, so two lanes would leave the cores idle."""
+"""The lanes for the steps that a release adds to CI. While one step waits for a cluster, another can use its core."""
 
 
 def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
