@@ -56,7 +56,7 @@ def main() -> None:
     for title, (podium, docker) in (("first round", first), (f"median of {count} rounds", medians)):
         print(f"{title}: Podium {podium:.2f} s, Docker {docker:.2f} s, ratio {podium / docker:.2f}")
     ratios = [podium / docker for podium, docker in rounds]
-    print(f"ratios from {min(ratios):.2f} to {max(ratios):.2f}; load average {os.getloadavg()[0]:.1f}")
+    print(f"ratios from {min(ratios):.2f} to {max(ratios):.2f}")
 
 
 if __name__ == "__main__":

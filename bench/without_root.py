@@ -69,7 +69,6 @@ def main() -> None:
     for title in rounds[0][0]:
         old, new = (statistics.median(figures[title] for figures in side) for side in zip(*rounds, strict=True))
         print(f"{title}: {old:.3f} s before, {new:.3f} s now, ratio {new / old:.3f}")
-    print(f"load average {os.getloadavg()[0]:.1f}")
 
 
 if __name__ == "__main__":

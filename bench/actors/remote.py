@@ -26,7 +26,6 @@ ASKS = 5_000
 ASKS_AT_ONCE = 20_000
 CONCURRENT_ASKS = 64
 """Number of concurrent asks."""
-TARGETS = {"remote_tell": 80_000, "remote_ask": 8_000, "remote_ask_64": 40_000}
 
 
 class Parcel(Tell):
@@ -144,7 +143,7 @@ CASES = {name: _build_case(name) for name in WORK}
 
 
 async def measure(runs: int) -> None:
-    print(f"{'case':<15}{'median/s':>10}{'low':>10}{'high':>10}{'target':>9}{'CPU us here':>13}{'there':>8}")
+    print(f"{'case':<15}{'median/s':>10}{'low':>10}{'high':>10}{'CPU us here':>13}{'there':>8}")
     async with start_remote_actor() as ref:
         for name, (work, _) in WORK.items():
             await work(ref)
@@ -158,7 +157,7 @@ async def measure(runs: int) -> None:
                 remote_micros.append((await ref.ask(CpuSeconds()) - remote_cpu) / count * 1e6)
             low, median, high = min(rates), statistics.median(rates), max(rates)
             cpus = f"{statistics.median(local_micros):>13.1f}{statistics.median(remote_micros):>8.1f}"
-            print(f"{name:<15}{median:>10,.0f}{low:>10,.0f}{high:>10,.0f}{TARGETS[name]:>9,}{cpus}")
+            print(f"{name:<15}{median:>10,.0f}{low:>10,.0f}{high:>10,.0f}{cpus}")
     print(f"largest resident size here: {resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024} MiB")
 
 

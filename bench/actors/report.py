@@ -23,18 +23,6 @@ HEADINGS = {
     "idle": "KiB an idle actor",
     "million": "KiB an actor, a million",
 }
-TARGETS = {
-    "tell": 300_000,
-    "tell_small": 600_000,
-    "tell_encoded": 1_000_000,
-    "ask": 90_000,
-    "spawn": 60_000,
-    "remote_tell": 80_000,
-    "remote_ask": 8_000,
-    "remote_ask_64": 40_000,
-    "idle": 4.0,
-}
-"""Podium's targets on two idle cores (140,000 asks on uvloop). The memory of an idle actor is an upper bound."""
 PLOTTED = ("tell", "ask", "spawn", "remote_tell", "remote_ask")
 
 Samples = Mapping[str, Sequence[Mapping[str, float]]]

@@ -1,7 +1,8 @@
 """``make bench-start``: time from ``podium up`` to the first response and to the first Running pod, and the idle load.
 
 ``python -m bench.start [--rounds 5] [--idle-seconds 30]``: each round runs ``podium up`` with one simulated node in a
-new directory; this process is its client over HTTPS. Results are in ``bench/results/start.json``.
+new directory; this process is its client over HTTPS. It prints the medians, and
+``bench/results/start.json`` has every round.
 """
 
 from __future__ import annotations
@@ -49,7 +50,7 @@ def main() -> int:
     RESULT.parent.mkdir(parents=True, exist_ok=True)
     RESULT.write_text(json.dumps(report, indent=1) + "\n")
     for name in rounds[-1]:
-        print(f"{name:<32}" + "".join(f"{stats.get(name, ''):>10}" for stats in rounds))
+        print(f"{name:<32}{statistics.median(stats[name] for stats in rounds if name in stats):>10.2f}")
     return 0
 
 

@@ -14,9 +14,6 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from rich.console import Console
-from rich.table import Table
-
 from bench import wrk
 from bench.store.machine import machine_info
 from bench.store.servers import StoreUnderLoad, etcd_version, run_etcd, run_podium
@@ -57,37 +54,12 @@ def _median_of_runs(runs: list[dict[str, float]]) -> dict[str, float]:
 
 
 def print_table(result: dict[str, Any]) -> None:
-    etcd_label = f"etcd {result['etcd']}"
-    columns = (
-        "members",
-        "clients",
-        "podium puts/s",
-        f"{etcd_label}",
-        "ratio",
-        "podium p50 ms",
-        f"{etcd_label}",
-        "podium p99 ms",
-        f"{etcd_label}",
-        "podium CPU µs",
-        f"{etcd_label}",
-    )
-    table = Table(*columns)
+    """Print Markdown. The file of results also has the median latency and the CPU time."""
+    print(f"| members | clients | etcd {result['etcd']}, puts/s (p99 ms) | Podium, puts/s (p99 ms) | ratio |")
+    print("|---" * 5 + "|")
     for row in result["rows"]:
-        podium_stats, etcd_stats = row["podium"], row["etcd"]
-        table.add_row(
-            f"{row['members']}",
-            f"{row['clients']}",
-            f"{podium_stats['puts_per_second']:,.0f}",
-            f"{etcd_stats['puts_per_second']:,.0f}",
-            f"{row['ratio']:.2f}",
-            f"{podium_stats['p50_ms']:.2f}",
-            f"{etcd_stats['p50_ms']:.2f}",
-            f"{podium_stats['p99_ms']:.1f}",
-            f"{etcd_stats['p99_ms']:.1f}",
-            f"{podium_stats['cpu_us_per_put']:.0f}",
-            f"{etcd_stats['cpu_us_per_put']:.0f}",
-        )
-    Console().print(table)
+        rates = (f"{row[name]['puts_per_second']:,.0f} ({row[name]['p99_ms']:.1f})" for name in ("etcd", "podium"))
+        print(f"| {row['members']} | {row['clients']} | {' | '.join(rates)} | {row['ratio']:.1f} |")
 
 
 def main() -> None:
