@@ -39,7 +39,8 @@ def record_table(path: Path, load: float) -> None:
     """Run the command of a table, and replace its result if the command succeeds."""
     command = json.loads(path.read_text())["command"]
     environment = {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
-    output = subprocess.check_output(["sh", "-euc", command], cwd=PAGE.parents[1], env=os.environ | environment)
+    shell = ["bash", "-euo", "pipefail", "-c"]
+    output = subprocess.check_output([*shell, command], cwd=PAGE.parents[1], env=os.environ | environment)
     model = re.search(r"model name\s*: (.+)", Path("/proc/cpuinfo").read_text())
     processor = model[1] if model else platform.machine()
     table = {

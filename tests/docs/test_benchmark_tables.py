@@ -24,9 +24,10 @@ def test_a_result_is_shown_with_its_version_and_load(tmp_path):
     assert text.endswith("at the start: 0.3*\n")
 
 
-def test_a_failed_benchmark_keeps_the_last_result(tmp_path):
+@pytest.mark.parametrize("command", ["false; echo new", "false | cat"])
+def test_a_failed_benchmark_keeps_the_last_result(tmp_path, command):
     path = tmp_path / "table.json"
-    path.write_text(json.dumps({"command": "false; echo new", "output": ["old"]}))
+    path.write_text(json.dumps({"command": command, "output": ["old"]}))
     with pytest.raises(subprocess.CalledProcessError):
         record.record_table(path, load=0.0)
     assert json.loads(path.read_text())["output"] == ["old"]
