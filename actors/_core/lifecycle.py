@@ -120,7 +120,7 @@ async def stop(cell: Cell, exit_: Exit | None = None) -> None:
     try:
         await tear_down_instance(cell, exit_)
     except BaseException:  # The caller was cancelled; others may wait for the stop, so finish it.
-        if cell.system.running:
+        if cell.system.completes_stops:
             cell.system.create_task(_complete_stop(cell, exit_), f"{cell.path}: end")
         raise
     mark_dead(cell, exit_)

@@ -92,6 +92,8 @@ class Runtime(ABC):
         self._running = False
         self.ordered_stop_deadline = math.inf
         """The time after which a stopping system stops all remaining siblings at once."""
+        self.completes_stops = True
+        """False once a stopping system no longer waits for its actors."""
 
     def _create_services(self, clock: Clock | None) -> None:
         """Create the services in the running event loop."""

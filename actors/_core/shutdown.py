@@ -115,7 +115,12 @@ class Shutdown:
         finally:
             system._mark_closed()
         stopping = system.create_task(lifecycle.stop(self._root), "stop the system")
-        if not await lifecycle.wait_until_done(system.clock, max(0.0, deadline - system.clock.monotonic()), [stopping]):
+        remaining_seconds = max(0.0, deadline - system.clock.monotonic())
+        try:
+            has_stopped = await lifecycle.wait_until_done(system.clock, remaining_seconds, [stopping])
+        finally:
+            system.completes_stops = False
+        if not has_stopped:
             setting = lifecycle.SYSTEM_STOP_SETTING
             log.error("the system did not stop in time", system=system.name, after_seconds=seconds, setting=setting)
         if system.claims is not None:

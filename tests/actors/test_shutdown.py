@@ -74,6 +74,40 @@ async def test_a_cancellation_does_not_skip_the_stop(library: Any, where: str) -
     assert sorted(saved) == ["first", "second"]
 
 
+class Dismissing(Actor):
+    """Stops its child in a background task, which the actor's own stop cancels."""
+
+    def __init__(self, saved: list[str]) -> None:
+        self.saved = saved
+
+    async def start(self) -> None:
+        dismissed = await self.context.spawn(Saving, "dismissed", self.saved)
+        self.context.task(self.context.stop_child(dismissed), "dismiss")
+
+
+async def test_a_stop_completes_the_stop_of_a_child_that_it_has_interrupted() -> None:
+    """SEMANTICS 7.4"""
+    saved: list[str] = []
+    async with System() as system:
+        await system.spawn(Saving, "older", saved)
+        await system.spawn(Dismissing, saved)
+        await asyncio.sleep(0.5)
+    assert saved == ["dismissed", "older"]
+    assert system.clock.monotonic() == 2.0
+
+
+async def test_a_stop_continues_if_the_caller_that_it_waits_for_is_cancelled() -> None:
+    """SEMANTICS 7.4"""
+    saved: list[str] = []
+    async with System() as system:
+        await system.spawn(Saving, "older", saved)
+        stopping = asyncio.create_task(system.stop_actor(await system.spawn(Saving, "dismissed", saved)))
+        await asyncio.sleep(0.25)
+        asyncio.get_running_loop().call_later(0.25, stopping.cancel)
+    assert saved == ["dismissed", "older"]
+    assert system.clock.monotonic() == 2.0
+
+
 class Letter(Tell):
     pass
 
