@@ -24,10 +24,10 @@ HPA = {
 }
 
 
-@pytest.mark.cluster(nodes=1)
+@pytest.mark.cluster(nodes=1, begin="2026-01-01T00:30:00Z")  # by default, virtual time begins at the current time
 async def test_a_backup_runs_every_hour(cluster):
     await cluster.apply("backup.yaml")
-    await cluster.advance(hours=24, minutes=1)  # one minute more, for the last job to finish
+    await cluster.advance(hours=24)
     jobs = await cluster.list("jobs")
     assert len(jobs) == 24
     assert all(job.status.succeeded == 1 for job in jobs)

@@ -27,7 +27,12 @@ REPOSITORY_TESTS = (
     "tests/docs/test_reference.py",
 )
 """These never run, because they compare the source with lists, patches and pages that must change with the source."""
-RACING_TESTS = {"f8f20230": ("tests/testing/envtest/test_servers.py::test_environments_are_independent",)}
+RACING_TESTS = {
+    "f8f20230": (
+        "tests/testing/envtest/test_servers.py::test_environments_are_independent",
+        "examples/embedding/test_day.py::test_a_backup_runs_every_hour",  # fails in the last minute of each hour
+    )
+}
 """By release, the tests that sometimes fail with that release's own code too. Only their corrected form runs."""
 
 
