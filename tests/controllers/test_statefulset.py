@@ -325,6 +325,20 @@ async def test_the_next_pod_waits_for_min_ready_seconds() -> None:
         assert (await get_set_status(harness))["availableReplicas"] == 1
 
 
+async def test_a_terminating_set_counts_a_pod_as_available_after_min_ready_seconds() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(StatefulSetController)
+        await harness.client.create(STATEFULSETS, statefulset(2, minReadySeconds=10))
+        await harness.client.patch(STATEFULSETS, "web", "default", {"metadata": {"finalizers": ["a/b"]}})
+        await harness.settle()
+        await harness.client.delete(STATEFULSETS, "web", "default")
+        await settle_and_make_ready(harness, 1)
+        assert (await get_set_status(harness))["availableReplicas"] == 0
+        await harness.settle(11.0)
+        assert (await get_set_status(harness))["availableReplicas"] == 1
+        assert await list_pod_names(harness) == ["web-0"]
+
+
 async def test_only_orphans_with_a_name_of_the_set_are_adopted() -> None:
     async with ControllerHarness.start() as harness:
         await harness.start_controller(StatefulSetController)

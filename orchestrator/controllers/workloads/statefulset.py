@@ -40,6 +40,7 @@ from orchestrator.controllers.workloads.statefulset_plan import (
     StatefulSetSnapshot,
     find_reached_ordinals,
     plan_statefulset,
+    plan_terminating_statefulset,
 )
 from orchestrator.controllers.workloads.statefulset_pod import (
     INDEX_LABEL,
@@ -132,7 +133,7 @@ class StatefulSetController(Controller, kind=STATEFULSETS):
         if synced.find_revision(current) is None:
             current = update
         snapshot = StatefulSetSnapshot(wanted, pods, current, update, pods.now)
-        planned = StatefulSetPlan() if owner.deleting else plan_statefulset(snapshot)
+        planned = plan_terminating_statefulset(snapshot) if owner.deleting else plan_statefulset(snapshot)
         # A pod that is scaled away must own its claims before it is deleted.
         if not owner.deleting and (failure := await self._update_claim_owners(key, owner, snapshot, planned.create)):
             return await self._write_status(key, owner, planned, failure, snapshot, synced.collisions)

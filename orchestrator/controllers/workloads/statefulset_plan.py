@@ -87,6 +87,11 @@ def plan_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
     return msgspec.structs.replace(step, requeue_seconds=delay, reason=reason)
 
 
+def plan_terminating_statefulset(snapshot: StatefulSetSnapshot) -> StatefulSetPlan:
+    """A terminating StatefulSet creates and deletes no pods, but its status still counts the available pods."""
+    return StatefulSetPlan(requeue_seconds=snapshot.pods.compute_availability_delay(is_healthy))
+
+
 def _plan_recreation(snapshot: StatefulSetSnapshot) -> StatefulSetPlan | None:
     """Delete all outdated pods at once, and wait for their end. None: the strategy Recreate has no such pods."""
     if not snapshot.has_pods_to_recreate:
