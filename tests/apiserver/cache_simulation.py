@@ -111,8 +111,9 @@ async def simulate(seed):
                 if not step or resource.startswith("role") or random.random() < 0.35:
                     await change_object(server.api, random, resource, obj)
             async with start_fresh_server(server) as fresh:
-                for session in (server.session, fresh):  # A request makes flow control write its conditions.
-                    await read_answer(session, token, reads[0])
+                # A request for a served resource makes flow control write its conditions.
+                for session in (server.session, fresh):
+                    await read_answer(session, token, ("GET", PODS, JSON, None))
                     await settle()
                 for read in reads:
                     expected = await read_answer(fresh, token, read)

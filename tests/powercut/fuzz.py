@@ -167,6 +167,8 @@ async def fuzz_log(rng: random.Random, base: BaseLog, folder: Path) -> None:
     if rng.random() < 0.1:
         path = folder / rng.choice(names)
         path.write_bytes(mutate(rng, path.read_bytes()))
+    if (folder / "store.db").stat().st_size == 0 and not (folder / "store.db.mark").exists():
+        return  # Formats 1 and 2 have no watermark, so an emptied file equals a new file.
     try:
         content = await _read_log_content(SqliteLog(folder / "store.db"))
     except LogError:

@@ -15,7 +15,11 @@ async def test_messages_wait_in_order_for_the_connection_within_the_limit_of_the
         listener = fleet.systems["a"].ref("listener", "b")
         assert [listener.tell_nowait(Say(number)) for number in range(4)] == [True, True, True, False]
         await asyncio.gather(listener.tell(Say("waited")), listener.ask(Say("asked")))
-        assert fleet.heard["b"] == [0, 1, 2, "waited", "asked"]
+        await listener.ask(Say("last"))
+        allowed = [[0, 1, 2, "waited", "asked", "last"]]
+        if getattr(asyncio.get_running_loop(), "shuffled", False):  # Either of the two tasks may start first.
+            allowed.append([0, 1, 2, "asked", "waited", "last"])
+        assert fleet.heard["b"] in allowed
         assert fleet.systems["a"].remoting.statistics().peers[0].asked == 0
 
 
