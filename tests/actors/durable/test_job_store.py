@@ -9,6 +9,7 @@ import pytest
 from actors import (
     Actor,
     Ask,
+    Down,
     JobRules,
     Jobs,
     JobState,
@@ -94,7 +95,9 @@ async def test_a_job_whose_cancellation_was_not_stored_still_runs() -> None:
     async with System(store=store) as system:
         job = await submit(await system.spawn(Jobs, child(Sender, False), name="queue"), Send(), delay_seconds=50.0)
         store.broken = "the disk is full"
-        with pytest.raises(Refused, match="the disk is full"):
+        # The failed write also ends the instance. With shuffled callbacks, that end can precede the refusal.
+        is_shuffled = getattr(asyncio.get_running_loop(), "shuffled", False)
+        with pytest.raises((Refused, Down) if is_shuffled else Refused, match="the disk is full"):
             await job.cancel()
         store.broken = ""
         assert await job.result() == 50.0
