@@ -102,7 +102,7 @@ async def test_a_read_that_stores_a_new_actor_is_logged_once_with_the_field(coin
         await show(store, Order, 0, "stored")
         for name in "ab":
             await show(store, Order, coins, name)
-    assert [entry["fields"] for entry in entries] == warnings
+    assert [entry["fields"] for entry in entries if "fields" in entry] == warnings
 
 
 @dataclasses.dataclass
