@@ -76,9 +76,11 @@ def test_an_api_server_on_loopback_is_unreachable_from_the_network(runtime, tmp_
         site.check_pods()
         site.router.run("ip", "route", "add", "10.96.0.0/12", "via", site.machine.address)
         assert read_greeting(site.router, site.get("service/web")["spec"]["clusterIP"], 80) == "web"
-        [relay] = site.machine.run("ss", "-Htln", "src", "10.96.0.1").splitlines()
-        relay_port = int(relay.split()[3].rpartition(":")[2])
-        for port, expected in ((443, "28"), (relay_port, "7"), (6443, "7")):  # 28 is a timeout, and 7 a refusal.
+        listeners = site.machine.run("ss", "-Htln", "src", "10.96.0.1").splitlines()
+        assert len(listeners) == 2  # the relay to the API server, and the node resolver
+        listening_ports = [int(listener.split()[3].rpartition(":")[2]) for listener in listeners]
+        # curl exits with 28 after a timeout, and with 7 after a refusal.
+        for port, expected in {443: "28", **dict.fromkeys([*listening_ports, 6443], "7")}.items():
             script = f"curl -skm 3 --noproxy '*' -o /dev/null https://10.96.0.1:{port}/livez; echo $?"
             assert site.router.run("sh", "-c", script).strip() == expected
         assert site.machine.run("curl", "-skm", "20", "--noproxy", "*", "https://10.96.0.1/livez")
