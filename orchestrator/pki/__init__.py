@@ -13,6 +13,7 @@
 | ``signing`` | reads and signs certificate signing requests |
 | ``member_identity`` | recognises the certificates of store members |
 | ``recovery`` | the token by which a node proves that it holds an expired certificate |
+| ``jwk`` | converts keys for signing and verifying tokens |
 | ``self_issued`` | trusts server certificates whose subject equals the name of their issuer |
 | ``system_time`` | reads the machine's clock, whatever a test has patched |
 | ``errors`` | the error for an unusable key |

@@ -10,6 +10,7 @@ import ssl
 
 from orchestrator.pki.certificates import CertKeyPair, load_key
 from orchestrator.pki.inspection import is_issued_by, parse_certificate
+from orchestrator.pki.jwk import to_jwk
 
 TOKEN_PREFIX = "podium-recovery."
 AUDIENCE = "podium.dev/certificate-recovery"
@@ -21,7 +22,7 @@ def create_recovery_token(pair: CertKeyPair) -> str:
 
     der = ssl.PEM_cert_to_DER_cert(pair.certificate.decode())
     headers = {"x5c": [base64.b64encode(der).decode()]}
-    return TOKEN_PREFIX + jwt.encode({"aud": AUDIENCE}, load_key(pair.key), ALGORITHM, headers)
+    return TOKEN_PREFIX + jwt.encode({"aud": AUDIENCE}, to_jwk(load_key(pair.key), ALGORITHM), ALGORITHM, headers)
 
 
 def verify_recovery_token(token: str, authorities: str) -> bytes:
@@ -38,7 +39,7 @@ def verify_recovery_token(token: str, authorities: str) -> bytes:
         key = parse_certificate(certificate).public_key()
         if not isinstance(key, EllipticCurvePublicKey):
             raise ValueError("the certificate does not have an ECDSA key")
-        jwt.decode(signed_token, key, [ALGORITHM], audience=AUDIENCE)
+        jwt.decode(signed_token, to_jwk(key, ALGORITHM), [ALGORITHM], audience=AUDIENCE)
     except (jwt.PyJWTError, LookupError, TypeError) as error:
         raise ValueError(f"the token is malformed: {error}") from error
     return certificate

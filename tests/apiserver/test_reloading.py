@@ -12,6 +12,7 @@ from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.flags import build_server_settings
 from orchestrator.apiserver.reloading import CHECK_SECONDS
 from orchestrator.client.protocol import Identity
+from tests.apiserver.authentication.issuer import SHARED_SECRET
 from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.harness import ApiServerHarness, start_api_server
 
@@ -57,7 +58,7 @@ async def test_changed_authorizers_decide(tmp_path: Path) -> None:
 
 async def test_an_issuer_that_is_added_is_known(tmp_path: Path) -> None:
     path = tmp_path / "authentication.yaml"
-    token = jwt.encode({"iss": "https://login.example.com"}, "x" * 32, "HS256")
+    token = jwt.encode({"iss": "https://login.example.com"}, SHARED_SECRET, "HS256")
     write_config(path, "AuthenticationConfiguration", jwt=[])
     async with start_api_server(config_from_files(authentication=path)) as api:
 

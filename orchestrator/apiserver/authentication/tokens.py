@@ -11,10 +11,12 @@ from typing import TYPE_CHECKING, Any
 
 from orchestrator.apimachinery.bounded_cache import PART_BYTES, BoundedDict
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.pki.jwk import to_jwk
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey, EllipticCurvePublicKey
     from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey, RSAPublicKey
+    from jwt import PyJWK
 
 ALGORITHMS = {"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}
 """The signature algorithm for each curve of the key."""
@@ -79,6 +81,14 @@ class TokenKey:
             return {"kty": "RSA", "alg": "RS256", "n": jwk["n"], "e": jwk["e"]}
         jwk = ECAlgorithm.to_jwk(key, as_dict=True)
         return {"kty": "EC", "alg": ALGORITHMS[jwk["crv"]], "crv": jwk["crv"], "x": jwk["x"], "y": jwk["y"]}
+
+    @cached_property
+    def signing_jwk(self) -> PyJWK:
+        return to_jwk(self.private_key, self.public_jwk["alg"])
+
+    @cached_property
+    def verifying_jwk(self) -> PyJWK:
+        return to_jwk(self.public_key, self.public_jwk["alg"])
 
     @cached_property
     def key_id(self) -> str:
@@ -158,7 +168,7 @@ class TokenSigner:
             "sub": f"system:serviceaccount:{claims.namespace}:{claims.account}",
         }
         key = self._signing_key
-        return jwt.encode(body, key.private_key, algorithm=key.public_jwk["alg"], headers={"kid": key.key_id})
+        return jwt.encode(body, key.signing_jwk, algorithm=key.public_jwk["alg"], headers={"kid": key.key_id})
 
     def verify_token(self, token: str, now: float) -> TokenClaims:
         """Verify signature, issuer and lifetime of a token and return its claims. Raises ``InvalidToken``.
@@ -185,7 +195,7 @@ class TokenSigner:
             key = self._keys_by_id.get(key_id or "", self._signing_key)
             body = jwt.decode(
                 token,
-                key.public_key,
+                key.verifying_jwk,
                 algorithms=[key.public_jwk["alg"]],
                 options=options,
             )

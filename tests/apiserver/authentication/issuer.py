@@ -13,9 +13,12 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 
 from orchestrator.apiserver.authentication.configuration import load_authentication_config
 from orchestrator.apiserver.config import ServerConfig
+from orchestrator.pki.jwk import to_jwk
 from tests.apiserver.external_service import ExternalService
 
 KEYS = {name: rsa.generate_private_key(65537, 2048) for name in ("a", "b")}
+SIGNING_KEYS = {name: to_jwk(key, "RS256") for name, key in KEYS.items()}
+SHARED_SECRET = jwt.PyJWK({"kty": "oct", "k": "x" * 44}, "HS256")
 USERNAME = {"username": {"claim": "sub", "prefix": "oidc:"}, "groups": {"claim": "groups", "prefix": "oidc:"}}
 
 
@@ -29,7 +32,7 @@ def publish_keys(service: ExternalService, *names: str) -> None:
 
 def sign_token(service: ExternalService, key: str = "a", *, signer: str = "", **claims: Any) -> str:
     body = {"iss": service.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60, "groups": ["dev"], **claims}
-    return jwt.encode(body, KEYS[signer or key], "RS256", headers={"kid": key})
+    return jwt.encode(body, SIGNING_KEYS[signer or key], "RS256", headers={"kid": key})
 
 
 def config_with_issuer(service: ExternalService, folder: Path, mappings: Any = None, **fields: Any) -> ServerConfig:

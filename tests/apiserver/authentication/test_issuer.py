@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from orchestrator.apiserver.authentication.configuration import load_authentication_config
-from tests.apiserver.authentication.issuer import USERNAME, config_with_issuer, publish_keys, sign_token
+from tests.apiserver.authentication.issuer import SHARED_SECRET, USERNAME, config_with_issuer, publish_keys, sign_token
 from tests.apiserver.authentication.token_review import review_token
 from tests.apiserver.external_service import ExternalService, run_external_service
 from tests.apiserver.harness import start_api_server
@@ -67,7 +67,7 @@ async def test_an_unsigned_token_is_refused(issuer: ExternalService, tmp_path: P
     async with start_api_server(config_with_issuer(issuer, tmp_path)) as api:
         body = {"iss": issuer.url, "aud": "podium", "sub": "jane", "exp": time.time() + 60}
         assert "unsupported signing algorithm" in (await review_token(api, jwt.encode(body, None, "none")))["error"]
-        symmetric = jwt.encode(body, "x" * 32, "HS256", headers={"kid": "a"})
+        symmetric = jwt.encode(body, SHARED_SECRET, "HS256", headers={"kid": "a"})
         assert "unsupported signing algorithm" in (await review_token(api, symmetric))["error"]
 
 
