@@ -7,7 +7,7 @@ import pytest
 
 from tests.e2e.binaries import skip_unavailable
 
-RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230")
+RELEASES = ("b3de7e72", "7b8cd725", "2a87e8c4", "5d350f43", "f8f20230", "0a04c6a9")
 CURRENT_TREE = Path(__file__).parents[3]
 
 
