@@ -46,6 +46,7 @@ METHODS = {
     Verb.DELETECOLLECTION: "DELETE",
 }
 READ_VERBS = (Verb.GET, Verb.LIST)
+OBJECT_VERBS = (Verb.GET, Verb.UPDATE, Verb.PATCH, Verb.DELETE)
 NOT_SENT_ERRORS = (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError)
 UNAVAILABLE = 503
 """HTTP code of a server that cannot reach its store or is stopping. Later requests go to another server."""
@@ -101,6 +102,11 @@ class HttpTransport:
         return True
 
     async def request(self, request: Request) -> Response:
+        if request.verb in OBJECT_VERBS and request.target.resource:  # A GET without a resource reads discovery.
+            try:
+                request.target.check_object_path()
+            except errors.StatusError as error:
+                return Response(error.code, body=encode_part(error.status))
         return await self._call_with_failover(
             str(request.verb), request.verb in READ_VERBS, lambda access: self._send_request(access, request)
         )

@@ -302,3 +302,20 @@ async def test_an_informer_replaces_a_stalled_watch_within_a_minute() -> None:
     await transport.close()
     has_finished.set()
     await runner.cleanup()
+
+
+@pytest.mark.real_loop
+@pytest.mark.parametrize("name", ["", ".", "..", "a/..", "/"])
+async def test_a_request_for_one_object_never_reaches_its_collection(name: str) -> None:
+    transport = HttpTransport(ClusterAccess("http://127.0.0.1:1"))  # A request that is sent raises TransportError.
+    responses = await transport.batch(
+        [
+            requests.get(CONFIGMAPS, name, "default"),
+            requests.delete(CONFIGMAPS, name, "default"),
+            requests.patch(CONFIGMAPS, name, "default", {}),
+            requests.update(CONFIGMAPS, make_config_map(name, 1)),
+            requests.delete(CONFIGMAPS, "a", name or ".."),
+        ]
+    )
+    await transport.close()
+    assert [response.code for response in responses] == [404] * 5

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
+from orchestrator.apimachinery.status_error import StatusError
+from orchestrator.cli.errors import CommandError
 from orchestrator.client.target import Target
 
 
@@ -36,8 +38,14 @@ class DiscoveredResource(msgspec.Struct, frozen=True):
         singular = self.singular or self.kind.lower()
         return f"{singular}.{self.group}/{name}" if self.group else f"{singular}/{name}"
 
-    def build_path(self, namespace: str = "", name: str = "", subresource: str = "") -> str:
+    def build_path(self, namespace: str = "", name: str | None = None, subresource: str = "") -> str:
         """Build a URL path such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``. Without a namespace, the
-        path covers all namespaces."""
+        path covers all namespaces. Raises ``CommandError`` for a name that is given but cannot name an object."""
         scope = namespace if self.namespaced else ""
-        return Target(self.group, self.version, self.resource, scope, name, subresource).path
+        target = Target(self.group, self.version, self.resource, scope, name or "", subresource)
+        if name is not None:
+            try:
+                target.check_object_path()
+            except StatusError as error:
+                raise CommandError(error.message) from None
+        return target.path

@@ -92,12 +92,16 @@ class AggregatedClient:
             query = {**query, "continue": token}
 
     async def get(self, kind: Kind, name: str, namespace: str = "") -> Object:
-        return await self._send(Verb.GET, kind.target(namespace, name), {}, None)
+        return await self._send_for_object(Verb.GET, kind.target(namespace, name), None)
 
     async def patch(self, target: Target, merge_patch: Object) -> None:
-        await self._send(Verb.PATCH, target, {}, merge_patch)
+        await self._send_for_object(Verb.PATCH, target, merge_patch)
 
     async def delete(self, target: Target, propagation: str, preconditions: Mapping[str, str]) -> None:
         options: Object = {"apiVersion": "v1", "kind": "DeleteOptions", "propagationPolicy": propagation}
         options["preconditions"] = {name: value for name, value in preconditions.items() if value}
-        await self._send(Verb.DELETE, target, {}, options)
+        await self._send_for_object(Verb.DELETE, target, options)
+
+    async def _send_for_object(self, verb: Verb, target: Target, payload: Object | None) -> Object:
+        target.check_object_path()
+        return await self._send(verb, target, {}, payload)

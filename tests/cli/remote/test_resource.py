@@ -1,5 +1,8 @@
 from __future__ import annotations
 
+import pytest
+
+from orchestrator.cli.errors import CommandError
 from tests.cli.resources import DEPLOYMENTS, NODES, PODS
 
 
@@ -11,3 +14,9 @@ def test_paths_follow_group_namespace_and_name() -> None:
 
 def test_a_title_names_the_group() -> None:
     assert (PODS.format_name("a"), DEPLOYMENTS.format_name("b")) == ("pod/a", "deployment.apps/b")
+
+
+@pytest.mark.parametrize("name", ["", ".", "..", "a/b"])
+def test_a_name_that_would_address_something_else_is_refused(name: str) -> None:
+    with pytest.raises(CommandError, match="may not be"):
+        PODS.build_path("default", name)
