@@ -38,10 +38,13 @@ _COMPARE: dict[str, Callable[[Any, Any], bool]] = {
 }
 
 
-def render(template: str, obj: Any) -> str:
-    """Render the template for ``obj``. Raises ``PathError`` for an invalid template."""
+def render(template: str, obj: Any, *, strict_indexes: bool = False) -> str:
+    """Render the template for ``obj``. Raises ``PathError`` for an invalid template.
+
+    With ``strict_indexes``, an index beyond the end of a list raises ``MissingIndex``, as it fails in kubectl.
+    """
     nodes, _ = _parse_nodes(_split_template(template), 0, depth=0)
-    return "".join(_render_nodes(nodes, obj, _Visits(obj)))
+    return "".join(_render_nodes(nodes, obj, _Visits(obj, strict_indexes)))
 
 
 def find(path: str, obj: Any) -> list[Any]:
@@ -63,6 +66,10 @@ class PathError(ValueError):
     """An invalid template or path; the message is one line."""
 
 
+class MissingIndex(PathError):
+    """A list is shorter than the template expects."""
+
+
 def _build_path_error(message: str) -> PathError:
     return PathError(f"jsonpath: {message}")
 
@@ -70,7 +77,8 @@ def _build_path_error(message: str) -> PathError:
 class _Visits:
     """Limits the values that an evaluation visits, because each ``..``, union and range multiplies their number."""
 
-    def __init__(self, obj: Any) -> None:
+    def __init__(self, obj: Any, strict_indexes: bool = False) -> None:
+        self.strict_indexes = strict_indexes
         self._obj = obj
         self._count = 0
         self._limit = BASE_VISITS
@@ -264,6 +272,8 @@ def _make_index_step(number: int) -> Step:
     def step(value: Any, visits: _Visits) -> Iterator[Any]:
         if isinstance(value, list) and -len(value) <= number < len(value):
             yield value[number]
+        elif isinstance(value, list) and visits.strict_indexes:
+            raise MissingIndex(f"jsonpath: array index out of bounds: index {number}, length {len(value)}")
 
     return step
 
@@ -320,7 +330,10 @@ def _matches_filter(left: str, operator: str | None, right: str | None, item: An
 
 def _evaluate_operand(operand: str, item: Any, visits: _Visits) -> list[Any]:
     if operand.startswith("@"):
-        return _evaluate_steps(_parse_steps(operand), item, visits)
+        try:
+            return _evaluate_steps(_parse_steps(operand), item, visits)
+        except MissingIndex:
+            return []  # The item does not pass the filter.
     if operand[:1] in ("'", '"'):
         return [_unquote_string(operand)]
     try:

@@ -10,7 +10,8 @@ A command for the cluster on this machine is a module in this folder and a line 
 
 In reading order:
 
-- ``main`` (runs one command), ``commands`` (lists the commands), ``errors``, ``hints`` (suggested commands)
+- ``main`` (runs one command), ``commands`` (lists the commands), ``parsing``, ``errors``, ``hints`` and
+  ``kubectl_advice`` (suggested commands)
 - ``up`` with ``background``, ``last_start``, ``existing_paths``, ``members/`` and ``demo``; ``status`` with
   ``status_view`` and ``stopped_status``; ``down``, ``reset``, ``service/``, ``clusters/`` (names of clusters,
   ``podium list``), ``doctor/``, ``container/`` (a daemon in a container)

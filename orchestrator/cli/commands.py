@@ -26,6 +26,10 @@ UNIX_COMMANDS = (
     *("store", "kind"),
 )
 """The commands that are refused on Windows."""
+COMMANDS_WITH_PROGRAM = ("exec", "run", "create", "fork", "service", "test", "explore", "bench")
+"""The commands that pass the words after ``--`` on."""
+KUBECTL_COMMANDS = ("alpha", "config", "debug", "kuberc", "kustomize", "options", "plugin", "proxy")
+"""The commands that only kubectl has."""
 FOREIGN_COMMANDS = {
     "start": "`podium up [NAME]` starts a cluster",
     "stop": "`podium down [NAME]` stops a cluster",
@@ -75,10 +79,11 @@ VERBS: tuple[Command, ...] = (
     Command("apply", "verb.apply", "create or update objects from manifests", OBJECTS_GROUP),
     Command("create", "verb.creation.create", "create objects from manifests or arguments", OBJECTS_GROUP),
     Command("delete", "verb.delete", "delete objects by name, selector or manifest", OBJECTS_GROUP),
+    Command("replace", "verb.replace", "replace objects with their manifests", OBJECTS_GROUP),
     Command("edit", "verb.edit", "edit an object in your editor", OBJECTS_GROUP),
     Command("patch", "verb.patch", "change fields of an object", OBJECTS_GROUP),
-    Command("label", "verb.label", "set or remove labels", OBJECTS_GROUP),
-    Command("annotate", "verb.annotate", "set or remove annotations", OBJECTS_GROUP),
+    Command("label", "verb.label_or_annotate", "set or remove labels", OBJECTS_GROUP),
+    Command("annotate", "verb.label_or_annotate", "set or remove annotations", OBJECTS_GROUP),
     Command("scale", "verb.scale", "set the number of replicas", OBJECTS_GROUP),
     Command("set", "verb.set", "change images, environment variables or resources", OBJECTS_GROUP),
     Command("autoscale", "verb.creation.autoscale", "scale replicas by CPU load", OBJECTS_GROUP),
@@ -100,11 +105,13 @@ VERBS: tuple[Command, ...] = (
     Command("wait", "verb.wait", "wait until a condition holds", OBJECTS_GROUP),
     Command("node", "verb.nodes.node", "add nodes to a simulated cluster", OBJECTS_GROUP),
     Command("cordon", "verb.nodes.cordon", "mark a node unschedulable", OBJECTS_GROUP),
-    Command("uncordon", "verb.nodes.uncordon", "mark a node schedulable", OBJECTS_GROUP),
+    Command("uncordon", "verb.nodes.cordon", "mark a node schedulable", OBJECTS_GROUP),
     Command("drain", "verb.nodes.drain", "evict the pods of a node before maintenance", OBJECTS_GROUP),
     Command("taint", "verb.nodes.taint", "set or remove taints of nodes", OBJECTS_GROUP),
     Command("auth", "verb.auth", "show who you are and what you may do", OBJECTS_GROUP),
     Command("api-resources", "verb.api_resources", "list the resources that the server serves", OBJECTS_GROUP),
+    Command("api-versions", "verb.api_versions", "list the API versions that the server serves", OBJECTS_GROUP),
+    Command("cluster-info", "verb.cluster_info", "print the addresses of the server and its add-ons", OBJECTS_GROUP),
     Command("explain", "verb.explain", "describe the fields of a kind", OBJECTS_GROUP),
 )
 

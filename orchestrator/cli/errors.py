@@ -13,6 +13,13 @@ class CommandError(Exception):
         self.exit_code = code
 
 
+class NeedsKubectl(CommandError):
+    """Podium lacks something that kubectl has. The entry point adds the kubectl command to the message."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(message, code=2)
+
+
 def print_error(message: str, code: int = 1) -> int:
     from orchestrator.cli.hints import adapt_quoted_commands
 

@@ -43,7 +43,13 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         help="https://HOST:PORT, or those of several members with commas between them; not needed to start again",
     )
     parser.add_argument("--token", type=parse_token, help="from `podium token create` on the server")
-    parser.add_argument("--ca-hash", "--discovery-token-ca-cert-hash", type=parse_ca_hash, metavar="sha256:HEX")
+    parser.add_argument(
+        "--ca-hash",
+        "--discovery-token-ca-cert-hash",
+        type=parse_ca_hash,
+        metavar="sha256:HEX",
+        help="hash of the cluster's CA, from `podium token create`",
+    )
     parser.add_argument("--control-plane", action="store_true", help="also become a member of the control plane")
     parser.add_argument("--listen", help=f"HOST:PORT of a member's API (default 0.0.0.0:{DEFAULT_PORT})")
     parser.add_argument("--detach", "-d", action="store_true", help="run in the background")
@@ -52,8 +58,12 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--node-name", type=parse_node_name, metavar="NAME", help="default: as before, or the host name"
     )
     parser.add_argument("--node-ip", metavar="ADDRESS", help="default: the address from which it reaches the server")
-    parser.add_argument("--labels", type=parse_labels, default={}, metavar="KEY=VALUE,...")
-    parser.add_argument("--taints", type=parse_taints, default=[], metavar="KEY=VALUE:EFFECT,...")
+    parser.add_argument(
+        "--labels", type=parse_labels, default={}, metavar="KEY=VALUE,...", help="labels of the new node"
+    )
+    parser.add_argument(
+        "--taints", type=parse_taints, default=[], metavar="KEY=VALUE:EFFECT,...", help="taints of the new node"
+    )
     parser.add_argument("--config", type=Path, help="a YAML file of settings, as for `podium up`")
     add_data_dir_arguments(parser, default=datadir.default_data_dir(), creates=True)
 

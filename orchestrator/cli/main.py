@@ -13,17 +13,19 @@ from collections.abc import Callable, Sequence
 from orchestrator.cli.clusters.alternatives import suggest_instead_of_default
 from orchestrator.cli.commands import (
     COMMANDS,
+    COMMANDS_WITH_PROGRAM,
     FIRST_COMMANDS,
     FOREIGN_COMMANDS,
+    KUBECTL_COMMANDS,
     UNIX_COMMANDS,
     VERBS,
     Command,
     list_actions,
-    list_subparsers,
 )
-from orchestrator.cli.errors import CommandError, print_error
+from orchestrator.cli.errors import CommandError, NeedsKubectl, print_error
+from orchestrator.cli.parsing import parse_arguments
 from orchestrator.daemon.joining.errors import JoinError
-from orchestrator.terminal.escaping import restore_standard_streams, wrap_standard_streams
+from orchestrator.terminal.escaping import escape_line, restore_standard_streams, wrap_standard_streams
 
 
 def index_commands() -> dict[str, Command]:
@@ -40,34 +42,6 @@ def format_usage(commands: dict[str, Command]) -> str:
         lines.append(f"\n{group}:")
         lines.extend(f"  {command.name:<14} {command.help}" for command in members)
     return "\n".join(lines)
-
-
-def parse_arguments(parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:
-    """Parse options and positional arguments in any order. Arguments after ``--`` go to ``options.after`` unparsed."""
-    argv = (parser.get_default("reorder_arguments") or list)(argv)
-    end = argv.index("--") if "--" in argv else len(argv)
-    _keep_options_of_parent(parser)
-    try:
-        options, surplus = parser.parse_known_intermixed_args(argv[:end])
-    except TypeError:  # Intermixed parsing does not support subcommands.
-        options, surplus = parser.parse_known_args(argv[:end])
-    if surplus and getattr(options, "has_secret_arguments", False):
-        parser.error("unrecognized arguments, not shown because they may be secret; check option names and quotes")
-    if surplus:
-        parser.error(f"unrecognized arguments: {' '.join(surplus)}")
-    options.after = argv[end + 1 :]
-    return options
-
-
-def _keep_options_of_parent(parser: argparse.ArgumentParser) -> None:
-    """Keep a subcommand's default from replacing an option that stands before it, as in ``create -n shop job``."""
-    own_names = {action.dest for action in list_actions(parser) if action.option_strings}
-    for action in list_actions(parser):
-        for subparser in list_subparsers(action):
-            _keep_options_of_parent(subparser)
-            for option in list_actions(subparser):
-                if option.dest in own_names and option.default == parser.get_default(option.dest):
-                    option.default = argparse.SUPPRESS
 
 
 def split_command_line(words: list[str]) -> tuple[str, list[str]]:
@@ -109,6 +83,10 @@ def main(arguments: Sequence[str] | None = None) -> int:
             _import_without_collection(name)
         code = _run_command(name, argv)
         _flush_stdout()
+    except NeedsKubectl as error:
+        from orchestrator.cli.kubectl_advice import suggest_kubectl
+
+        return print_error(f"{error}; {suggest_kubectl(name, argv)}", code=2)
     except CommandError as error:
         return print_error(str(error), code=error.exit_code)
     except JoinError as error:
@@ -147,6 +125,8 @@ def _run_command(name: str, argv: list[str]) -> int:
     for words in (name, " ".join((name, *argv[:1]))):
         if words in FOREIGN_COMMANDS:
             raise CommandError(f"podium: unknown command {words!r}; {FOREIGN_COMMANDS[words]}", code=2)
+    if name in KUBECTL_COMMANDS:
+        raise NeedsKubectl(f"podium: unknown command {name!r}")
     command = commands.get(name)
     if command is None:
         problem = f"no command follows {name}" if name.startswith("-") else f"unknown command {name!r}"
@@ -156,10 +136,26 @@ def _run_command(name: str, argv: list[str]) -> int:
     module = importlib.import_module(f"orchestrator.cli.{command.module}")
     parser = argparse.ArgumentParser(prog=f"podium {name}", description=command.help, allow_abbrev=False)
     module.arguments(parser)
-    options = parse_arguments(parser, argv)
+    options = _parse_or_suggest_kubectl(name, parser, argv)
     options.command = name
     wrap_standard_streams()  # Not earlier, because argparse may print its help in colour.
     return _run_with_suggestion(module.run, options)
+
+
+def _parse_or_suggest_kubectl(name: str, parser: argparse.ArgumentParser, argv: list[str]) -> argparse.Namespace:
+    if "--" in argv and name not in COMMANDS_WITH_PROGRAM:  # The words after the dashes are ordinary arguments.
+        end = argv.index("--")
+        if any(word.startswith("-") for word in argv[end + 1 :]):
+            parser.error("options must stand before --")
+        argv = [*argv[:end], *argv[end + 1 :]]
+    try:
+        return parse_arguments(parser, argv)
+    except SystemExit as ended:
+        from orchestrator.cli import kubectl_advice
+
+        if ended.code and kubectl_advice.needs_kubectl(name, argv):
+            print(escape_line(kubectl_advice.suggest_kubectl(name, argv)), file=sys.stderr)
+        raise
 
 
 def _run_with_suggestion(run: Callable[[argparse.Namespace], int], options: argparse.Namespace) -> int:
@@ -168,7 +164,7 @@ def _run_with_suggestion(run: Callable[[argparse.Namespace], int], options: argp
     try:
         code = run(options)
     except CommandError as error:
-        if not suggestion:
+        if not suggestion or isinstance(error, NeedsKubectl):
             raise
         raise CommandError(f"{error}\n{suggestion}", error.exit_code) from error
     if suggestion:

@@ -27,7 +27,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     add_data_dir_arguments(parser, default=datadir.default_data_dir(), positional=True)
     parser.add_argument("--kubeconfig", metavar="FILE", help="show the Podium cluster of this kubeconfig instead")
     parser.add_argument("--actors", action="store_true", help="also show the busiest queues and the tree of actors")
-    parser.add_argument("-o", "--output", choices=("json",), default="")
+    parser.add_argument("-o", "--output", choices=("json",), default="", help="print JSON instead of text")
     add_impersonation_arguments(parser)
 
 

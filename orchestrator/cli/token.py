@@ -14,6 +14,7 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
+from urllib.parse import quote
 
 import msgspec
 
@@ -63,7 +64,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     create.add_argument(
         "--ttl", type=parse_duration_argument, metavar="TIME", help="default 24h, for a member 2h; 0 never ends it"
     )
-    create.add_argument("--description", default="", metavar="TEXT")
+    create.add_argument("--description", default="", metavar="TEXT", help="what the token is for")
     create.add_argument("-q", "--quiet", action="store_true", help="print the token alone")
     listing = actions.add_parser("list", help="list the tokens, without their secret half")
     delete = actions.add_parser("delete", help="delete a token: machines that have joined stay")
@@ -227,7 +228,7 @@ def delete_tokens(api_session: CommandSession, options: argparse.Namespace) -> i
     for token_id in options.ids or ids:
         name = token_id.partition(".")[0]
         try:
-            api_session.connection.request("DELETE", f"{SECRETS_PATH}/{SECRET_NAME_PREFIX}{name}")
+            api_session.connection.request("DELETE", f"{SECRETS_PATH}/{SECRET_NAME_PREFIX}{quote(name, safe='')}")
         except ApiError as error:
             if error.reason == "NotFound":
                 raise CommandError(f"podium token: there is no token {name}; `podium token list` shows them") from error

@@ -3,15 +3,13 @@
 from __future__ import annotations
 
 import argparse
-import os
 from contextlib import closing
 from pathlib import Path
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import access
-from orchestrator.cli.remote.connection import ApiConnection, ApiError
-from orchestrator.cli.remote.impersonation import apply_impersonation, list_impersonation_headers, refuse_impersonation
-from orchestrator.cli.remote.session import add_cluster_arguments
+from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.impersonation import list_impersonation_headers, refuse_impersonation
+from orchestrator.cli.remote.session import add_cluster_arguments, open_connection
 from orchestrator.daemon import datadir
 from orchestrator.version import __version__
 
@@ -51,8 +49,7 @@ def describe_server(options: argparse.Namespace) -> str:
     """The versions and the address of the kubeconfig's server, which need not be Podium. Raises ``CommandError``."""
     from orchestrator.client.nodes.joining import CLUSTER_INFO_PATH
 
-    cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
-    with closing(ApiConnection(apply_impersonation(cluster_access, options), TIMEOUT_SECONDS)) as connection:
+    with closing(open_connection(options, TIMEOUT_SECONDS)) as connection:
         kubernetes = f"Kubernetes {connection.get('/version').get('gitVersion', 'of an unknown version')}"
         try:
             podium = f"{connection.get(CLUSTER_INFO_PATH)['version']} · "

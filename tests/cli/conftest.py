@@ -6,6 +6,7 @@ import yaml
 
 from orchestrator import Cluster
 from orchestrator.cli.main import main
+from tests.cli.comparison.sites import ObjectSite, ProgramSite
 from tests.cli.user_files import user_file  # noqa: F401 - a fixture
 
 
@@ -46,3 +47,15 @@ def run_podium(served_cluster, tmp_path, monkeypatch, capfd):
         return output
 
     return run
+
+
+@pytest.fixture(scope="module")
+def object_site(tmp_path_factory):
+    with ObjectSite(tmp_path_factory.mktemp("objects")) as site:
+        yield site
+
+
+@pytest.fixture(scope="module")
+def program_site(tmp_path_factory):
+    with ProgramSite(tmp_path_factory.mktemp("programs")) as site:
+        yield site

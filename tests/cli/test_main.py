@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from orchestrator.cli.commands import VERBS
+from orchestrator.cli.commands import VERBS, list_actions, list_subparsers
 from orchestrator.cli.main import index_commands, main, parse_arguments, split_command_line
 from orchestrator.version import __version__
+from tools.public_api.commands import capture_parser
 
 HEAVY = ("asyncio", "aiohttp", "orjson", "rich", "cryptography", "numpy", "actors", "orchestrator.store")
 """Slow imports that ``podium get`` must avoid."""
@@ -101,3 +102,27 @@ def test_the_help_begins_with_ten_commands_and_lists_every_command_once(capsys):
 def test_a_command_of_a_similar_tool_points_to_the_right_command(line, command, capsys):
     assert main(line.split()) == 2
     assert f"`podium {command} [NAME]`" in capsys.readouterr().err
+
+
+def list_arguments_without_help(parser):
+    actions = list_actions(parser)
+    nested = [list_arguments_without_help(subparser) for action in actions for subparser in list_subparsers(action)]
+    own = [f"{parser.prog} {action.dest}" for action in actions if not action.help and not list_subparsers(action)]
+    return own + [name for names in nested for name in names]
+
+
+@pytest.mark.slow
+def test_every_argument_has_a_help_text():
+    assert [
+        name for command in index_commands() for name in list_arguments_without_help(capture_parser(main, command))
+    ] == []
+
+
+def test_the_advice_to_use_kubectl_names_the_kubeconfig_that_podium_would_use(tmp_path, monkeypatch, capsys):
+    monkeypatch.delenv("KUBECONFIG", raising=False)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr("orchestrator.daemon.datadir.default_data_dir", lambda: tmp_path)
+    (tmp_path / "kubeconfig").touch()
+    assert main(["proxy"]) == main(["proxy", "--kubeconfig=other"]) == 2
+    commands = [line.partition("this: ")[2] for line in capsys.readouterr().err.splitlines()]
+    assert commands == [f"kubectl --kubeconfig={tmp_path}/kubeconfig proxy", "kubectl proxy --kubeconfig=other"]

@@ -98,6 +98,7 @@ SCRIPT = f"""
 1 apply -f syntax.yaml
 1 apply -f text.yaml
 1 create -f broken
+1 replace -f broken
 1 create secret generic colon --from-env-file colon.env
 0 create secret generic large --from-file large.txt
 0 label secret/large size=large
@@ -149,6 +150,8 @@ SCRIPT = f"""
 ? top pods
 0 auth can-i get secrets
 0 api-resources
+0 api-versions
+0 cluster-info
 0 explain secret.data
 1 advance 1s
 1 fault heal

@@ -71,6 +71,8 @@ def run_create(options: argparse.Namespace) -> None:
 
     if options.keep is not None and options.keep < 1:
         raise CommandError(f"podium backup create: expected --keep to be at least 1, found {options.keep}", code=2)
+    if options.keep is not None and options.location == "":  # --keep would delete backups in the default location.
+        raise CommandError("podium backup create: expected a location, found an empty argument", code=2)
     policy = _load_policy(options.data_dir)
     location, size, node = create_backup(
         options.data_dir,

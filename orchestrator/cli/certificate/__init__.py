@@ -21,7 +21,7 @@ from orchestrator.pki.errors import PkiError
 def arguments(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     check = actions.add_parser("check", help="list the certificates; the exit code is 1 if one is unusable")
-    check.add_argument("-o", "--output", choices=("json",), default="")
+    check.add_argument("-o", "--output", choices=("json",), default="", help="print JSON instead of text")
     rotate = actions.add_parser("rotate", help="renew the certificates, or rotate the authority or the token key")
     rotate.add_argument(
         "target",

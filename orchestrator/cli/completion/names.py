@@ -102,6 +102,6 @@ COMPLETERS = {
     "context": _adapt_to_argcomplete(complete_contexts),
     "namespace": _adapt_to_argcomplete(complete_namespaces),
     "container": _adapt_to_argcomplete(complete_containers),
-    **dict.fromkeys(("what", "words", "nodes"), _adapt_to_argcomplete(complete_objects)),
+    **dict.fromkeys(("what", "words"), _adapt_to_argcomplete(complete_objects)),
 }
 """The completer of each argument, by the argument's ``dest``."""

@@ -21,7 +21,7 @@ DIGEST_CHARACTERS = 12
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("action", choices=["load", "list", "remove"])
+    parser.add_argument("action", choices=["load", "list", "remove"], help="what to do")
     parser.add_argument(
         "images",
         nargs="*",

@@ -51,7 +51,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     nouns = add_group("delete", "delete clusters that this command has created")
     _add_command(nouns, "cluster", operations.delete_cluster, "delete a cluster", "--name", "--kubeconfig")
     command = _add_command(nouns, "clusters", operations.delete_clusters, "delete several clusters", "--kubeconfig")
-    command.add_argument("names", nargs="*", metavar="NAME")
+    command.add_argument("names", nargs="*", metavar="NAME", help="the clusters to delete")
     command.add_argument("-A", "--all", action="store_true", help="delete all clusters that this command has created")
 
     nouns = add_group("get", "print clusters, nodes or a kubeconfig")
@@ -69,13 +69,15 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     nouns = add_group("load", "make images available to the nodes")
     shared_by_loads = "--name", "--nodes"
     command = _add_command(nouns, "docker-image", operations.load_images, "use images of Docker", *shared_by_loads)
-    command.add_argument("images", nargs="+", metavar="IMAGE")
+    command.add_argument("images", nargs="+", metavar="IMAGE", help="images of the local engine")
     command = _add_command(nouns, "image-archive", operations.load_archives, "load image archives", *shared_by_loads)
-    command.add_argument("archives", nargs="+", type=Path, metavar="FILE")
+    command.add_argument(
+        "archives", nargs="+", type=Path, metavar="FILE", help="archives, as `docker save` writes them"
+    )
 
     _add_command(verbs, "version", operations.print_version, "print the version")
     command = _add_command(verbs, "install", launcher.install_launcher, "write a program `kind` that runs this command")
-    command.add_argument("folder", type=Path, metavar="DIR")
+    command.add_argument("folder", type=Path, metavar="DIR", help="a folder on the PATH")
     command.add_argument("--force", action="store_true", help="replace another program of that name in DIR")
 
 

@@ -48,7 +48,7 @@ def delete_clusters(options: argparse.Namespace) -> None:
     if not options.all and not options.names:
         raise CommandError("no cluster names provided")
     deleted, errors = [], []
-    for cluster in ownership.list_clusters() if options.all else list(map(KindCluster, options.names)):
+    for cluster in list(map(KindCluster, options.names)) or ownership.list_clusters():
         try:
             remove_cluster(cluster, ownership.list_kubeconfigs(options))
         except CommandError as error:

@@ -6,7 +6,8 @@ aiohttp takes longer than a whole ``podium get``. Only ``sockets`` (exec, port-f
 
 In reading order: ``access`` (selects the kubeconfig), ``connection`` (sends a request), ``resource`` and ``discovery``
 (served resources), ``session`` (the state of one run), ``arguments`` (parses ``deploy/web svc``), ``manifests``
-(``-f``, ``-k``), ``ownership`` (fields that kubectl has set),
+(``-f``, ``-k``), ``selection`` (the objects that these arguments and the selectors choose), ``local_patch`` (for dry
+runs), ``ownership`` (fields that kubectl has set),
 ``pods`` (finds a pod of a workload), ``watching``, ``durations`` (``5m``), ``point_in_time``
 (``--at``), ``impersonation`` (``--as``), ``sockets``. Next on the path: ``orchestrator.apiserver``.
 """

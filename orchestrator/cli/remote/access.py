@@ -30,6 +30,13 @@ def load_access(path: str | None, context: str | None, environment: Mapping[str,
         raise CommandError(str(error) if has_file else add_named_clusters(missing)) from error
 
 
+def find_implicit_kubeconfig(environment: Mapping[str, str], home: Path) -> Path | None:
+    """The default cluster's kubeconfig, if a verb without options uses that file although kubectl would not."""
+    if environment.get("KUBECONFIG") or not _should_use_default_cluster(home / ".kube" / "config"):
+        return None
+    return datadir.default_data_dir() / "kubeconfig"
+
+
 def _should_use_default_cluster(user_file: Path) -> bool:
     """Whether the default cluster exists and ``user_file`` selects no context, as after ``podium reset NAME``."""
     from orchestrator.daemon.kubeconfig_editing import KubeconfigFileError, read_document

@@ -26,8 +26,8 @@ def parse_selections(session: CommandSession, args: Sequence[str]) -> list[Selec
     if any("/" in arg for arg in args):
         return _parse_type_name_pairs(session, args)
     resources = resolve_resource_types(session, args[0])
-    if len(args) > 1 and len(resources) > 1:
-        raise CommandError("names need a single type; write type/name for each object", code=2)
+    if len(args) > 1 and len(resources) > len(args[0].split(",")):
+        raise CommandError("names need a type, not a category; write type/name for each object", code=2)
     return [Selection(resource, tuple(args[1:])) for resource in resources]
 
 
@@ -66,21 +66,6 @@ def select_one_object(
     selections = parse_selections(session, args)
     if len(selections) != 1 or len(selections[0].names) != 1:
         raise CommandError(f"expected one object such as deploy/web, found {' '.join(args)!r}", code=2)
-    return selections[0].resource, selections[0].names[0]
-
-
-def select_objects(
-    session: CommandSession, args: Sequence[str], labels: str = "", everything: bool = False
-) -> list[tuple[DiscoveredResource, str, str]]:
-    """Resource, namespace and name of each selected object. Without names, requires ``labels`` or ``everything``."""
-    selected: list[tuple[DiscoveredResource, str, str]] = []
-    for selection in parse_selections(session, args):
-        resource = selection.resource
-        if selection.names:
-            selected += [(resource, session.resolve_namespace(resource), name) for name in selection.names]
-            continue
-        if not labels and not everything:
-            raise CommandError(f"which {resource.resource}? give names, -l SELECTOR or --all", code=2)
-        for item in session.list(resource, labels=labels):
-            selected.append((resource, session.resolve_namespace(resource, item), item["metadata"]["name"]))
-    return selected
+    resource, name = selections[0].resource, selections[0].names[0]
+    resource.build_path(name=name)  # Refuses an empty name.
+    return resource, name

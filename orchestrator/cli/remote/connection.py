@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import selectors
+import socket
 import ssl
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -50,6 +51,10 @@ class ApiError(StatusError, CommandError):
         return format_status_message(self.status)
 
 
+class ServerUnreachable(CommandError):
+    """The server refuses connections or is not trusted, so further requests are pointless."""
+
+
 def format_status_message(status: Object) -> str:
     """The message of a ``Status`` on one line; it names the object and the field."""
     message = " ".join(str(status.get("message") or "").split())
@@ -66,6 +71,8 @@ class ApiConnection:
         self.prefix = ""
         """A prefix for request paths. ``remote.point_in_time`` sets it to read the cluster as it was at an earlier
         time."""
+        self.first_response_seconds: float | None = None
+        """If set, how long the response of a stream may take to begin."""
         self._timeout = timeout_seconds
         self._base_path = urlsplit(access.server).path
         """The path in the URL of a server behind a gateway, such as Rancher."""
@@ -119,12 +126,12 @@ class ApiConnection:
     def open_stream(self, path: str, query: Query | None = None, *, accept: str = JSON) -> http.client.HTTPResponse:
         """GET a streamed response that only ``timeoutSeconds`` limits; the caller closes it. Raises as ``request``."""
         headers, seconds = self._build_headers(accept, JSON), (query or {}).get("timeoutSeconds")
-        connection = self._connect_with_failover(
-            max(int(seconds), WATCH_SECONDS) + WATCH_SLACK_SECONDS if seconds else None
-        )
+        silence_seconds = max(int(seconds), WATCH_SECONDS) + WATCH_SLACK_SECONDS if seconds else None
+        connection = self._connect_with_failover(self.first_response_seconds or silence_seconds)
         response = self._send_request(connection, "GET", self.prefix + path + format_query(query), None, headers)
         self.access.note_response(response.status)
         if connection.sock is not None:
+            connection.sock.settimeout(silence_seconds)
             connection.sock.close()  # The socket stays open until the response is closed too.
         if response.status >= 400:
             raise ApiError(decode_response_body(response.read(), response.status))
@@ -182,7 +189,7 @@ class ApiConnection:
                     raise CommandError(f"{self.access.server} closed the connection; try again") from failure
             except (OSError, http.client.HTTPException) as failure:
                 self.close()
-                raise CommandError(self._describe_failure(failure)) from failure
+                raise self._build_error(failure) from failure
         connection = self._connect_with_failover(self._timeout)
         response = self._send_request(connection, method, url, payload, headers)
         self._keepalive = connection
@@ -201,23 +208,23 @@ class ApiConnection:
             return connection.getresponse()
         except (OSError, http.client.HTTPException) as failure:
             connection.close()
-            raise CommandError(self._describe_failure(failure)) from failure
+            raise self._build_error(failure) from failure
 
     def _read_body(self, response: http.client.HTTPResponse) -> bytes:
         try:
             return response.read()
         except (OSError, http.client.HTTPException) as failure:
             self.close()
-            raise CommandError(self._describe_failure(failure)) from failure
+            raise self._build_error(failure) from failure
 
-    def _describe_failure(self, failure: Exception) -> str:
+    def _build_error(self, failure: Exception) -> CommandError:
         if isinstance(failure, ssl.SSLCertVerificationError):
             reason, advice = (
                 f"its certificate is not trusted: {failure.verify_message}",
                 "is this the right kubeconfig?",
             )
         elif isinstance(failure, TimeoutError):
-            reason, advice = f"no response within {self._timeout:.0f} s", "`podium status` shows its health"
+            reason, advice = f"no response within {self._timeout:g} s", "`podium status` shows its health"
         elif type(failure) is http.client.BadStatusLine:
             reason, advice = "its response broke off", "`podium status` shows its health"
         else:
@@ -225,7 +232,9 @@ class ApiConnection:
                 (failure.strerror if isinstance(failure, OSError) else "") or str(failure) or type(failure).__name__
             )
             advice = add_named_clusters("`podium up` starts a cluster, --kubeconfig selects another")
-        return f"cannot reach {self.access.server}: {reason.lower()}; {advice}"
+        is_lasting = isinstance(failure, ConnectionRefusedError | ssl.SSLCertVerificationError | socket.gaierror)
+        message = f"cannot reach {self.access.server}: {reason.lower()}; {advice}"
+        return ServerUnreachable(message) if is_lasting else CommandError(message)
 
     def _connect_with_failover(self, timeout: float | None) -> http.client.HTTPConnection:
         """Connect to the first reachable server; if there is none, return an unopened connection to the last one."""

@@ -3,31 +3,51 @@
 from __future__ import annotations
 
 import argparse
+import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 from orchestrator.api.files import manifests
 from orchestrator.api.files.manifests import SUFFIXES, InvalidManifest
 from orchestrator.api.files.manifests import Manifest as Manifest
+from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.connection import ServerUnreachable
 
 FETCH_SECONDS = 30.0
 KUSTOMIZE_COMMANDS = (("kubectl", "kustomize"), ("kustomize", "build"))
 
 
 def read_selected_manifests(options: argparse.Namespace) -> list[Manifest]:
-    """The objects that the options of ``session.add_manifest_arguments`` select. Raises ``CommandError``."""
+    """The objects that the options of ``selection.add_selection_arguments`` select. Raises ``CommandError``."""
     if not options.kustomize:
-        return read_manifests(options.filename, recursive=options.recursive)
+        paths = [part for path in options.filename for part in ([path] if os.path.exists(path) else _split_paths(path))]
+        return read_manifests(paths, recursive=options.recursive)
     if options.filename or options.recursive:
         raise CommandError("-k cannot be combined with -f or -R", code=2)
     source = f"the output of kustomize for {options.kustomize}"
     if loaded := parse_manifests(source, build_kustomization(options.kustomize)):
         return loaded
     raise CommandError(f"there is no object in {source}")
+
+
+def _split_paths(text: str) -> list[str]:
+    return [text] if "://" in text else text.split(",")
+
+
+@contextmanager
+def locate_errors(manifest: Manifest) -> Iterator[None]:
+    """Add the file and the line to the error of an object."""
+    try:
+        yield
+    except ServerUnreachable:
+        raise
+    except CommandError as error:
+        raise CommandError(explain_refusal(manifest, error)) from error
 
 
 def read_manifests(paths: Sequence[str], *, recursive: bool = False) -> list[Manifest]:
@@ -56,6 +76,8 @@ def build_kustomization(folder: str) -> bytes:
 
 def iter_manifest_sources(path: str, recursive: bool) -> Iterator[tuple[str, bytes]]:
     """The origin and the raw bytes of each manifest."""
+    if not path:  # ``Path`` would read it as the current directory.
+        raise CommandError("expected the path of a manifest, found an empty argument")
     if path == "-":
         yield "standard input", sys.stdin.buffer.read()
         return

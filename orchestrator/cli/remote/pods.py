@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import sys
 from collections.abc import Sequence
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 from orchestrator.api.pod.selection import rank_by_state, read_pod_selector
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote.arguments import select_one_object
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.remote.session import CommandSession
 
@@ -32,6 +34,15 @@ def select_pod(session: CommandSession, resource: DiscoveredResource, name: str)
     if len(pods) > 1:
         print(f"Found {len(pods)} pods, using pod/{best['metadata']['name']}", file=sys.stderr)
     return best
+
+
+def add_container_argument(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("-c", "--container", default="", help="name of the container (default: the pod's default)")
+
+
+def select_named_pod(session: CommandSession, word: str) -> Object:
+    """The pod for ``web-1`` or ``deploy/web``."""
+    return select_pod(session, *select_one_object(session, [word], default="pods"))
 
 
 def rank_pod(pod: Object) -> tuple[object, str]:

@@ -9,6 +9,10 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.client.target import Target
 
 
+class InvalidName(CommandError):
+    """No object can have this name."""
+
+
 class DiscoveredResource(msgspec.Struct, frozen=True):
     """A resource from API discovery. ``preferred``: its version is the preferred one of its group."""
 
@@ -40,12 +44,12 @@ class DiscoveredResource(msgspec.Struct, frozen=True):
 
     def build_path(self, namespace: str = "", name: str | None = None, subresource: str = "") -> str:
         """Build a URL path such as ``/apis/apps/v1/namespaces/default/deployments/web/scale``. Without a namespace, the
-        path covers all namespaces. Raises ``CommandError`` for a name that is given but cannot name an object."""
+        path covers all namespaces. Raises ``InvalidName`` for a name that is given but cannot name an object."""
         scope = namespace if self.namespaced else ""
         target = Target(self.group, self.version, self.resource, scope, name or "", subresource)
         if name is not None:
             try:
                 target.check_object_path()
             except StatusError as error:
-                raise CommandError(error.message) from None
+                raise InvalidName(error.message) from None
         return target.path

@@ -6,14 +6,16 @@ import argparse
 import os
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 from orchestrator.cli.clusters.arguments import add_cluster_name_argument
-from orchestrator.cli.errors import CommandError
+from orchestrator.cli.errors import CommandError, print_error
 from orchestrator.cli.remote import access, discovery
-from orchestrator.cli.remote.connection import JSON, MERGE, ApiConnection, Query
-from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES
+from orchestrator.cli.remote.connection import JSON, REQUEST_SECONDS, ApiConnection, Query, ServerUnreachable
+from orchestrator.cli.remote.durations import POINT_IN_TIME_EXAMPLES, WEEK_SECONDS, parse_duration_argument
 from orchestrator.cli.remote.impersonation import add_impersonation_arguments, apply_impersonation
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.daemon import named_clusters
@@ -34,14 +36,24 @@ def add_cluster_arguments(parser: argparse.ArgumentParser, *, every_namespace: b
     group.add_argument("-n", "--namespace", metavar="NAME", help="default: the namespace of the context")
     if every_namespace:
         group.add_argument("-A", "--all-namespaces", action="store_true", help="select objects in all namespaces")
+    group.add_argument(
+        "--request-timeout",
+        type=parse_duration_argument,
+        metavar="DURATION",
+        help="how long to wait for each response (default 1m; 0: no limit)",
+    )
     add_impersonation_arguments(parser)
+    parser.set_defaults(has_kubectl_flags=True)
 
 
-def add_manifest_arguments(parser: argparse.ArgumentParser, text: str = "file, folder, URL or - (stdin)") -> None:
-    """Declare the options that select manifests. ``text`` is the help of ``-f``."""
-    parser.add_argument("-f", "--filename", action="append", default=[], metavar="FILE", help=text)
-    parser.add_argument("-R", "--recursive", action="store_true", help="include subfolders")
-    parser.add_argument("-k", "--kustomize", metavar="DIR", help="like -f, with the output of a kustomization")
+def open_connection(options: argparse.Namespace, default_seconds: float = REQUEST_SECONDS) -> ApiConnection:
+    """The connection that the options of ``add_cluster_arguments`` select."""
+    cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
+    seconds = getattr(options, "request_timeout", None)
+    timeout = default_seconds if seconds is None else seconds or WEEK_SECONDS
+    connection = ApiConnection(apply_impersonation(cluster_access, options), timeout)
+    connection.first_response_seconds = seconds
+    return connection
 
 
 def add_point_in_time_argument(
@@ -88,13 +100,15 @@ class CommandSession:
         self.now = now
         self.cluster_options: list[str] = []
         """The options with which a suggested command reaches the same cluster. It names its own namespace."""
+        self.dry_run = "none"
+        self.exit_code = 0
+        self.stops_at_failure = False
+        """Set by a verb whose result would be wrong without one of its objects."""
 
     @classmethod
     def from_options(cls, options: argparse.Namespace) -> CommandSession:
-        cluster_access = access.load_access(options.kubeconfig, options.context, os.environ, Path.home())
-        connection = ApiConnection(apply_impersonation(cluster_access, options))
-        now = time.time()
-        namespace = options.namespace or choose_namespace(options, cluster_access.namespace)
+        connection, now = open_connection(options), time.time()
+        namespace = options.namespace or choose_namespace(options, connection.access.namespace)
         if getattr(options, "all_namespaces", False):
             namespace = ""
         api_discovery = discovery.Discovery(connection, discovery.get_cache_directory(), now)
@@ -103,9 +117,10 @@ class CommandSession:
 
             now = point_in_time.pin_connection_to_time(connection, options.at)
         session = cls(connection, api_discovery, namespace, now)
+        session.dry_run = getattr(options, "dry_run", "none")
         for name in ("kubeconfig", "context", "cluster"):
             session.cluster_options += [f"--{name}={value}"] if (value := getattr(options, name, None)) else []
-        if choose_namespace(options, cluster_access.namespace) != "default":
+        if choose_namespace(options, connection.access.namespace) != "default":
             session.cluster_options.append("--namespace=default")  # Advice names only other namespaces.
         return session
 
@@ -116,6 +131,20 @@ class CommandSession:
         for warning in self.connection.warnings:
             print(f"warning: {warning}", file=sys.stderr)
         self.connection.close()
+
+    @property
+    def dry_run_parameter(self) -> str:
+        return "" if self.dry_run == "none" else "All"
+
+    @contextmanager
+    def continue_after_failure(self) -> Iterator[None]:
+        """Print the error of one object and set ``exit_code``. An error that every object would have ends the verb."""
+        try:
+            yield
+        except CommandError as error:
+            if self.stops_at_failure or error.exit_code != 1 or isinstance(error, ServerUnreachable):
+                raise
+            self.exit_code = print_error(str(error))
 
     def resolve_namespace(self, resource: DiscoveredResource, obj: Object | None = None) -> str:
         """The namespace of an object: from its metadata if set, else the session's; "" for cluster-scoped resources."""
@@ -130,41 +159,32 @@ class CommandSession:
         self, resource: DiscoveredResource, namespace: str | None = None, *, labels: str = "", fields: str = ""
     ) -> list[Object]:
         """All objects of all pages, with apiVersion and kind set."""
-        items: list[Object] = []
-        token = ""
         path = resource.build_path(self.namespace if namespace is None else namespace)
+        return [
+            {"apiVersion": resource.api_version, "kind": resource.kind, **item}
+            for page in self.iter_pages(path, {"labelSelector": labels, "fieldSelector": fields})
+            for item in page.get("items") or ()
+        ]
+
+    def iter_pages(self, path: str, query: Query, accept: str = JSON) -> Iterator[Object]:
+        token = ""
         while True:
-            query: Query = {"labelSelector": labels, "fieldSelector": fields, "limit": PAGE_SIZE, "continue": token}
-            page = self.connection.get(path, query)
-            items += [
-                {"apiVersion": resource.api_version, "kind": resource.kind, **item} for item in page.get("items") or ()
-            ]
+            page = self.connection.get(path, {**query, "limit": PAGE_SIZE, "continue": token}, accept=accept)
+            yield page
             token = (page.get("metadata") or {}).get("continue") or ""
             if not token:
-                return items
+                return
 
-    def create(self, resource: DiscoveredResource, obj: Object, *, dry_run: bool = False) -> Object:
-        query = {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict", "dryRun": "All" if dry_run else ""}
+    def create(self, resource: DiscoveredResource, obj: Object) -> Object:
+        """The created object. A dry run creates nothing."""
+        if self.dry_run == "client":
+            return obj
+        query = {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict", "dryRun": self.dry_run_parameter}
         path = resource.build_path(self.resolve_namespace(resource, obj))
         created: Object = self.connection.request("POST", path, query, obj)[1]
-        if not dry_run:
+        if self.dry_run == "none":
             self.discovery.record_write(created)
         return created
-
-    def patch(
-        self,
-        resource: DiscoveredResource,
-        name: str,
-        body: Any,
-        *,
-        kind: str = MERGE,
-        namespace: str | None = None,
-        subresource: str = "",
-        dry_run: bool = False,
-    ) -> Object:
-        query = {"fieldManager": FIELD_MANAGER, "dryRun": "All" if dry_run else ""}
-        path = resource.build_path(self._choose_request_namespace(resource, namespace), name, subresource)
-        return self.connection.request("PATCH", path, query, body, accept=JSON, content=kind)[1]
 
     def find_resource(self, name: str) -> DiscoveredResource:
         return self.discovery.find_resource(name)

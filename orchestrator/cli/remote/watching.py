@@ -30,7 +30,7 @@ def watch_object(
     Meanwhile, each cause that does not end by itself is printed once. The wait goes on, since the user may correct it.
     """
     deadline = time.monotonic() + seconds
-    path = resource.build_path(namespace)
+    path, object_path = resource.build_path(namespace), resource.build_path(namespace, name)
     fields = f"metadata.name={escape_field_value(name)}"
     interval, reported_advice = FIRST_CHECK_SECONDS, set[str]()
     while True:
@@ -55,7 +55,7 @@ def watch_object(
             return
         interval = min(2 * interval, MAX_CHECK_SECONDS)
         if items:
-            _print_lasting_cause(session, resource.build_path(namespace, name), reported_advice)
+            _print_lasting_cause(session, object_path, reported_advice)
 
 
 def _print_lasting_cause(session: CommandSession, path: str, reported_advice: set[str]) -> None:

@@ -29,7 +29,7 @@ INHERITED_VARIABLES = ("PATH", "DOCKER_HOST", "DOCKER_CONTEXT", "DOCKER_CONFIG",
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.epilog = "Options after -- are passed to `podium up`. Without them, those of the last start apply."
-    parser.add_argument("action", choices=("install", "uninstall"))
+    parser.add_argument("action", choices=("install", "uninstall"), help="what to do")
     parser.add_argument(
         "--user", action="store_true", help="use this user's service manager (the default without root)"
     )

@@ -16,7 +16,7 @@ def parse_column_spec(spec: str) -> list[tuple[str, str]]:
     columns = []
     for part in spec.split(","):
         heading, colon, path = part.partition(":")
-        if not heading or not colon or not path:
+        if not colon or not path:
             raise CommandError(f"custom-columns: expected HEADING:.path, found {part!r}", code=2)
         columns.append((heading, path))
     return columns

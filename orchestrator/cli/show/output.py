@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath
-from orchestrator.cli.errors import CommandError
+from orchestrator.cli.errors import CommandError, NeedsKubectl
 from orchestrator.cli.remote.resource import DiscoveredResource
 from orchestrator.cli.show import custom_columns
 from orchestrator.terminal.table import format_table
@@ -16,6 +16,14 @@ from orchestrator.terminal.table import format_table
 Object = dict[str, Any]
 OUTPUT_FORMATS = "yaml, json, name, wide, jsonpath=TEMPLATE, go-template=TEMPLATE, custom-columns=HEADING:.path,..."
 TEMPLATE_FORMATS = ("jsonpath", "custom-columns", "go-template", "template")
+KUBECTL_FORMATS = (
+    "kyaml",
+    "jsonpath-as-json",
+    "jsonpath-file",
+    "go-template-file",
+    "templatefile",
+    "custom-columns-file",
+)
 OUTPUT_COMPLETIONS = ("yaml", "json", "name", "wide", "jsonpath=", "go-template=", "custom-columns=")
 ResourceObjects = Sequence[tuple[DiscoveredResource, Object]]
 
@@ -34,7 +42,8 @@ def needs_full_objects(form: str) -> bool:
         return False
     if form in ("yaml", "json", "name") or (head in TEMPLATE_FORMATS and rest):
         return True
-    raise CommandError(f"unknown output form {form!r}; there are {OUTPUT_FORMATS}", code=2)
+    message = f"unknown output form {form!r}; there are {OUTPUT_FORMATS}"
+    raise NeedsKubectl(message) if head in KUBECTL_FORMATS else CommandError(message, code=2)
 
 
 def format_objects(
@@ -44,14 +53,17 @@ def format_objects(
     head, _, rest = form.partition("=")
     objects = [obj if managed else strip_managed_fields(obj) for _, obj in results]
     if head == "name":
-        return [resource.format_name(obj["metadata"]["name"]) for resource, obj in results]
+        return [resource.format_name(obj["metadata"].get("name") or "<unknown>") for resource, obj in results]
     if head == "custom-columns":
         return format_table(custom_columns.build_rows(rest, objects, headings=headings))
     document = objects[0] if single else wrap_in_list(objects)
     if head in ("go-template", "template"):
         return render_go_template(rest, document)
     if head == "jsonpath":
-        rendered = jsonpath.render(rest if "{" in rest else f"{{{rest}}}", document)
+        try:
+            rendered = jsonpath.render(rest if "{" in rest else f"{{{rest}}}", document, strict_indexes=True)
+        except jsonpath.MissingIndex as error:
+            raise CommandError(str(error)) from error
         return [rendered.removesuffix("\n")] if rendered else []
     return (format_yaml(document) if head == "yaml" else format_json(document)).removesuffix("\n").split("\n")
 

@@ -31,8 +31,8 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     add_parser = actions.add_parser("add", help="add a learner and create its data directory and keys")
     add_parser.add_argument("address", metavar="HOST:PORT", help="address at which the other members reach it")
     update_parser = actions.add_parser("update", help="tell a stopped member the new address of another member")
-    update_parser.add_argument("member", type=int)
-    update_parser.add_argument("address", metavar="HOST:PORT")
+    update_parser.add_argument("member", type=int, help="ID of the member")
+    update_parser.add_argument("address", metavar="HOST:PORT", help="its new address")
     recover_parser = actions.add_parser(
         "recover", help="continue with this stopped member alone, after losing a majority"
     )
@@ -43,7 +43,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parsers = [list_parser, add_parser]
     for name, (_, _, help_text) in MEMBER_ACTIONS.items():
         subparser = actions.add_parser(name, help=help_text)
-        subparser.add_argument("member", type=int)
+        subparser.add_argument("member", type=int, help="ID of the member")
         parsers.append(subparser)
     for subparser in parsers:
         add_data_dir_argument(subparser)

@@ -28,11 +28,11 @@ SCOPE_NOTE = (
 def arguments(parser: argparse.ArgumentParser) -> None:
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     save = actions.add_parser("save", help="save the state of a running or stopped store")
-    save.add_argument("file", type=Path)
+    save.add_argument("file", type=Path, help="the snapshot file")
     add_keys_argument(save)
     gateway.add_endpoint_argument(save)
     restore = actions.add_parser("restore", help="create a store from a snapshot, in a directory without one")
-    restore.add_argument("file", type=Path)
+    restore.add_argument("file", type=Path, help="the snapshot file")
     restore.add_argument(
         "--bump-revision",
         type=int,
@@ -41,7 +41,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "that clients never see a revision twice",
     )
     status = actions.add_parser("status", help="verify a snapshot and print its revision, keys and size")
-    status.add_argument("file", type=Path)
+    status.add_argument("file", type=Path, help="the snapshot file")
     for action in (save, restore, status):
         add_data_dir_argument(action)
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import argparse
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import durations
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.cli.remote.session import CommandSession
 
 ADVANCE_PATH = "/podium/v1/advance"
@@ -18,14 +18,6 @@ STEP_SECONDS = 3600.0
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("span", type=parse_time_span, help="30s · 90m · 24h · 7d")
     sessions.add_cluster_arguments(parser)
-
-
-def parse_time_span(text: str) -> float:
-    """Parse a non-negative duration for argparse. ``parse_duration_argument`` alone reads a negative duration as a
-    week, as kubectl's timeouts do."""
-    if text.startswith("-"):
-        raise argparse.ArgumentTypeError(f"expected 0 or more, found {text}")
-    return durations.parse_duration_argument(text)
 
 
 def run(options: argparse.Namespace) -> int:

@@ -15,11 +15,19 @@ HEADER = ["NAME", "SHORTNAMES", "APIVERSION", "NAMESPACED", "KIND"]
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--api-group", default=None, metavar="GROUP", help='"" is the core group')
-    parser.add_argument("--namespaced", choices=("true", "false"), default=None)
+    parser.add_argument(
+        "--namespaced",
+        nargs="?",
+        const="true",
+        choices=("true", "false"),
+        help="only namespaced resources, or only the others",
+    )
     parser.add_argument("--verbs", default="", metavar="VERB,...", help="only resources that support all these verbs")
-    parser.add_argument("--categories", default="", metavar="NAME,...")
-    parser.add_argument("--no-headers", action="store_true")
-    parser.add_argument("-o", "--output", choices=("wide", "name"), default="")
+    parser.add_argument("--categories", default="", metavar="NAME,...", help="only resources of these categories")
+    parser.add_argument("--no-headers", action="store_true", help="omit the header row")
+    parser.add_argument(
+        "-o", "--output", choices=("wide", "name"), default="", help="add the verbs and categories, or print only names"
+    )
     sessions.add_cluster_arguments(parser)
 
 
@@ -27,7 +35,7 @@ def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
         resources = filter_resources(session.discovery.list_resources(fresh=True), options)
     if options.output == "name":
-        print("\n".join(entry.plural_name for entry in resources))
+        print("".join(f"{entry.plural_name}\n" for entry in resources), end="")
         return 0
     rows = [build_row(entry, wide=options.output == "wide") for entry in resources]
     if not options.no_headers:

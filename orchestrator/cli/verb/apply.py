@@ -8,15 +8,16 @@ import re
 from typing import Any
 
 from orchestrator.api.files.refusals import explain_refusal
-from orchestrator.cli.errors import CommandError, print_error
-from orchestrator.cli.remote import manifests, ownership
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.remote import ownership
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.connection import APPLY, JSON_PATCH, MERGE, ApiError
+from orchestrator.cli.remote.connection import APPLY, JSON_PATCH, MERGE, ApiError, ServerUnreachable
 from orchestrator.cli.remote.manifests import Manifest
-from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.selection import SelectedObject, add_namespace, add_selection_arguments, has_manifests
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
-from orchestrator.cli.show import output
 from orchestrator.cli.show.progress import show_progress
+from orchestrator.cli.show.results import add_result_arguments
+from orchestrator.cli.verb.visiting import Result, visit_selection
 
 Object = dict[str, Any]
 MAX_ADOPTION_ATTEMPTS = 5
@@ -25,10 +26,8 @@ UNSAFE_IN_YAML = re.compile("[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    sessions.add_manifest_arguments(parser)
-    parser.add_argument(
-        "--dry-run", choices=("none", "server", "client"), default="none", help="change nothing on the server"
-    )
+    add_selection_arguments(parser, "-l -f")
+    parser.set_defaults(keeps_namespace_of_manifest=True)
     parser.add_argument(
         "--force-conflicts", action="store_true", help="also take over fields that a controller or another tool owns"
     )
@@ -36,52 +35,34 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--field-manager", default=FIELD_MANAGER, metavar="NAME", help=f"the field manager (default {FIELD_MANAGER})"
     )
     parser.add_argument("--server-side", action="store_true", help="no effect (always on); accepted like kubectl's")
-    output.add_output_arguments(parser)
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    """Apply every object, also after failures; each failure prints its own line."""
-    if not options.filename and not options.kustomize:
+    if not has_manifests(options):
         raise CommandError("podium apply: expected -f FILE or -k DIR", code=2)
-    code = 0
-    output.needs_full_objects(options.output)
-    loaded = manifests.read_selected_manifests(options)
-    applied = []
-    with CommandSession.from_options(options) as session, show_progress(f"applying {len(loaded)} objects") as spinner:
-        for manifest in loaded:
-            spinner.set_text(f"applying {manifest.object['kind']} {manifest.object['metadata'].get('name')}")
-            try:
-                resource, obj, result_text = apply_manifest(session, manifest, options)
-            except CommandError as error:
-                code = print_error(explain_error(manifest, error))
-                continue
-            applied.append((resource, obj))
-            if options.dry_run == "none":
-                session.discovery.record_write(obj)
-            if not options.output:
-                print(resource.format_name(obj["metadata"]["name"]) + f" {result_text}", flush=True)
-    if options.output:
-        for line in output.format_objects(
-            applied, options.output, single=len(applied) == 1, managed=options.show_managed_fields
-        ):
-            print(line)
-    return code
+    return visit_selection(options, (), apply_object, needs_match=True, as_list=True)
 
 
-def apply_manifest(
-    session: CommandSession, manifest: Manifest, options: argparse.Namespace
-) -> tuple[DiscoveredResource, Object, str]:
-    obj = manifest.object
-    resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
-    name = obj["metadata"].get("name")
-    if not name:
+def apply_object(target: SelectedObject, options: argparse.Namespace) -> Result:
+    assert target.manifest is not None
+    try:
+        with show_progress(f"applying {target.title}"):
+            return apply_manifest(target, target.manifest.object, options)
+    except ServerUnreachable:
+        raise
+    except CommandError as error:
+        raise CommandError(explain_error(target.manifest, error)) from error
+
+
+def apply_manifest(target: SelectedObject, obj: Object, options: argparse.Namespace) -> Result:
+    if not target.name:
         raise CommandError(f"{obj['kind']} has only a generateName; use `podium create -f`")
     if options.dry_run == "client":
-        return resource, obj, "applied (client dry run)"
-    dry = options.dry_run == "server"
-    path = resource.build_path(session.resolve_namespace(resource, obj), name)
-    current = fetch_object(session, path)
+        return Result("applied", add_namespace(obj, target.namespace if options.namespace else ""))
+    session, path, dry = target.session, target.build_path(), options.dry_run == "server"
+    current = target.find()
     is_default_manager = options.field_manager == FIELD_MANAGER
     obj = {**obj, "metadata": {key: value for key, value in obj["metadata"].items() if key != "managedFields"}}
     if current is not None and is_default_manager:
@@ -99,7 +80,9 @@ def apply_manifest(
         obj = refresh_resource_version(obj, patched)
         code, after = send_apply(session, path, obj, query, force=options.force_conflicts)
     before = current["metadata"].get("resourceVersion") if current else None
-    return resource, after, describe_outcome(code, before, after["metadata"].get("resourceVersion"), dry=dry)
+    if not dry:
+        session.discovery.record_write(after)
+    return Result(describe_outcome(code, before, after["metadata"].get("resourceVersion"), dry=dry), after)
 
 
 def send_apply(
@@ -145,18 +128,8 @@ def refresh_resource_version(obj: Object, patched: Object) -> Object:
     return {**obj, "metadata": {**obj["metadata"], "resourceVersion": patched["metadata"]["resourceVersion"]}}
 
 
-def fetch_object(session: CommandSession, path: str) -> Object | None:
-    try:
-        return session.connection.get(path)
-    except ApiError as error:
-        if error.code != 404:
-            raise
-        return None
-
-
 def describe_outcome(code: int, before: str | None, after: str | None, *, dry: bool) -> str:
-    verb = "created" if code == 201 else "unchanged" if before == after and not dry else "configured"
-    return f"{verb} (server dry run)" if dry else verb
+    return "created" if code == 201 else "unchanged" if before == after and not dry else "configured"
 
 
 def explain_error(manifest: Manifest, error: CommandError) -> str:

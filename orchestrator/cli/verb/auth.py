@@ -18,7 +18,7 @@ RULE_COLUMNS = ("Resources", "Non-Resource URLs", "Resource Names", "Verbs")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("action", choices=("can-i", "whoami"))
+    parser.add_argument("action", choices=("can-i", "whoami"), help="ask about a permission, or show your identity")
     parser.add_argument("words", nargs="*", help="can-i delete pods · can-i get deploy/web · can-i get /metrics")
     parser.add_argument("--subresource", default="", help="such as log, exec or scale")
     parser.add_argument("-q", "--quiet", action="store_true", help="answer by the exit code alone: 0 yes, 1 no")
@@ -33,6 +33,8 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("--list goes with can-i, and takes no verb, resource, --subresource, --quiet or -A", code=2)
     if options.no_headers and not options.list:
         raise CommandError("--no-headers needs --list", code=2)
+    if options.action == "whoami" and (options.words or options.subresource or options.quiet):
+        raise CommandError("podium auth whoami takes no verb, resource, --subresource or --quiet", code=2)
     with CommandSession.from_options(options) as session:
         if options.list:
             return print_rules(session, options)
@@ -102,6 +104,8 @@ def build_access_review_spec(session: CommandSession, verb: str, target: str, su
     """Build the spec of an access review. ``target`` is a type, an object such as deploy/web, or a path of the
     server."""
     if target.startswith("/"):
+        if subresource:
+            raise CommandError("a path has no --subresource", code=2)
         return {"nonResourceAttributes": {"verb": verb, "path": target}}
     type_name, _, name = target.partition("/")
     attributes = {"verb": verb, "group": "*", "resource": "*", "subresource": subresource, "name": name}

@@ -9,39 +9,32 @@ from typing import Any
 from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.apimachinery.selectors import format_selector
 from orchestrator.cli.describe import generic, node, pod, service, workload
-from orchestrator.cli.errors import print_error
-from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.parsing import add_enabled_switch
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
 from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.verb.visiting import visit_selection
 
 Object = dict[str, Any]
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="+", help="pod web-1 · deploy/web · nodes · pods -l app=web")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
-    parser.add_argument("--show-events", nargs="?", const="true", default="true", choices=("true", "false"))
+    add_selection_arguments(parser, "-l -f", "pod web-1 · deploy/web · nodes · pods -l app=web")
+    add_enabled_switch(parser, "--show-events", text="include the object's events")
     sessions.add_point_in_time_argument(parser)
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
-    code = 0
-    first = True
-    with CommandSession.from_options(options) as session:
-        for resource, namespace, name in words.select_objects(session, options.what, options.selector, everything=True):
-            try:
-                lines = fetch_and_describe(session, resource, session.get(resource, name, namespace), options)
-            except ApiError as error:
-                code = print_error(str(error))
-                continue
-            print("\n".join(lines if first else ["", "", *lines]))
-            first = False
-        if first and not code:
-            print("No resources found", file=sys.stderr)
-    return code
+    separator: list[str] = []
+
+    def describe_object(target: SelectedObject, options: argparse.Namespace) -> None:
+        print(*separator, *fetch_and_describe(target.session, target.resource, target.fetch(), options), sep="\n")
+        separator[:] = ["", ""]
+
+    return visit_selection(options, options.what, describe_object, bare_type=True)
 
 
 def fetch_and_describe(

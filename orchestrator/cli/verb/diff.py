@@ -3,90 +3,74 @@
 from __future__ import annotations
 
 import argparse
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.apimachinery.differences import describe_differences
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
-from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.selection import add_selection_arguments, has_manifests, select_objects
 from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
+from orchestrator.cli.verb.apply import apply_object
 
 Object = dict[str, Any]
 ObjectsByTitle = dict[str, Object]
-"""Objects by the title that is printed: ``shop deployment.apps/web``, with the namespace only for all namespaces."""
+"""Objects by the title that is printed: ``shop deployment.apps/web``, with the namespace only where needed."""
 MAX_FIELDS_PER_OBJECT = 20
 """The maximum number of fields that are printed for one object."""
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="*", help="deploy/web · pods · deploy,svc -l app=web")
+    add_selection_arguments(parser, "-l -f", "with --at: deploy/web · pods · deploy,svc -l app=web")
+    parser.set_defaults(keeps_namespace_of_manifest=True)
     sessions.add_point_in_time_argument(parser, text="compare with then")
     sessions.add_point_in_time_argument(parser, "--to", "a later point in time (default: now)")
-    sessions.add_manifest_arguments(parser, "show what `podium apply -f FILE` would change")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
     parser.add_argument("--status", action="store_true", help="show changes of the status too")
     parser.add_argument("--show-secrets", action="store_true", help="print the values of Secrets instead of ***")
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
-    """Print the differences. As with kubectl, exit code 1 means that something differs."""
-    has_manifests = bool(options.filename or options.kustomize)
-    if has_manifests == bool(options.at):
+    """Print the differences. As with kubectl, exit code 1 means that something differs, and 2 means an error."""
+    if has_manifests(options) == bool(options.at) or (options.to and not options.at):
         raise CommandError("expected --at REVISION|TIME with objects, or -f FILE", code=2)
-    before, after = read_current_and_dry_run_objects(options) if has_manifests else read_both_versions(options)
+    try:
+        if options.at:
+            before, after = read_objects_at(options, options.at), read_objects_at(options, options.to)
+        else:
+            before, after = read_current_and_dry_run_objects(options)
+    except CommandError as error:
+        raise CommandError(str(error), code=2) from error
     diff_lines = list(format_diff(before, after, status=options.status, show_secrets=options.show_secrets))
     print(*diff_lines, sep="\n", end="\n" if diff_lines else "")
     return 1 if diff_lines else 0
 
 
-def read_both_versions(options: argparse.Namespace) -> tuple[ObjectsByTitle, ObjectsByTitle]:
-    """The selected objects as they were at ``--at``, and at ``--to``."""
-    return read_objects_at(options, options.at), read_objects_at(options, options.to)
-
-
 def read_objects_at(options: argparse.Namespace, at: str | None) -> ObjectsByTitle:
-    objects: ObjectsByTitle = {}
     with CommandSession.from_options(argparse.Namespace(**{**vars(options), "at": at})) as session:
-        for selection in words.parse_selections(session, options.what):
-            resource = selection.resource
-            if not selection.names:
-                for item in session.list(resource, labels=options.selector):
-                    namespace = "" if session.namespace else item["metadata"].get("namespace", "")
-                    objects[f"{namespace} {resource.format_name(item['metadata']['name'])}".strip()] = item
-            for name in selection.names:
-                try:
-                    objects[resource.format_name(name)] = session.get(resource, name)
-                except ApiError as error:
-                    if error.code != 404:
-                        raise
-    return objects
+        session.stops_at_failure = True
+        return {
+            f"{'' if session.namespace else target.namespace} {target.title}".strip(): obj
+            for target in select_objects(session, options, options.what, bare_type=True)
+            if (obj := target.listed or target.find())
+        }
 
 
 def read_current_and_dry_run_objects(options: argparse.Namespace) -> tuple[ObjectsByTitle, ObjectsByTitle]:
     """The objects of the manifests as they are, and as they would be."""
-    from orchestrator.cli.verb.apply import apply_manifest
-
     before: ObjectsByTitle = {}
     after: ObjectsByTitle = {}
     apply_options = argparse.Namespace(dry_run="server", field_manager=FIELD_MANAGER, force_conflicts=True)
     with CommandSession.from_options(options) as session:
-        for manifest in manifests.read_selected_manifests(options):
-            try:
-                resource, obj, _ = apply_manifest(session, manifest, apply_options)
-            except CommandError as error:
-                raise CommandError(explain_refusal(manifest, error)) from error
-            title = resource.format_name(obj["metadata"]["name"])
-            after[title] = obj
-            try:
-                before[title] = session.get(resource, obj["metadata"]["name"], session.resolve_namespace(resource, obj))
-            except ApiError as error:
-                if error.code != 404:
-                    raise
+        session.stops_at_failure = True
+        targets = list(select_objects(session, options, options.what))
+        namesakes = Counter(target.title for target in targets)
+        for target in targets:
+            title = f"{target.namespace if namesakes[target.title] > 1 else ''} {target.title}".strip()
+            after[title] = apply_object(target, apply_options).object or {}
+            if current := target.find():
+                before[title] = current
     return before, after
 
 

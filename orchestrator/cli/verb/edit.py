@@ -9,49 +9,36 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import manifests
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import FIELD_MANAGER, CommandSession
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments
 from orchestrator.cli.show import output
+from orchestrator.cli.verb.visiting import Result, visit_selection
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="+", help="deploy/web or deploy web")
-    parser.add_argument("--subresource", default="", choices=("", "status"))
+    add_selection_arguments(parser, "-f", "deploy/web or deploy web")
+    parser.add_argument("--subresource", default="", choices=("", "status"), help="edit this part")
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with CommandSession.from_options(options) as session:
-        resource, name = words.select_one_object(session, options.what)
-        title = resource.format_name(name)
-        before = output.format_yaml(output.strip_managed_fields(session.get(resource, name)))
-        after, draft = open_in_editor(before, f"podium-{resource.resource}-{name}-")
-        if after.strip() in ("", before.strip()):
-            draft.unlink()
-            print(f"{title} not changed")
-            return 0
+    return visit_selection(options, options.what, edit_object)
+
+
+def edit_object(target: SelectedObject, options: argparse.Namespace) -> Result:
+    before = output.format_yaml(output.strip_managed_fields(target.fetch()))
+    after, draft = open_in_editor(before, f"podium-{target.resource.resource}-{target.name}-")
+    if is_changed := after.strip() not in ("", before.strip()):
         try:
-            replace_object(
-                session, resource.build_path(session.resolve_namespace(resource), name, options.subresource), draft
-            )
+            manifest = manifests.read_manifests([str(draft)])[0]
+            with manifests.locate_errors(manifest):
+                target.replace(manifest.object, options.subresource)
         except CommandError as error:
             raise CommandError(f"{error}; your text is kept in {draft}") from error
-        draft.unlink()
-        print(f"{title} edited")
-    return 0
-
-
-def replace_object(session: CommandSession, path: str, draft: Path) -> None:
-    manifest = manifests.read_manifests([str(draft)])[0]
-    query = {"fieldManager": FIELD_MANAGER, "fieldValidation": "Strict"}
-    try:
-        session.connection.request("PUT", path, query, manifest.object)
-    except CommandError as error:
-        raise CommandError(explain_refusal(manifest, error)) from error
+    draft.unlink()
+    return Result("edited" if is_changed else "not changed")
 
 
 def open_in_editor(text: str, prefix: str) -> tuple[str, Path]:

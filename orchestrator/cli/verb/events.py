@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import argparse
+import math
+import sys
 from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery.field_selectors import escape_field_value
+from orchestrator.cli.errors import CommandError, NeedsKubectl
 from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.session import CommandSession
@@ -22,43 +25,43 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--for", dest="about", default="", metavar="TYPE/NAME", help="only events of this object")
     parser.add_argument("--types", default="", metavar="TYPE,...", help="Warning, Normal")
     parser.add_argument("-w", "--watch", action="store_true", help="also print new events as they occur")
-    parser.add_argument("--no-headers", action="store_true")
+    parser.add_argument("--no-headers", action="store_true", help="omit the header row")
     output.add_output_arguments(parser)
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
     event_types = {part.strip().lower() for part in options.types.split(",") if part}
+    if not event_types <= {"normal", "warning"}:
+        raise CommandError(f"--types: expected Normal or Warning, found {options.types!r}", code=2)
     with CommandSession.from_options(options) as session:
         events = session.find_resource("events")
         selector, group = build_object_selector(session, options.about)
-        query = {"fieldSelector": selector}
-        listing = session.connection.get(events.build_path(session.namespace), query)
+        path, query = events.build_path(session.namespace), {"fieldSelector": selector}
+        listing = session.connection.get(path, query)
         selected = sorted(listing.get("items") or (), key=event_sort_key)
         selected = [event for event in selected if is_selected(event, event_types, group)]
         if output.needs_full_objects(options.output):
-            type_meta = {"apiVersion": "v1", "kind": "Event"}
-            full_objects = [(events, {**type_meta, **event}) for event in selected]
+            if options.watch:
+                raise NeedsKubectl("podium events --watch prints only a table")
+            objects = [(events, {"apiVersion": "v1", "kind": "Event", **event}) for event in selected]
             print(
-                "\n".join(
-                    output.format_objects(
-                        full_objects, options.output, single=False, managed=options.show_managed_fields
-                    )
-                )
+                *output.format_objects(objects, options.output, single=False, managed=options.show_managed_fields),
+                sep="\n",
             )
             return 0
         column_widths = print_event_table(selected, session, options)
-        if options.watch:
-            revision = listing["metadata"]["resourceVersion"]
-            path = events.build_path(session.namespace)
-            for change in session.connection.watch_events(path, {**query, "resourceVersion": revision}):
-                event = change["object"]
-                if change["type"] != "DELETED" and is_selected(event, event_types, group):
-                    row = build_event_rows(
-                        [event], get_reference_time(event, session.now), namespaces=not session.namespace
-                    )[0]
-                    column_widths = compute_column_widths([row], column_widths)
-                    print(format_row(row, column_widths), flush=True)
+        start = {
+            "resourceVersion": listing["metadata"]["resourceVersion"],
+            "timeoutSeconds": math.ceil(options.request_timeout or 0) or None,
+        }
+        for change in session.connection.watch_events(path, query | start) if options.watch else ():
+            if change["type"] != "DELETED" and is_selected(event := change["object"], event_types, group):
+                [row] = build_event_rows(
+                    [event], get_reference_time(event, session.now), namespaces=not session.namespace
+                )
+                column_widths = compute_column_widths([row], column_widths)
+                print(format_row(row, column_widths), flush=True)
     return 0
 
 
@@ -87,9 +90,7 @@ def print_event_table(events: Sequence[Object], session: CommandSession, options
     """Print the table and return its column widths."""
     cells = build_event_rows(events, session.now, namespaces=not session.namespace)
     if not cells and not options.watch:
-        from sys import stderr
-
-        print(f"No events found{f' in {session.namespace} namespace' if session.namespace else ''}", file=stderr)
+        print(f"No events found{f' in {session.namespace} namespace' if session.namespace else ''}", file=sys.stderr)
         return []
     if not options.no_headers:
         cells.insert(0, [*(["NAMESPACE"] if not session.namespace else []), *HEADER])

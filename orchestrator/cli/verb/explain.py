@@ -18,8 +18,10 @@ GVK = "x-kubernetes-group-version-kind"
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", help="pod · pod.spec.containers · deployments.spec.strategy")
-    parser.add_argument("--api-version", default="", metavar="GROUP/VERSION")
-    parser.add_argument("--recursive", action="store_true", help="list all nested fields with name and type only")
+    parser.add_argument(
+        "--api-version", default="", metavar="GROUP/VERSION", help="describe this version (default: the preferred one)"
+    )
+    parser.add_argument("-R", "--recursive", action="store_true", help="list all nested fields with name and type only")
     sessions.add_cluster_arguments(parser)
 
 

@@ -64,6 +64,9 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    texts = (options.selector, options.who, options.path, options.verb, *options.arguments)
+    if any(text is not None and not text.strip() for text in texts):
+        raise CommandError("podium fault: an argument is empty, and would select everything", code=2)
     body = build_fault_request(options)
     selects_nodes = options.selector and "selector" not in body["options"]
     if selects_nodes and options.fault.replace("_", "-") not in NODE_FAULTS:

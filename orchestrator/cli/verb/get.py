@@ -3,36 +3,40 @@
 from __future__ import annotations
 
 import argparse
+import math
 import sys
+import time
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import Any
 
 from orchestrator.apimachinery.field_selectors import escape_field_value
 from orchestrator.apimachinery.status_error import needs_new_list
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.arguments import Selection
-from orchestrator.cli.remote.connection import TABLE, ApiError
-from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
+from orchestrator.cli.remote.connection import JSON, TABLE, ApiError
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.selection import Collection, SelectedObject, add_selection_arguments, iter_requested
+from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
 from orchestrator.http.watch_timeouts import WATCH_SECONDS
 from orchestrator.terminal.table import compute_column_widths, format_row
 
 Object = dict[str, Any]
+Requested = Collection | SelectedObject
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="*", help="pods · pods,svc · pod web-1 web-2 · deploy/web svc/web · all")
-    sessions.add_manifest_arguments(parser, "get the objects of this manifest")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS", help="app=web,tier!=cache")
-    parser.add_argument("--field-selector", default="", metavar="FIELDS", help="status.phase=Running")
+    add_selection_arguments(
+        parser, "-l --field-selector -f", "pods · pods,svc · pod web-1 web-2 · deploy/web svc/web · all"
+    )
     parser.add_argument("-w", "--watch", action="store_true", help="also print every change")
     parser.add_argument("--watch-only", action="store_true", help="print changes only")
     parser.add_argument("--ignore-not-found", action="store_true", help="do not report missing objects as errors")
-    parser.add_argument("--no-headers", action="store_true")
-    parser.add_argument("--show-labels", action="store_true")
+    parser.add_argument("--no-headers", action="store_true", help="omit the header row")
+    parser.add_argument("--show-labels", action="store_true", help="add a column with all labels")
     parser.add_argument("--show-kind", action="store_true", help="print type/name instead of name")
     parser.add_argument(
         "-L", "--label-columns", action="append", default=[], metavar="LABEL", help="add a column for this label"
@@ -45,143 +49,99 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace) -> int:
+    if options.at:
+        refuse_flags(options, "--at", "--watch", "--watch-only")
     with CommandSession.from_options(options) as session:
         if options.raw:
+            refuse_flags(options, "--raw", "--selector", "--field-selector", "--filename", "--watch", "--watch-only")
+            if options.what or options.output not in ("", "json"):
+                raise CommandError("--raw prints the server's response, and takes no names or -o", code=2)
             print(session.connection.get_text(options.raw))
             return 0
-        selections = select_requested_objects(session, options)
-        full_objects = output.needs_full_objects(options.output)
+        if (full_objects := output.needs_full_objects(options.output)) and options.output not in ("json", "yaml"):
+            refuse_flags(options, f"-o {options.output}", "--show-labels")
+        requested = list(iter_requested(session, options, options.what, bare_type=True))
         if options.watch or options.watch_only:
-            if options.at:
-                raise CommandError("what was does not change: give --watch or --at", code=2)
-            return watch_and_print(session, selections, options, full_objects=full_objects)
-        return (
-            print_full_objects(session, selections, options)
-            if full_objects
-            else print_tables(session, selections, options)
-        )
-
-
-def select_requested_objects(session: CommandSession, options: argparse.Namespace) -> list[Selection]:
-    if not options.filename and not options.kustomize:
-        return words.parse_selections(session, options.what)
-    from orchestrator.cli.remote import manifests
-
-    selections = []
-    for manifest in manifests.read_selected_manifests(options):
-        obj = manifest.object
-        resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
-        session.own_namespace = session.resolve_namespace(resource, obj) or session.own_namespace
-        selections.append(Selection(resource, (obj["metadata"]["name"],)))
-    return selections
-
-
-def build_selector_query(options: argparse.Namespace) -> dict[str, str | int | bool | None]:
-    return {"labelSelector": options.selector, "fieldSelector": options.field_selector}
+            watch_and_print(session, requested, options, full_objects=full_objects)
+        else:
+            (print_full_objects if full_objects else print_tables)(session, requested, options)
+    return session.exit_code
 
 
 def fetch_documents(
-    session: CommandSession, selection: Selection, options: argparse.Namespace, accept: str, include: str = ""
+    session: CommandSession, entry: Requested, options: argparse.Namespace, accept: str, include: str = ""
 ) -> Iterator[Object]:
-    """One response per name, or one per page of the list."""
-    resource = selection.resource
-    if selection.names:
-        if not session.namespace and resource.namespaced:
-            raise CommandError("names cannot be combined with -A; give -n NAMESPACE instead", code=2)
-        for name in selection.names:
-            try:
-                path = resource.build_path(session.resolve_namespace(resource), name)
-                yield session.connection.get(path, {"includeObject": include}, accept=accept)
-            except ApiError as error:
-                if error.code != 404:
-                    raise
-                report_not_found(error, options)
-        return
-    token = ""
-    while True:
-        page_query = {**build_selector_query(options), "limit": PAGE_SIZE, "continue": token, "includeObject": include}
-        page = session.connection.get(resource.build_path(session.namespace), page_query, accept=accept)
-        yield page
-        token = (page.get("metadata") or {}).get("continue") or ""
-        if not token:
-            return
+    """The response for a name, or each page of a list."""
+    with session.continue_after_failure():
+        try:
+            if isinstance(entry, Collection):
+                query = {"labelSelector": entry.labels, "fieldSelector": entry.fields, "includeObject": include}
+                yield from session.iter_pages(entry.resource.build_path(session.namespace), query, accept)
+            elif not entry.is_excluded():
+                yield session.connection.get(entry.build_path(), {"includeObject": include}, accept=accept)
+        except ApiError as error:
+            if error.code != 404 or not options.ignore_not_found:
+                raise
 
 
-def report_not_found(error: ApiError, options: argparse.Namespace) -> None:
-    """Report a missing object and continue with the others; the exit code becomes 1."""
-    if not options.ignore_not_found:
-        print(error, file=sys.stderr)
-        options.failed = True
-
-
-def print_full_objects(session: CommandSession, selections: Sequence[Selection], options: argparse.Namespace) -> int:
+def print_full_objects(session: CommandSession, requested: Sequence[Requested], options: argparse.Namespace) -> None:
     objects = []
-    for selection in selections:
-        resource = selection.resource
-        type_meta = {"apiVersion": resource.api_version, "kind": resource.kind}
-        for document in fetch_documents(session, selection, options, "application/json"):
-            items = [document] if selection.names else document.get("items") or []
-            objects += [(resource, {**type_meta, **item}) for item in items]
-    single = len(selections) == 1 and len(selections[0].names) == 1
-    if objects or not single:
-        sort_objects(objects, options.sort_by)
+    for entry in requested:
+        type_meta = {"apiVersion": entry.resource.api_version, "kind": entry.resource.kind}
+        for document in fetch_documents(session, entry, options, JSON):
+            items = document.get("items") or [] if isinstance(entry, Collection) else [document]
+            objects += [(entry.resource, {**type_meta, **item}) for item in items]
+    single = len(requested) == 1 and isinstance(requested[0], SelectedObject)
+    if objects or not (single or options.ignore_not_found):
+        sort_by_path(objects, options.sort_by, 1)
         for text in output.format_objects(
             objects, options.output, single=single, managed=options.show_managed_fields, headings=not options.no_headers
         ):
             print(text)
-    return 1 if getattr(options, "failed", False) else 0
 
 
-def sort_objects(objects: list[Any], path: str) -> None:
+def sort_by_path(entries: list[Any], path: str, object_key: str | int) -> None:
     if path:
         from orchestrator.cli.show.sorting import build_sort_key
 
-        objects.sort(key=lambda entry: build_sort_key(path, entry[1]))
+        entries.sort(key=lambda entry: build_sort_key(path, entry[object_key]))
 
 
-def build_layout(selection: Selection, options: argparse.Namespace, several: bool) -> TableLayout:
-    resource = selection.resource
-    show_kind = several or options.show_kind
+def build_layout(resource: DiscoveredResource, options: argparse.Namespace, several: bool) -> TableLayout:
     return TableLayout(
         wide=options.output == "wide",
         namespaces=options.all_namespaces and resource.namespaced,
         labels=options.show_labels,
         label_columns=tuple(key for argument in options.label_columns for key in argument.split(",")),
-        prefix=resource.format_name("") if show_kind else "",
+        prefix=resource.format_name("") if several or options.show_kind else "",
     )
 
 
-def print_tables(session: CommandSession, selections: Sequence[Selection], options: argparse.Namespace) -> int:
-    several = len(selections) > 1
+def print_tables(session: CommandSession, requested: Sequence[Requested], options: argparse.Namespace) -> None:
+    resources = {entry.resource for entry in requested}
     printed = False
-    for selection in selections:
-        table_layout = build_layout(selection, options, several)
-        lines = fetch_table_lines(session, selection, options, table_layout)
-        if lines and printed and several:
-            print()
-        for text in lines:
-            print(text)
-        printed = printed or bool(lines)
-    failed = getattr(options, "failed", False)
-    if not printed and not failed and not options.ignore_not_found:
-        report_no_resources(session, selections)
-    return 1 if failed else 0
+    for resource, entries in groupby(requested, key=lambda entry: entry.resource):
+        if lines := fetch_table_lines(
+            session, list(entries), options, build_layout(resource, options, len(resources) > 1)
+        ):
+            print(*([""] if printed and not options.no_headers else []), *lines, sep="\n")
+            printed = True
+    if not (printed or session.exit_code or options.ignore_not_found):
+        has_namespace = session.namespace and any(resource.namespaced for resource in resources)
+        print(f"No resources found{f' in {session.namespace} namespace' if has_namespace else ''}", file=sys.stderr)
 
 
 def fetch_table_lines(
-    session: CommandSession, selection: Selection, options: argparse.Namespace, table_layout: TableLayout
+    session: CommandSession, entries: Sequence[Requested], options: argparse.Namespace, table_layout: TableLayout
 ) -> list[str]:
     definitions: list[Object] = []
     table_rows: list[Object] = []
-    include = "Object" if options.sort_by else ""
-    for document in fetch_documents(session, selection, options, TABLE, include):
-        page = rows.convert_to_table(document, session.now)
-        definitions = definitions or page.get("columnDefinitions") or []
-        table_rows += page.get("rows") or []
-    if options.sort_by:
-        from orchestrator.cli.show.sorting import build_sort_key
-
-        table_rows.sort(key=lambda row: build_sort_key(options.sort_by, row["object"]))
+    for entry in entries:
+        for document in fetch_documents(session, entry, options, TABLE, "Object" if options.sort_by else ""):
+            page = rows.convert_to_table(document, session.now)
+            definitions = definitions or page.get("columnDefinitions") or []
+            table_rows += page.get("rows") or []
+    sort_by_path(table_rows, options.sort_by, "object")
     cells = [rows.build_row_cells(row, definitions, table_layout) for row in table_rows]
     if cells and not options.no_headers:
         cells.insert(0, rows.build_header(definitions, table_layout))
@@ -189,53 +149,46 @@ def fetch_table_lines(
     return [format_row(row, columns) for row in cells]
 
 
-def report_no_resources(session: CommandSession, selections: Sequence[Selection]) -> None:
-    everywhere = not session.namespace or not any(selection.resource.namespaced for selection in selections)
-    location = "" if everywhere else f" in {session.namespace} namespace"
-    print(f"No resources found{location}", file=sys.stderr)
-
-
 def watch_and_print(
-    session: CommandSession, selections: Sequence[Selection], options: argparse.Namespace, *, full_objects: bool
-) -> int:
-    """Print the current objects, then each change, until interrupted."""
-    if len(selections) != 1 or len(selections[0].names) > 1:
+    session: CommandSession, requested: Sequence[Requested], options: argparse.Namespace, *, full_objects: bool
+) -> None:
+    """Print the current objects, then each change, until interrupted or until ``--request-timeout`` has passed."""
+    if len(requested) != 1:
         raise CommandError("watch one type or one object at a time", code=2)
-    selection = selections[0]
-    resource = selection.resource
-    namespace = session.resolve_namespace(resource) if selection.names else session.namespace
-    watch_query = build_selector_query(options)
-    if selection.names:
-        watch_query["fieldSelector"] = f"metadata.name={escape_field_value(selection.names[0])}"
-    accept = "application/json" if full_objects else TABLE
-    path = resource.build_path(namespace)
-    listing = session.connection.get(path, watch_query, accept=accept)
-    printer = WatchPrinter(session, selection, options, full_objects=full_objects)
+    entry = requested[0]
+    if isinstance(entry, Collection):
+        namespace, fields = session.namespace, entry.fields
+    else:
+        entry.build_path()  # No event would ever match an invalid name.
+        namespace, fields = entry.namespace, f"metadata.name={escape_field_value(entry.name)}"
+    path, query = entry.resource.build_path(namespace), {"labelSelector": entry.labels, "fieldSelector": fields}
+    accept = JSON if full_objects else TABLE
+    listing = session.connection.get(path, query, accept=accept)
+    printer = WatchPrinter(session, entry.resource, options, full_objects=full_objects)
     if not options.watch_only:
         printer.print_listing(listing)
     revision = listing["metadata"]["resourceVersion"]
-    renewal = {"timeoutSeconds": WATCH_SECONDS, "allowWatchBookmarks": True}
-    while True:
+    deadline = time.monotonic() + (options.request_timeout or math.inf)
+    while (seconds := min(deadline - time.monotonic(), WATCH_SECONDS)) > 0:
+        renewal = {"timeoutSeconds": math.ceil(seconds), "allowWatchBookmarks": True, "resourceVersion": revision}
         try:
-            for event in session.connection.watch_events(
-                path, {**watch_query, **renewal, "resourceVersion": revision}, accept=accept
-            ):
+            for event in session.connection.watch_events(path, {**query, **renewal}, accept=accept):
                 revision = printer.print_event(event) or revision
         except ApiError as error:
             if not needs_new_list(error.status):
                 raise
-            revision = session.connection.get(path, {**watch_query, "limit": 1})["metadata"]["resourceVersion"]
+            revision = session.connection.get(path, {**query, "limit": 1})["metadata"]["resourceVersion"]
 
 
 class WatchPrinter:
     """Prints the rows or objects of a watch. Column widths only grow, so later rows stay aligned."""
 
     def __init__(
-        self, session: CommandSession, selection: Selection, options: argparse.Namespace, *, full_objects: bool
+        self, session: CommandSession, resource: DiscoveredResource, options: argparse.Namespace, *, full_objects: bool
     ) -> None:
         self._session = session
-        self._resource = selection.resource
-        self._layout = build_layout(selection, options, several=False)
+        self._resource = resource
+        self._layout = build_layout(resource, options, several=False)
         self._options = options
         self._full_objects = full_objects
         self._definitions: list[Object] = []

@@ -1,4 +1,4 @@
-"""Parses ``key=value`` arguments."""
+"""Parses ``key=value`` arguments and lists with commas."""
 
 from __future__ import annotations
 
@@ -16,3 +16,8 @@ def parse_pairs(args: Sequence[str]) -> dict[str, str]:
             raise CommandError(f"expected key=value, found {arg!r}", code=2)
         values[key] = value
     return values
+
+
+def split_commas(values: Sequence[str]) -> list[str]:
+    """The values of a repeatable option, each of which may be a list such as ``get,list``."""
+    return [part for value in values for part in value.split(",") if part]

@@ -7,51 +7,54 @@ from collections.abc import Callable, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
+from orchestrator.apimachinery.quantity import Quantity, QuantityError
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.parsing import refuse_flags_of_other_actions
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import STRATEGIC
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments, has_manifests, select_all_or_fail
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.results import ResultPrinter, add_result_arguments
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.label_or_annotate import split_targets_and_changes
+from orchestrator.cli.verb.visiting import Result, visit_objects
 
 Object = dict[str, Any]
 CONTAINER_FIELDS = ("containers", "initContainers")
+FIELDS_BY_FLAG = {"--containers": ("env", "resources"), "--limits": ("resources",), "--requests": ("resources",)}
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("field", choices=tuple(PATCH_BUILDERS))
-    parser.add_argument(
-        "words", nargs="+", help="image deploy/web web=web:2 · env deploy/web KEY=VALUE OTHER- · resources deploy/web"
-    )
+    parser.add_argument("field", choices=tuple(PATCH_BUILDERS), help="what to change")
+    add_selection_arguments(parser, "-l --all -f", "image deploy/web web=web:2 · env deploy/web KEY=VALUE OTHER-")
     parser.add_argument("-c", "--containers", default="*", metavar="NAME", help="env, resources: of these containers")
-    parser.add_argument("--limits", default="", metavar="cpu=1,memory=1Gi")
-    parser.add_argument("--requests", default="", metavar="cpu=1,memory=1Gi")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
-    parser.add_argument("--all", action="store_true", help="every object of the type in the namespace")
-    parser.add_argument("--dry-run", choices=("none", "server"), default="none")
+    parser.add_argument("--limits", default="", metavar="cpu=1,memory=1Gi", help="resources: the new limits")
+    parser.add_argument("--requests", default="", metavar="cpu=1,memory=1Gi", help="resources: the new requests")
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    targets, changes = split_targets_and_changes(options.words)
+    refuse_flags_of_other_actions(options, options.field, FIELDS_BY_FLAG)
+    targets, changes = split_targets_and_changes(options.what, has_manifests=has_manifests(options))
+    build_patch = PATCH_BUILDERS[options.field]
+    build_patch("", changes, options)  # Refuses invalid changes also if no object matches.
+
+    def update_containers(target: SelectedObject, options: argparse.Namespace) -> Result:
+        obj = target.fetch()
+        path = find_template_path(obj, target.title)
+        body = {"spec": build_containers_patch(get_nested(obj, path), build_patch, changes, target.title, options)}
+        for key in reversed(path):
+            body = {key: body}
+        patched = target.patch(body, STRATEGIC)
+        # The resourceVersion would not tell, because a controller may have written the status in between.
+        changed = get_nested(patched, (*path, "spec")) != get_nested(obj, (*path, "spec"))
+        return Result(f"{options.field} updated" if changed else "unchanged", patched)
+
+    printer = ResultPrinter(options)
     with CommandSession.from_options(options) as session:
-        for resource, namespace, name in words.select_objects(session, targets, options.selector, options.all):
-            obj, title = session.get(resource, name, namespace), resource.format_name(name)
-            path = find_template_path(obj, title)
-            body: Object = {
-                "spec": build_containers_patch(
-                    get_nested(obj, path), PATCH_BUILDERS[options.field], changes, title, options
-                )
-            }
-            for key in reversed(path):
-                body = {key: body}
-            dry = options.dry_run == "server"
-            patched = session.patch(resource, name, body, kind=STRATEGIC, namespace=namespace, dry_run=dry)
-            # The resourceVersion would not tell, because a controller may have written the status in between.
-            changed = dry or get_nested(patched, (*path, "spec")) != get_nested(obj, (*path, "spec"))
-            print(f"{title} {options.field} updated" if changed else f"{title} unchanged")
-    return 0
+        visit_objects(select_all_or_fail(session, options, targets), options, update_containers, printer)
+    return session.exit_code
 
 
 def find_template_path(obj: Object, title: str) -> tuple[str, ...]:
@@ -88,7 +91,7 @@ def build_containers_patch(
         for container in template["spec"].get(group) or ():
             names.append(container["name"])
             if fields := build_patch(container["name"], changes, options):
-                patch.setdefault(group, []).append({"name": container["name"], **fields})
+                patch.setdefault(group, []).append({"name": container["name"], **append_variables(container, fields)})
     unknown = (
         [name for name in changes if name != "*" and name not in names] if build_patch is build_image_patch else []
     )
@@ -96,6 +99,18 @@ def build_containers_patch(
         wanted = ", ".join(unknown) or options.containers
         raise CommandError(f"{title} has no container {wanted}; it has {', '.join(names)}")
     return patch
+
+
+def append_variables(container: Object, fields: Object) -> Object:
+    """Keep new variables behind the existing ones, to which ``$(NAME)`` may refer. A patch would put them first."""
+    if "env" not in fields or not container.get("env"):
+        return fields
+    names = list(dict.fromkeys(entry["name"] for entry in (*container["env"], *fields["env"])))
+    removed = {entry["name"] for entry in fields["env"] if "$patch" in entry}
+    return {
+        "env": sorted(fields["env"], key=lambda entry: names.index(entry["name"])),
+        "$setElementOrder/env": [{"name": name} for name in names if name not in removed],
+    }
 
 
 def build_image_patch(name: str, changes: dict[str, str | None], options: argparse.Namespace) -> Object:
@@ -123,6 +138,11 @@ def build_resources_patch(name: str, changes: dict[str, str | None], options: ar
     requirements = {field: pairs.parse_pairs(text.split(",")) for field, text in option_texts.items() if text}
     if changes or not requirements:
         raise CommandError("expected --limits or --requests, such as --limits cpu=1,memory=1Gi", code=2)
+    try:
+        for amount in (amount for amounts in requirements.values() for amount in amounts.values()):
+            Quantity.parse(amount)
+    except QuantityError as error:
+        raise CommandError(f"expected an amount such as 500m or 1Gi, found {amount!r}") from error
     return {"resources": requirements} if fnmatchcase(name, options.containers) else {}
 
 

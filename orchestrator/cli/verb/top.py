@@ -9,8 +9,10 @@ from typing import Any
 
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.cli.errors import CommandError
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
+from orchestrator.cli.remote.selection import NAME_AND_SELECTOR_WARNING, add_selection_arguments, has_labels
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.show.usage import build_metrics_path, format_usage, parse_usage
 from orchestrator.terminal.table import format_table
@@ -26,19 +28,25 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         choices=("pods", "pod", "po", "nodes", "node", "no"),
         help="default: a live view of the cluster",
     )
-    parser.add_argument("name", nargs="?", default="")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
-    parser.add_argument("--sort-by", choices=tuple(SORT_COLUMNS), default="")
+    parser.add_argument("name", nargs="?", default="", help="only this pod or node")
+    add_selection_arguments(parser, "-l --field-selector")
+    parser.add_argument("--sort-by", choices=tuple(SORT_COLUMNS), default="", help="the highest usage first")
     parser.add_argument("--containers", action="store_true", help="pods: one row per container")
-    parser.add_argument("--no-headers", action="store_true")
+    parser.add_argument("--no-headers", action="store_true", help="omit the header row")
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
     if options.what is None:
+        refuse_flags(
+            options, "the live view", "--selector", "--field-selector", "--sort-by", "--containers", "--no-headers"
+        )
         return start_live_view(options)
+    if options.name:
+        refuse_flags(options, "a name", "--field-selector")
     with CommandSession.from_options(options) as session:
         if options.what.startswith("n"):
+            refuse_flags(options, "podium top nodes", "--containers", "--field-selector")
             capacity = {node["metadata"]["name"]: node for node in session.list(session.find_resource("nodes"))}
             rows = build_node_rows(
                 fetch_metrics(session, build_metrics_path("nodes", name=options.name), options),
@@ -70,8 +78,12 @@ def start_live_view(options: argparse.Namespace) -> int:
 def fetch_metrics(session: CommandSession, path: str, options: argparse.Namespace) -> list[Object]:
     try:
         if options.name:
-            return [session.connection.get(path)]
-        metrics: list[Object] = session.connection.get(path, {"labelSelector": options.selector}).get("items") or []
+            entry = session.connection.get(path)
+            if options.label_selector:
+                print(NAME_AND_SELECTOR_WARNING, file=sys.stderr)
+            return [entry] if has_labels(entry, options.label_selector or "") else []
+        query = {"labelSelector": options.label_selector, "fieldSelector": options.field_selector}
+        metrics: list[Object] = session.connection.get(path, query).get("items") or []
     except ApiError as error:
         if (error.code in (404, 503) and error.reason != "NotFound") or "could not find" in str(error):
             raise CommandError(

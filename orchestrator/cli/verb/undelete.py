@@ -30,7 +30,13 @@ SET_BY_SERVER = (
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="+", help="deployment/web · configmap settings")
-    parser.add_argument("--dry-run", action="store_true", help="let the server check the object without creating it")
+    parser.add_argument(
+        "--dry-run",
+        action="store_const",
+        const="server",
+        default="none",
+        help="let the server check the object without creating it",
+    )
     sessions.add_cluster_arguments(parser)
 
 
@@ -43,8 +49,8 @@ def run(options: argparse.Namespace) -> int:
             raise CommandError(f"{title} exists; `podium history {shlex.quote(title)}` shows what it was")
         if not history["versions"]:
             raise CommandError(f"{title} is unknown, or was deleted before the recorded history")
-        session.create(resource, build_recreatable_copy(history["versions"][-1]["object"]), dry_run=options.dry_run)
-        print(f"{title} created again{' (dry run)' if options.dry_run else ''}")
+        session.create(resource, build_recreatable_copy(history["versions"][-1]["object"]))
+        print(f"{title} created again{' (dry run)' if options.dry_run != 'none' else ''}")
     return 0
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import time
 from collections.abc import Callable
-from itertools import product
+from functools import partial
 from typing import Any
 
 from orchestrator.apimachinery import jsonpath
@@ -16,13 +16,14 @@ from orchestrator.apimachinery.conditions import (
     list_conditions,
     read_status,
 )
-from orchestrator.cli.errors import CommandError, print_error
-from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments, select_objects
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.remote.watching import watch_object
 from orchestrator.cli.show.progress import show_progress
+from orchestrator.cli.show.results import ResultPrinter
+from orchestrator.cli.verb.visiting import Result, visit_objects
 from orchestrator.daemon.progress import format_duration
 
 Object = dict[str, Any]
@@ -31,7 +32,7 @@ WaitCondition = Callable[[Object | None], bool | None]
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="+", help="deploy/web · pods -l app=web · pod web-1")
+    add_selection_arguments(parser, "-l --field-selector --all -f", "deploy/web · pods -l app=web · pod web-1")
     parser.add_argument(
         "--for",
         dest="goal",
@@ -43,39 +44,37 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--timeout", type=parse_duration_argument, default=30.0, metavar="DURATION", help="30s, 5m (default 30s)"
     )
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
-    parser.add_argument("--all", action="store_true", help="every object of the type in the namespace")
     sessions.add_cluster_arguments(parser, every_namespace=True)
 
 
 def run(options: argparse.Namespace) -> int:
     goals = sorted(map(parse_goal, options.goal), key=lambda goal: goal[1] != "create")
     awaits_deletion = all(name == "delete" for _, name in goals)
-    code = 0
     deadline = time.monotonic() + options.timeout
+
+    def wait_for_goal(
+        is_met: WaitCondition, goal_name: str, target: SelectedObject, options: argparse.Namespace
+    ) -> Result:
+        obj = originals.get(target.build_path())
+        uid = obj["metadata"].get("uid", "") if obj else ""
+        with show_progress(f"waiting for {goal_name} of {target.title}"):
+            for obj in target.watch(deadline - time.monotonic(), uid):
+                if obj is None and goal_name not in ("delete", "create"):
+                    raise CommandError(f"{target.title} does not exist; --for=create waits for its creation")
+                if is_met(obj):
+                    return Result({"delete": "deleted", "create": "created"}.get(goal_name, "condition met"))
+        waited = f"waited {format_duration(options.timeout)} for {goal_name} of {target.title}"
+        raise CommandError(f"{waited}: {explain_timeout(obj, goal_name)}")
+
     with CommandSession.from_options(options) as session:
-        targets = words.select_objects(session, options.what, options.selector, options.all)
-        if not targets and not awaits_deletion:
-            raise CommandError(f"nothing matches {' '.join(options.what)}")
+        targets = list(select_objects(session, options, options.what))
+        if not targets and not awaits_deletion and not session.exit_code:
+            raise CommandError(f"nothing matches {' '.join(options.what) or 'the selection'}")
         # An object may be replaced during the wait for another object.
-        originals = {target: next(watch_object(session, *target, 0)) for target in targets if awaits_deletion}
-        for (is_met, goal_name), target in product(goals, targets):
-            title, obj, done = target[0].format_name(target[2]), originals.get(target), None
-            uid = obj["metadata"].get("uid", "") if obj else ""
-            with show_progress(f"waiting for {goal_name} of {title}"):
-                for obj in watch_object(session, *target, max(0.0, deadline - time.monotonic()), uid=uid):
-                    if obj is None and goal_name not in ("delete", "create"):
-                        raise CommandError(f"{title} does not exist; --for=create waits for its creation")
-                    if done := is_met(obj):
-                        break
-            if done:
-                print(f"{title} {format_success(goal_name)}", flush=True)
-            else:
-                code = print_error(
-                    f"waited {format_duration(options.timeout)} for {goal_name} of {title}: "
-                    f"{explain_timeout(obj, goal_name)}"
-                )
-    return code
+        originals = {target.build_path(): next(target.watch(0)) for target in targets if awaits_deletion}
+        for goal in goals:
+            visit_objects(targets, options, partial(wait_for_goal, *goal), ResultPrinter(options))
+    return session.exit_code
 
 
 def parse_goal(text: str) -> tuple[WaitCondition, str]:
@@ -113,10 +112,6 @@ def has_path_value(obj: Object | None, path: str, value: str | None) -> bool | N
     if value is None:
         return True if matches and matches[0] not in (None, "") else None
     return True if matches and jsonpath.format_value(matches[0]).strip() == value.strip() else None
-
-
-def format_success(goal_name: str) -> str:
-    return {"delete": "deleted", "create": "created"}.get(goal_name, "condition met")
 
 
 def explain_timeout(obj: Object | None, goal_name: str) -> str:

@@ -19,7 +19,7 @@ from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError, Query
 from orchestrator.cli.remote.discovery import find_by_name
-from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.resource import DiscoveredResource, InvalidName
 from orchestrator.cli.remote.session import CommandSession
 from orchestrator.cli.remote.watching import WHY_PATH
 from orchestrator.cli.show.problems import PROBLEMS_PATH, format_problems
@@ -220,6 +220,8 @@ def _perform_read(session: CommandSession, request: ReadQuery) -> Any:
                 return session.connection.get(HISTORY_PATH, {"path": path, "limit": request.limit})["versions"]
             case ReadLog():
                 return _fetch_log_tail(session, request)
+    except InvalidName:  # A reference in a spec need not be a valid name.
+        return bool(request.name) if isinstance(request, CheckMissing) else _get_empty_result(request)
     except ApiError as error:
         if isinstance(request, DryRun):
             return error.status

@@ -3,7 +3,7 @@ from __future__ import annotations
 import pytest
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote.arguments import Selection, parse_selections, select_objects, select_one_object
+from orchestrator.cli.remote.arguments import Selection, parse_selections, select_one_object
 from tests.cli.resources import DEPLOYMENTS, NODES, PODS, SERVICES, make_session
 
 
@@ -26,7 +26,7 @@ def test_consecutive_objects_of_one_type_share_a_selection() -> None:
     assert selections == [Selection(PODS, ("a", "b")), Selection(DEPLOYMENTS, ("web",)), Selection(PODS, ("c",))]
 
 
-@pytest.mark.parametrize("words", [[], ["pod/a", "b"], ["pod/"], ["po,no", "a"]])
+@pytest.mark.parametrize("words", [[], ["pod/a", "b"], ["pod/"], ["all", "a"]])
 def test_missing_types_and_mixed_forms_are_refused(words: list[str]) -> None:
     with pytest.raises(CommandError):
         parse_selections(make_session(), words)
@@ -42,12 +42,5 @@ def test_more_than_one_object_is_refused_where_one_is_expected() -> None:
         select_one_object(make_session(), ["pod", "a", "b"])
 
 
-def test_a_type_without_names_needs_a_selector_or_all() -> None:
-    with pytest.raises(CommandError, match="--all"):
-        select_objects(make_session(), ["pods"])
-
-
-def test_all_objects_come_with_their_own_namespace() -> None:
-    listing = {"items": [{"metadata": {"name": "a", "namespace": "default"}}], "metadata": {}}
-    selected = select_objects(make_session({"/api/v1/namespaces/default/pods": listing}), ["pods"], everything=True)
-    assert selected == [(PODS, "default", "a")]
+def test_names_apply_to_each_of_several_types() -> None:
+    assert parse_selections(make_session(), ["po,svc", "a"]) == [Selection(PODS, ("a",)), Selection(SERVICES, ("a",))]

@@ -9,7 +9,7 @@ def test_the_output_says_whether_the_object_was_created_configured_or_unchanged(
     assert describe_outcome(201, None, "1", dry=False) == "created"
     assert describe_outcome(200, "1", "1", dry=False) == "unchanged"
     assert describe_outcome(200, "1", "2", dry=False) == "configured"
-    assert describe_outcome(200, "1", "1", dry=True) == "configured (server dry run)"
+    assert describe_outcome(200, "1", "1", dry=True) == "configured"
 
 
 def test_a_conflict_names_the_option_that_overrides_it() -> None:

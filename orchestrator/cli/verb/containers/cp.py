@@ -50,13 +50,13 @@ class ContainerExecutor(NamedTuple):
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("source", help="a file or directory: notes.txt · web-1:/var/log")
     parser.add_argument("target", help="web-1:/tmp/notes.txt · logs · NAMESPACE/POD:PATH")
-    parser.add_argument("-c", "--container", default="")
+    of_pods.add_container_argument(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     source, target = parse_remote_path(options.source), parse_remote_path(options.target)
-    if (source is None) is (target is None):
+    if (source is None) is (target is None) or not (options.source and options.target):
         raise CommandError("expected one path of a pod, such as web-1:/tmp, and one of this machine", code=2)
     with CommandSession.from_options(options) as session:
         remote_path = source or target

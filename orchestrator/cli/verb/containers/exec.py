@@ -16,9 +16,9 @@ from typing import IO, Any
 
 from actors.patterns.tasks import RequestTasks
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.selection import add_selection_arguments, has_manifests, select_all_or_fail
 from orchestrator.cli.remote.session import CommandSession
 
 Object = dict[str, Any]
@@ -29,9 +29,10 @@ CHUNK_BYTES = 32 * 1024
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-i", "--stdin", action="store_true", help="forward standard input to the command")
     parser.add_argument("-t", "--tty", action="store_true", help="allocate a terminal")
-    parser.add_argument("-c", "--container", default="")
+    of_pods.add_container_argument(parser)
     sessions.add_cluster_arguments(parser)
-    parser.add_argument("what", help="web-1 or deploy/web")
+    add_selection_arguments(parser, "-f")
+    parser.add_argument("what", nargs="?", help="web-1 or deploy/web")
     parser.add_argument("words", nargs="*", metavar="-- COMMAND", help="the command and its arguments, after --")
 
 
@@ -40,8 +41,12 @@ def run(options: argparse.Namespace) -> int:
     if not command:
         raise CommandError("no command given; usage: podium exec POD -- COMMAND", code=2)
     with CommandSession.from_options(options) as session:
-        resource, name = words.select_one_object(session, [options.what], default="pods")
-        pod = of_pods.select_pod(session, resource, name)
+        if has_manifests(options):
+            targets = select_all_or_fail(session, options, [] if options.what is None else [options.what])
+            if len(targets) != 1:
+                raise CommandError(f"expected one object in the manifest, found {len(targets)}")
+            session.own_namespace, options.what = targets[0].namespace, targets[0].title
+        pod = of_pods.select_named_pod(session, options.what or "")
         query = [("command", argument) for argument in command]
         query.append(("container", of_pods.select_container(pod, options.container)))
         return connect_terminal(session, pod, "exec", query, stdin=options.stdin, tty=options.tty)

@@ -10,13 +10,14 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from orchestrator.cli.errors import CommandError, print_error
-from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import pods as of_pods
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.connection import CHUNK_BYTES, ApiError, iter_response_lines
-from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.connection import CHUNK_BYTES, iter_response_lines
+from orchestrator.cli.remote.durations import parse_time_span
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.verb.visiting import report_no_match
 
 Object = dict[str, Any]
 MAX_FOLLOWED = 64
@@ -31,18 +32,18 @@ class LogSource(NamedTuple):
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("what", nargs="*", help="web-1 [container] · deploy/web · -l app=web")
-    parser.add_argument("-c", "--container", default="")
-    parser.add_argument("--all-containers", action="store_true")
+    of_pods.add_container_argument(parser)
+    parser.add_argument("--all-containers", action="store_true", help="logs of all containers of each pod")
     parser.add_argument("-l", "--selector", default="", metavar="LABELS", help="logs of all matching pods")
     parser.add_argument("-f", "--follow", action="store_true", help="keep printing new lines")
     parser.add_argument(
         "--tail", type=int, default=None, metavar="LINES", help="print only this many last lines (-1: all)"
     )
     parser.add_argument("-p", "--previous", action="store_true", help="logs of the container before its last restart")
-    parser.add_argument("--timestamps", action="store_true")
-    parser.add_argument("--since", type=parse_duration_argument, default=0.0, metavar="DURATION", help="5m, 1h")
+    parser.add_argument("--timestamps", action="store_true", help="start each line with its time")
+    parser.add_argument("--since", type=parse_time_span, default=0.0, metavar="DURATION", help="5m, 1h")
     parser.add_argument("--since-time", default="", metavar="TIME", help="2026-01-02T03:04:05Z")
-    parser.add_argument("--limit-bytes", type=int, default=0)
+    parser.add_argument("--limit-bytes", type=int, default=0, help="print at most this many bytes of each log")
     parser.add_argument("--prefix", action="store_true", help="start each line with its pod and container")
     parser.add_argument("--daemon", action="store_true", help="print the log of the daemon on this machine instead")
     parser.add_argument(
@@ -65,30 +66,37 @@ def run(options: argparse.Namespace) -> int:
         return print_daemon_log(options)
     if options.data_dir:
         raise CommandError("podium logs: --data-dir needs --daemon; --kubeconfig selects the cluster of a pod", code=2)
+    if options.since:
+        refuse_flags(options, "--since", "--since-time")
+    if options.all_containers:
+        refuse_flags(options, "--all-containers", "--container")
+    if (options.tail or 0) < -1:
+        raise CommandError(f"--tail: expected -1 or more, found {options.tail}", code=2)
     with CommandSession.from_options(options) as session:
         sources = select_log_sources(session, options)
         if len(sources) == 1 and not options.prefix:
             return copy_log(session, sources[0], options)
         if options.follow:
-            return follow_all_logs(session, sources, options)
-        codes = [copy_log_lines(session, source, options) for source in sources]
-        return max(codes, default=0)
+            follow_all_logs(session, sources, options)
+        for source in () if options.follow else sources:
+            copy_log_lines(session, source, options)
+        if not sources:
+            report_no_match(session)
+    return session.exit_code
 
 
 def select_log_sources(session: CommandSession, options: argparse.Namespace) -> list[LogSource]:
-    if options.selector:
+    if options.selector.strip():
         if options.what:
             raise CommandError("give a name or -l SELECTOR, not both", code=2)
         pods = session.list(session.find_resource("pods"), labels=options.selector)
         return [source for pod in pods for source in list_pod_sources(pod, options)]
     if not options.what or len(options.what) > 2:
         raise CommandError("expected a pod, a workload such as deploy/web, or -l SELECTOR", code=2)
-    if len(options.what) == 2 and "/" not in options.what[0]:
-        options.container = options.container or options.what.pop()
-    elif len(options.what) == 2:
+    if len(options.what) == 2:
+        refuse_flags(options, "a container after the pod", "--container", "--all-containers")
         options.container = options.what.pop()
-    resource, name = words.select_one_object(session, options.what, default="pods")
-    return list_pod_sources(of_pods.select_pod(session, resource, name), options)
+    return list_pod_sources(of_pods.select_named_pod(session, options.what[0]), options)
 
 
 def list_pod_sources(pod: Object, options: argparse.Namespace) -> list[LogSource]:
@@ -110,7 +118,7 @@ def build_log_query(source: LogSource, options: argparse.Namespace) -> dict[str,
         "timestamps": options.timestamps,
         "tailLines": str(tail) if tail is not None and tail >= 0 else None,
         "sinceSeconds": math.ceil(options.since) if options.since else None,
-        "sinceTime": "" if options.since else options.since_time,
+        "sinceTime": options.since_time,
         "limitBytes": options.limit_bytes or None,
     }
 
@@ -130,21 +138,16 @@ def copy_log(session: CommandSession, source: LogSource, options: argparse.Names
     return 0
 
 
-def copy_log_lines(session: CommandSession, source: LogSource, options: argparse.Namespace) -> int:
+def copy_log_lines(session: CommandSession, source: LogSource, options: argparse.Namespace) -> None:
     prefix = f"[pod/{source.pod}/{source.container}] ".encode() if options.prefix else b""
-    try:
-        with session.connection.open_stream(
-            build_log_path(session, source), build_log_query(source, options), accept="*/*"
-        ) as response:
-            for line in iter_response_lines(response, keep_all=True):
-                sys.stdout.buffer.write(prefix + line + b"\n")
-                sys.stdout.buffer.flush()
-    except ApiError as error:
-        return print_error(str(error))
-    return 0
+    path, query = build_log_path(session, source), build_log_query(source, options)
+    with session.continue_after_failure(), session.connection.open_stream(path, query, accept="*/*") as response:
+        for line in iter_response_lines(response, keep_all=True):
+            sys.stdout.buffer.write(prefix + line + b"\n")
+            sys.stdout.buffer.flush()
 
 
-def follow_all_logs(session: CommandSession, sources: Sequence[LogSource], options: argparse.Namespace) -> int:
+def follow_all_logs(session: CommandSession, sources: Sequence[LogSource], options: argparse.Namespace) -> None:
     if len(sources) > MAX_FOLLOWED:
         raise CommandError(f"expected at most {MAX_FOLLOWED} containers to follow, found {len(sources)}")
     threads = [
@@ -155,4 +158,3 @@ def follow_all_logs(session: CommandSession, sources: Sequence[LogSource], optio
         thread.start()
     for thread in threads:
         thread.join()
-    return 0

@@ -6,17 +6,19 @@ import argparse
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.resource import DiscoveredResource
-from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments
+from orchestrator.cli.show.results import add_result_arguments
 from orchestrator.cli.verb.creation import create_objects
+from orchestrator.cli.verb.visiting import Result, visit_selection
 
 Object = dict[str, Any]
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="+", help="deploy/web or deploy web")
+    add_selection_arguments(parser, "-f", "deploy/web or deploy web")
     parser.add_argument("--min", type=int, default=1, help="minimum number of replicas (default 1)")
     parser.add_argument("--max", type=int, required=True, help="maximum number of replicas")
     parser.add_argument(
@@ -26,17 +28,23 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--cpu", default="", metavar="LOAD", help="the same as 50%%, or as the mean use of a pod: 500m, 2"
     )
     parser.add_argument("--name", default="", help="name of the autoscaler (default: name of the workload)")
-    create_objects.add_creation_arguments(parser)
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with CommandSession.from_options(options) as session:
-        resource, name = words.select_one_object(session, options.what)
-        session.get(resource, name)  # raises if the workload does not exist
-        return create_objects.create_and_print(
-            session, [build_autoscaler(resource, name, options)], options, verb="autoscaled"
-        )
+    if options.cpu:
+        refuse_flags(options, "--cpu", "--cpu-percent")
+    return visit_selection(options, options.what, autoscale_object)
+
+
+def autoscale_object(target: SelectedObject, options: argparse.Namespace) -> Result:
+    target.fetch()  # The server would accept an autoscaler of a missing workload.
+    if "scale" not in target.resource.subresources:
+        raise CommandError(f"{target.title} has no replicas to scale")
+    return create_objects.create_companion(
+        target, build_autoscaler(target.resource, target.name, options), options, "autoscaled"
+    )
 
 
 def build_cpu_target(options: argparse.Namespace) -> Object:

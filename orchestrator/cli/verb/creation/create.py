@@ -4,22 +4,33 @@ from __future__ import annotations
 
 import argparse
 
-from orchestrator.cli.errors import CommandError, print_error
+from orchestrator.cli.errors import CommandError
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments, has_manifests
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.verb.creation import create_access, create_config, create_objects, create_workloads
+from orchestrator.cli.show.results import add_result_arguments
+from orchestrator.cli.verb.creation import create_access, create_config, create_objects, create_token, create_workloads
+from orchestrator.cli.verb.creation.job_from_cron_job import copy_job
+from orchestrator.cli.verb.pairs import split_commas
+from orchestrator.cli.verb.visiting import Result, visit_selection
 
+KINDS_WITH_COMMAND = ("deployment", "job", "cronjob")
 GENERATORS = {**create_workloads.GENERATORS, **create_config.GENERATORS, **create_access.GENERATORS}
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    sessions.add_manifest_arguments(parser)
+    add_selection_arguments(parser, "-l -f")
+    parser.set_defaults(keeps_namespace_of_manifest=True)
     add_common_arguments(parser)
-    kinds = parser.add_subparsers(dest="what", metavar="KIND", help=" · ".join(GENERATORS))
+    kinds = parser.add_subparsers(dest="what", metavar="KIND", help="create one object from arguments")
     for name, (declare, _) in GENERATORS.items():
-        child = kinds.add_parser(name, allow_abbrev=False, aliases=ALIASES.get(name, ()))
-        declare(child)
+        child = kinds.add_parser(name, allow_abbrev=False, aliases=ALIASES.get(name, ()), help=f"create one {name}")
+        if declare:
+            declare(child)
+        child.add_argument("name", help="name of the new object")
         add_common_arguments(child)
+    create_token.arguments(kinds.add_parser("token", allow_abbrev=False, help="print a token of a ServiceAccount"))
 
 
 ALIASES = {
@@ -37,32 +48,35 @@ _KIND_BY_ALIAS = {alias: name for name, aliases in ALIASES.items() for alias in 
 
 
 def add_common_arguments(parser: argparse.ArgumentParser) -> None:
-    create_objects.add_creation_arguments(parser)
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    if options.filename or options.kustomize:
-        return create_from_manifests(options)
-    if options.what is None:
-        raise CommandError(f"create what? -f FILE, or one of {', '.join(GENERATORS)}", code=2)
-    _, generate = GENERATORS[_KIND_BY_ALIAS.get(options.what, options.what)]
+    kind = _KIND_BY_ALIAS.get(options.what, options.what)
+    if options.after and kind not in KINDS_WITH_COMMAND:
+        raise CommandError(f"only {', '.join(KINDS_WITH_COMMAND)} take a command after --", code=2)
+    if kind is None:
+        if not has_manifests(options):
+            raise CommandError(f"create what? -f FILE, or one of {', '.join(GENERATORS)}, token", code=2)
+        return visit_selection(options, (), create_from_manifest, needs_match=True)
+    refuse_flags(options, f"podium create {kind}", "--filename", "--kustomize", "--recursive", "-l")
+    if not options.name:
+        raise CommandError("resource name may not be empty")
     with CommandSession.from_options(options) as session:
-        if options.what in ("role", "clusterrole"):
-            entries = create_access.split_commas(options.resource)
+        if kind == "token":
+            return create_token.print_token(session, options)
+        if kind in ("role", "clusterrole"):
+            entries = split_commas(options.resource)
             options.resource = [create_access.qualify_resource(session.discovery, entry) for entry in entries]
-        return create_objects.create_and_print(session, [generate(options)], options)
+        if kind == "job" and options.cron_job:
+            return create_objects.create_and_print(session, [copy_job(session, options)], options)
+        return create_objects.create_and_print(session, [GENERATORS[kind][1](options)], options)
 
 
-def create_from_manifests(options: argparse.Namespace) -> int:
-    from orchestrator.api.files.refusals import explain_refusal
-    from orchestrator.cli.remote import manifests
+def create_from_manifest(target: SelectedObject, options: argparse.Namespace) -> Result:
+    from orchestrator.cli.remote.manifests import locate_errors
 
-    code = 0
-    with CommandSession.from_options(options) as session:
-        for manifest in manifests.read_selected_manifests(options):
-            try:
-                create_objects.create_and_print(session, [manifest.object], options)
-            except CommandError as error:
-                code = print_error(explain_refusal(manifest, error))
-    return code
+    assert target.manifest is not None
+    with locate_errors(target.manifest):
+        return create_objects.create_companion(target, target.manifest.object, options, "created")

@@ -7,9 +7,11 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.cli.errors import CommandError, print_error
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote.discovery import Discovery
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.creation.create_workloads import ObjectGenerator
+from orchestrator.cli.verb.pairs import split_commas
 
 Object = dict[str, Any]
 RBAC = "rbac.authorization.k8s.io"
@@ -17,19 +19,24 @@ UNSERVED_RESOURCES = frozenset(("*", "users", "groups", "uids", "userextras", "s
 """Names that are valid in rules, although discovery does not list them."""
 
 
-def add_service_account_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-
-
 def build_service_account(options: argparse.Namespace) -> Object:
     return {"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": options.name}}
 
 
 def add_role_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    parser.add_argument("--verb", action="append", default=[], metavar="VERB,...")
-    parser.add_argument("--resource", action="append", default=[], metavar="RESOURCE[.GROUP][/SUB],...")
-    parser.add_argument("--resource-name", action="append", default=[], metavar="NAME")
+    parser.add_argument(
+        "--verb", action="append", default=[], metavar="VERB,...", help="the allowed verbs, such as get,list"
+    )
+    parser.add_argument(
+        "--resource",
+        action="append",
+        default=[],
+        metavar="RESOURCE[.GROUP][/SUB],...",
+        help="the resources, such as pods,deploy/scale",
+    )
+    parser.add_argument(
+        "--resource-name", action="append", default=[], metavar="NAME", help="only objects of this name; repeatable"
+    )
 
 
 def add_cluster_role_arguments(parser: argparse.ArgumentParser) -> None:
@@ -76,10 +83,6 @@ def build_rules(options: argparse.Namespace, paths: Sequence[str] = ()) -> list[
     return [*resource_rules, *([{"nonResourceURLs": split_commas(paths), "verbs": verbs}] if paths else [])]
 
 
-def split_commas(values: Sequence[str]) -> list[str]:
-    return [part for value in values for part in value.split(",") if part]
-
-
 def build_role(options: argparse.Namespace) -> Object:
     return {
         "apiVersion": f"{RBAC}/v1",
@@ -92,18 +95,24 @@ def build_role(options: argparse.Namespace) -> Object:
 def build_cluster_role(options: argparse.Namespace) -> Object:
     manifest: Object = {"apiVersion": f"{RBAC}/v1", "kind": "ClusterRole", "metadata": {"name": options.name}}
     if options.aggregation_rule:
+        refuse_flags(options, "--aggregation-rule", "--verb", "--resource", "--resource-name", "--non-resource-url")
         selector = {"matchLabels": pairs.parse_pairs(options.aggregation_rule.split(","))}
         return {**manifest, "aggregationRule": {"clusterRoleSelectors": [selector]}}
     return {**manifest, "rules": build_rules(options, options.non_resource_url)}
 
 
 def add_binding_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    parser.add_argument("--role", default="")
-    parser.add_argument("--clusterrole", default="")
-    parser.add_argument("--user", action="append", default=[])
-    parser.add_argument("--group", action="append", default=[])
-    parser.add_argument("--serviceaccount", action="append", default=[], metavar="NAMESPACE:NAME")
+    parser.add_argument("--role", default="", help="grant this Role")
+    parser.add_argument("--clusterrole", default="", help="grant this ClusterRole")
+    parser.add_argument("--user", action="append", default=[], help="to this user; repeatable")
+    parser.add_argument("--group", action="append", default=[], help="to this group; repeatable")
+    parser.add_argument(
+        "--serviceaccount",
+        action="append",
+        default=[],
+        metavar="NAMESPACE:NAME",
+        help="to this ServiceAccount; repeatable",
+    )
 
 
 def build_role_binding(options: argparse.Namespace) -> Object:
@@ -141,7 +150,7 @@ def build_subjects(options: argparse.Namespace) -> list[Object]:
 
 
 GENERATORS: dict[str, ObjectGenerator] = {
-    "serviceaccount": (add_service_account_arguments, build_service_account),
+    "serviceaccount": (None, build_service_account),
     "role": (add_role_arguments, build_role),
     "clusterrole": (add_cluster_role_arguments, build_cluster_role),
     "rolebinding": (add_binding_arguments, build_role_binding),

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from orchestrator.cli.errors import CommandError
+from orchestrator.cli.errors import CommandError, NeedsKubectl
+from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.creation.create_workloads import ObjectGenerator
 
@@ -19,11 +20,12 @@ Object = dict[str, Any]
 PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
 DATA_KEY = re.compile(r"[-.\w]+", re.ASCII)
 """Keys are checked here because the server quotes an invalid key, and a mistyped key can contain a secret value."""
+SECRET_FLAGS = {
+    "generic": "--type --from-literal --from-env-file --from-file",
+    "tls": "--cert --key",
+    "docker-registry": "--docker-server --docker-username --docker-password --docker-email",
+}
 ENTRY_FORMAT = "KEY=VALUE, with a key of letters, digits and -._"
-
-
-def add_namespace_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
 
 
 def build_namespace(options: argparse.Namespace) -> Object:
@@ -31,7 +33,9 @@ def build_namespace(options: argparse.Namespace) -> Object:
 
 
 def add_data_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--from-literal", action="append", default=[], metavar="KEY=VALUE")
+    parser.add_argument(
+        "--from-literal", action="append", default=[], metavar="KEY=VALUE", help="a key and its value; repeatable"
+    )
     parser.add_argument(
         "--from-file", action="append", default=[], metavar="[KEY=]PATH", help="a file, or all files of a folder"
     )
@@ -40,16 +44,13 @@ def add_data_arguments(parser: argparse.ArgumentParser) -> None:
     )
 
 
-def add_configmap_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    add_data_arguments(parser)
-
-
 def collect_data_entries(options: argparse.Namespace) -> dict[str, bytes]:
     """The keys and values from the options. Raises ``CommandError`` for a duplicate key or an unreadable file."""
     values: dict[str, bytes] = {}
     for argument in options.from_file:
         key, equals, file_name = argument.partition("=")
+        if not key or (equals and not file_name):  # ``Path`` would read an empty text as the current directory.
+            raise CommandError(f"--from-file: expected PATH or KEY=PATH, found {argument!r}", code=2)
         path = Path(file_name if equals else key)
         for name, content in read_data_files(path, key if equals else ""):
             add_unique_key(values, name, content)
@@ -112,20 +113,27 @@ def build_configmap(options: argparse.Namespace) -> Object:
 
 
 def add_secret_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("type_word", metavar="TYPE", choices=("generic", "tls", "docker-registry"))
-    parser.add_argument("name")
+    parser.add_argument(
+        "type_word", metavar="TYPE", choices=tuple(SECRET_FLAGS), help="generic, tls or docker-registry"
+    )
     add_data_arguments(parser)
     parser.add_argument("--type", default="", help="generic: type of the Secret (default Opaque)")
     parser.add_argument("--cert", type=Path, help="tls: file of the certificate")
     parser.add_argument("--key", type=Path, help="tls: file of the private key")
-    parser.add_argument("--docker-server", default="https://index.docker.io/v1/")
-    parser.add_argument("--docker-username", default="")
-    parser.add_argument("--docker-password", default="")
-    parser.add_argument("--docker-email", default="")
+    parser.add_argument(
+        "--docker-server", default="https://index.docker.io/v1/", help="docker-registry: address of the registry"
+    )
+    parser.add_argument("--docker-username", default="", help="docker-registry: the user")
+    parser.add_argument("--docker-password", default="", help="docker-registry: the password")
+    parser.add_argument("--docker-email", default="", help="docker-registry: the email address")
     parser.set_defaults(has_secret_arguments=True)
 
 
 def build_secret(options: argparse.Namespace) -> Object:
+    if options.type_word == "docker-registry" and options.from_file:
+        raise NeedsKubectl("podium create secret docker-registry does not take --from-file")
+    foreign = [flag for word, flags in SECRET_FLAGS.items() if word != options.type_word for flag in flags.split()]
+    refuse_flags(options, f"create secret {options.type_word}", *foreign)
     kind, values = collect_secret_values(options)
     encoded = {key: b64encode(value).decode() for key, value in values.items()}
     manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": options.name}, "type": kind}
@@ -140,6 +148,8 @@ def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, b
             raise CommandError("create secret tls needs --cert and --key", code=2)
         return "kubernetes.io/tls", {"tls.crt": read_file(options.cert), "tls.key": read_file(options.key)}
     user, password = options.docker_username, options.docker_password
+    if not user or not password:
+        raise CommandError("create secret docker-registry needs --docker-username and --docker-password", code=2)
     entry = {"username": user, "password": password, "auth": b64encode(f"{user}:{password}".encode()).decode()}
     if options.docker_email:
         entry["email"] = options.docker_email
@@ -148,7 +158,6 @@ def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, b
 
 
 def add_quota_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
     parser.add_argument("--hard", default="", metavar="KEY=AMOUNT,...", help="cpu=1,memory=1Gi,pods=10")
     parser.add_argument("--scopes", default="", metavar="SCOPE,...", help="count only these pods, such as BestEffort")
 
@@ -160,10 +169,9 @@ def build_quota(options: argparse.Namespace) -> Object:
 
 
 def add_disruption_budget_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    parser.add_argument("--selector", required=True, metavar="KEY=VALUE,...")
-    parser.add_argument("--min-available", default="")
-    parser.add_argument("--max-unavailable", default="")
+    parser.add_argument("--selector", required=True, metavar="KEY=VALUE,...", help="labels of the protected pods")
+    parser.add_argument("--min-available", default="", help="number or percentage of pods that must stay")
+    parser.add_argument("--max-unavailable", default="", help="number or percentage of pods that may be missing")
 
 
 def build_disruption_budget(options: argparse.Namespace) -> Object:
@@ -182,11 +190,15 @@ def build_disruption_budget(options: argparse.Namespace) -> Object:
 
 
 def add_priority_class_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    parser.add_argument("--value", type=int, required=True)
-    parser.add_argument("--global-default", action="store_true")
-    parser.add_argument("--description", default="")
-    parser.add_argument("--preemption-policy", choices=PREEMPTION_POLICIES, default=PREEMPTION_POLICIES[0])
+    parser.add_argument("--value", type=int, required=True, help="the priority; higher is more important")
+    parser.add_argument("--global-default", action="store_true", help="for pods that name no class")
+    parser.add_argument("--description", default="", help="when to use the class")
+    parser.add_argument(
+        "--preemption-policy",
+        choices=PREEMPTION_POLICIES,
+        default=PREEMPTION_POLICIES[0],
+        help="whether pods displace those of lower priority",
+    )
 
 
 def build_priority_class(options: argparse.Namespace) -> Object:
@@ -200,8 +212,8 @@ def build_priority_class(options: argparse.Namespace) -> Object:
 
 
 GENERATORS: dict[str, ObjectGenerator] = {
-    "namespace": (add_namespace_arguments, build_namespace),
-    "configmap": (add_configmap_arguments, build_configmap),
+    "namespace": (None, build_namespace),
+    "configmap": (add_data_arguments, build_configmap),
     "secret": (add_secret_arguments, build_secret),
     "quota": (add_quota_arguments, build_quota),
     "poddisruptionbudget": (add_disruption_budget_arguments, build_disruption_budget),

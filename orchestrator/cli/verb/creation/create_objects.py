@@ -6,38 +6,31 @@ import argparse
 from collections.abc import Sequence
 from typing import Any
 
+from orchestrator.cli.remote.resource import DiscoveredResource
+from orchestrator.cli.remote.selection import SelectedObject, add_namespace
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.show import output
+from orchestrator.cli.show.results import ResultPrinter
+from orchestrator.cli.verb.visiting import Result
 
 Object = dict[str, Any]
 
 
-def add_creation_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "--dry-run",
-        choices=("none", "server", "client"),
-        default="none",
-        help="create nothing; with -o yaml, print the manifest",
-    )
-    output.add_output_arguments(parser)
+def create_object(session: CommandSession, obj: Object, namespace: str | None) -> tuple[DiscoveredResource, Object]:
+    """A ``namespace`` becomes part of the object, so that the manifest of a dry run has the namespace too."""
+    resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
+    return resource, session.create(resource, add_namespace(obj, namespace or "") if resource.namespaced else obj)
 
 
-def create_and_print(
-    session: CommandSession, objects: Sequence[Object], options: argparse.Namespace, verb: str = "created"
-) -> int:
-    output.needs_full_objects(options.output)
-    created = []
-    dry = options.dry_run
+def create_companion(target: SelectedObject, obj: Object, options: argparse.Namespace, operation: str) -> Result:
+    """Create an object in the namespace of ``target``."""
+    is_implied = not options.namespace and target.namespace == target.session.own_namespace
+    resource, created = create_object(target.session, obj, None if is_implied else target.namespace)
+    return Result(operation, created, resource)
+
+
+def create_and_print(session: CommandSession, objects: Sequence[Object], options: argparse.Namespace) -> int:
+    printer = ResultPrinter(options, as_list=True)
     for obj in objects:
-        resource = session.discovery.find_kind(obj["apiVersion"], obj["kind"])
-        result = obj if dry == "client" else session.create(resource, obj, dry_run=dry == "server")
-        created.append((resource, result))
-        if not options.output:
-            suffix = f" ({dry} dry run)" if dry != "none" else ""
-            print(f"{resource.format_name(result['metadata']['name'])} {verb}{suffix}")
-    if options.output:
-        for line in output.format_objects(
-            created, options.output, single=len(created) == 1, managed=options.show_managed_fields
-        ):
-            print(line)
+        printer.print(*create_object(session, obj, options.namespace), "created")
+    printer.finish()
     return 0

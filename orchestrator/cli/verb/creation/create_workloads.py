@@ -11,21 +11,20 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.verb import pairs
 
 Object = dict[str, Any]
-ObjectGenerator = tuple[Callable[[argparse.ArgumentParser], None], Callable[[argparse.Namespace], Object]]
+ObjectGenerator = tuple[Callable[[argparse.ArgumentParser], None] | None, Callable[[argparse.Namespace], Object]]
 
 
 def add_deployment_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
     parser.add_argument(
         "--image", action="append", required=True, help="image of a container; repeat the option for several containers"
     )
-    parser.add_argument("--replicas", "-r", type=int, default=1)
-    parser.add_argument("--port", type=int, default=0)
+    parser.add_argument("--replicas", "-r", type=int, default=1, help="number of pods (default 1)")
+    parser.add_argument("--port", type=int, default=0, help="port on which the first container listens")
 
 
 def build_deployment(options: argparse.Namespace) -> Object:
     labels = {"app": options.name}
-    containers = [build_container(image, options.after) for image in options.image]
+    containers = [build_container(image, options.after) for image in pairs.split_commas(options.image) or [""]]
     if options.port:
         containers[0]["ports"] = [{"containerPort": options.port}]
     return {
@@ -47,12 +46,19 @@ def build_container(image: str, command: list[str]) -> Object:
 
 
 def add_service_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("type", choices=("clusterip", "nodeport", "loadbalancer", "externalname"))
-    parser.add_argument("name")
-    parser.add_argument("--tcp", action="append", default=[], metavar="PORT[:TARGET]")
-    parser.add_argument("--node-port", type=int, default=0)
+    parser.add_argument(
+        "type", choices=("clusterip", "nodeport", "loadbalancer", "externalname"), help="type of the Service"
+    )
+    parser.add_argument(
+        "--tcp",
+        action="append",
+        default=[],
+        metavar="PORT[:TARGET]",
+        help="a port and the port of the pods; repeatable",
+    )
+    parser.add_argument("--node-port", type=int, default=0, help="the first port on the nodes")
     parser.add_argument("--clusterip", default="", help="an address, or None for a headless Service")
-    parser.add_argument("--external-name", default="")
+    parser.add_argument("--external-name", default="", help="externalname: the DNS name to point to")
 
 
 SERVICE_TYPES = {
@@ -66,7 +72,7 @@ SERVICE_TYPES = {
 def build_service(options: argparse.Namespace) -> Object:
     labels = {"app": options.name}
     spec: Object = {"type": SERVICE_TYPES[options.type], "selector": labels}
-    if ports := [parse_service_port(text) for text in options.tcp]:
+    if ports := [parse_service_port(text) for text in pairs.split_commas(options.tcp)]:
         spec["ports"] = ports
     if options.node_port and ports:
         ports[0]["nodePort"] = options.node_port
@@ -76,6 +82,8 @@ def build_service(options: argparse.Namespace) -> Object:
         if not options.external_name:
             raise CommandError("create service externalname needs --external-name", code=2)
         spec["externalName"] = options.external_name
+    elif options.external_name:
+        raise CommandError(f"create service {options.type} does not take --external-name", code=2)
     elif not options.tcp and options.clusterip != "None":
         raise CommandError(f"create service {options.type} needs --tcp PORT[:TARGET]", code=2)
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": options.name, "labels": labels}, "spec": spec}
@@ -95,8 +103,9 @@ def parse_service_port(text: str) -> Object:
 
 
 def add_job_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    parser.add_argument("--image", required=True)
+    source = parser.add_mutually_exclusive_group(required=True)
+    source.add_argument("--image", help="image of the container")
+    source.add_argument("--from", dest="cron_job", metavar="cronjob/NAME", help="run the Job of this CronJob now")
 
 
 def build_job(options: argparse.Namespace) -> Object:
@@ -110,24 +119,28 @@ def build_job(options: argparse.Namespace) -> Object:
 
 
 def build_job_pod_template(options: argparse.Namespace, restart: str) -> Object:
-    entry = {**build_container(options.image, options.after), "name": options.name}
+    entry = {**build_container(options.image or "", options.after), "name": options.name}
     return {"spec": {"containers": [entry], "restartPolicy": restart}}
 
 
 def add_cronjob_arguments(parser: argparse.ArgumentParser) -> None:
-    add_job_arguments(parser)
+    parser.add_argument("--image", required=True, help="image of the container")
     parser.add_argument("--schedule", required=True, help='"*/5 * * * *"')
-    parser.add_argument("--restart", choices=("OnFailure", "Never"), default="OnFailure")
+    parser.add_argument(
+        "--restart", choices=("OnFailure", "Never"), default="OnFailure", help="restart policy (default OnFailure)"
+    )
 
 
 def build_cronjob(options: argparse.Namespace) -> Object:
-    template = {"spec": {"template": build_job_pod_template(options, options.restart)}}
+    template = {
+        "metadata": {"name": options.name},
+        "spec": {"template": build_job_pod_template(options, options.restart)},
+    }
     spec = {"schedule": options.schedule, "jobTemplate": template}
     return {"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": options.name}, "spec": spec}
 
 
 def add_ingress_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
     parser.add_argument(
         "--rule",
         action="append",
@@ -136,8 +149,10 @@ def add_ingress_arguments(parser: argparse.ArgumentParser) -> None:
         help="a path that ends in * matches as a prefix",
     )
     parser.add_argument("--default-backend", default="", metavar="SERVICE:PORT", help="for what no rule matches")
-    parser.add_argument("--annotation", action="append", default=[], metavar="KEY=VALUE")
-    parser.add_argument("--class", dest="ingress_class", default="")
+    parser.add_argument(
+        "--annotation", action="append", default=[], metavar="KEY=VALUE", help="an annotation; repeatable"
+    )
+    parser.add_argument("--class", dest="ingress_class", default="", help="name of the IngressClass")
 
 
 def build_ingress(options: argparse.Namespace) -> Object:
@@ -150,8 +165,12 @@ def build_ingress(options: argparse.Namespace) -> Object:
         spec["defaultBackend"] = parse_backend(options.default_backend, "--default-backend")
     if tls_entries := [entry for text in options.rule if (entry := parse_ingress_tls(text))]:
         spec["tls"] = tls_entries
-    if options.rule:
-        spec["rules"] = [parse_ingress_rule(text) for text in options.rule]
+    for rule in map(parse_ingress_rule, options.rule):
+        earlier = next((entry for entry in spec.setdefault("rules", []) if entry.get("host") == rule.get("host")), None)
+        if earlier:
+            earlier["http"]["paths"] += rule["http"]["paths"]
+        else:
+            spec["rules"].append(rule)
     metadata: Object = {"name": options.name}
     if options.annotation:
         metadata["annotations"] = pairs.parse_pairs(options.annotation)

@@ -6,39 +6,59 @@ import argparse
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import arguments as words
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments
+from orchestrator.cli.show.results import add_result_arguments
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.creation import create_objects
+from orchestrator.cli.verb.visiting import Result, visit_selection
 
 Object = dict[str, Any]
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("what", nargs="+", help="deploy/web or deploy web")
+    add_selection_arguments(parser, "-f", "deploy/web or deploy web")
     parser.add_argument("--port", type=int, default=0, help="port of the Service (default: the container's ports)")
     parser.add_argument("--target-port", default="", help="port of the pods, by number or name (default: as --port)")
-    parser.add_argument("--protocol", choices=("TCP", "UDP", "SCTP"), default="")
+    parser.add_argument(
+        "--protocol",
+        choices=("TCP", "UDP", "SCTP"),
+        default="",
+        help="protocol of the ports (default: as in the container)",
+    )
     parser.add_argument("--name", default="", help="name of the Service (default: name of the exposed object)")
-    parser.add_argument("--type", choices=("ClusterIP", "NodePort", "LoadBalancer"), default="")
+    parser.add_argument(
+        "--type",
+        choices=("ClusterIP", "NodePort", "LoadBalancer"),
+        default="",
+        help="type of the Service (default ClusterIP)",
+    )
     parser.add_argument(
         "--selector",
         default="",
         metavar="KEY=VALUE,...",
         help="selector of the Service (default: that of the exposed object)",
     )
-    parser.add_argument("--labels", "-l", default="", metavar="KEY=VALUE,...")
+    parser.add_argument(
+        "--labels",
+        "-l",
+        default="",
+        metavar="KEY=VALUE,...",
+        help="labels of the Service (default: those of the object)",
+    )
     parser.add_argument("--cluster-ip", default="", help="an address, or None for a headless Service")
-    create_objects.add_creation_arguments(parser)
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    with CommandSession.from_options(options) as session:
-        resource, name = words.select_one_object(session, options.what)
-        manifest = build_service(session.get(resource, name), resource.format_name(name), options)
-        return create_objects.create_and_print(session, [manifest], options, verb="exposed")
+    return visit_selection(options, options.what, expose_object)
+
+
+def expose_object(target: SelectedObject, options: argparse.Namespace) -> Result:
+    return create_objects.create_companion(
+        target, build_service(target.fetch(), target.title, options), options, "exposed"
+    )
 
 
 def build_service(source: Object, title: str, options: argparse.Namespace) -> Object:
@@ -60,6 +80,8 @@ def derive_selector(source: Object, title: str, options: argparse.Namespace) -> 
         labels = source["metadata"].get("labels") or {}
     else:
         labels = (source.get("spec") or {}).get("selector") or {}
+        if labels.get("matchExpressions"):
+            raise CommandError(f"a Service cannot have the matchExpressions of {title}; give --selector")
         labels = (
             labels.get("matchLabels") or {} if source["kind"] not in ("Service", "ReplicationController") else labels
         )

@@ -9,6 +9,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.durations import parse_duration_argument
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.results import add_result_arguments
 from orchestrator.cli.verb import pairs
 from orchestrator.cli.verb.creation import create_objects
 from orchestrator.cli.verb.creation.foreground import attach_until_exit, delete_pod
@@ -17,11 +18,13 @@ Object = dict[str, Any]
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("name")
-    parser.add_argument("--image", required=True)
+    parser.add_argument("name", help="name of the new object")
+    parser.add_argument("--image", required=True, help="image of the container")
     parser.add_argument("--port", type=int, default=0, help="port on which the container listens")
     parser.add_argument("--expose", action="store_true", help="also create a Service for the port")
-    parser.add_argument("--env", action="append", default=[], metavar="KEY=VALUE")
+    parser.add_argument(
+        "--env", action="append", default=[], metavar="KEY=VALUE", help="an environment variable; repeatable"
+    )
     parser.add_argument("--labels", "-l", default="", metavar="KEY=VALUE,...", help="default run=NAME")
     parser.add_argument(
         "--restart", choices=("Always", "OnFailure", "Never"), help="default Always, in the foreground Never"
@@ -37,18 +40,20 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         metavar="DURATION",
         help="how long the pod may take to run (default 1m)",
     )
-    parser.add_argument("--image-pull-policy", default="")
+    parser.add_argument("--image-pull-policy", default="", help="Always, IfNotPresent or Never")
     parser.add_argument(
         "--command",
         dest="as_command",
         action="store_true",
         help="the words after -- are the command, not arguments of the image's command",
     )
-    create_objects.add_creation_arguments(parser)
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
+    if not options.name or not options.image:
+        raise CommandError("the name and --image may not be empty", code=2)
     if options.expose and not options.port:
         raise CommandError("--expose needs --port", code=2)
     if options.rm and not is_foreground(options):

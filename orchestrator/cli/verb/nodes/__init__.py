@@ -1,4 +1,4 @@
 """The verbs that manage nodes.
 
-In reading order: ``cordon``, ``uncordon``, ``drain``, ``taint``, ``node`` (adds simulated nodes).
+In reading order: ``cordon`` (also ``uncordon``), ``drain``, ``taint``, ``node`` (adds simulated nodes).
 """

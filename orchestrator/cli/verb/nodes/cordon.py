@@ -1,39 +1,45 @@
-"""``podium cordon``: mark nodes unschedulable. ``uncordon`` and ``drain`` use these functions too."""
+"""``podium cordon`` and ``podium uncordon``: mark nodes unschedulable or schedulable. ``drain`` cordons too."""
 
 from __future__ import annotations
 
 import argparse
+import re
+from collections.abc import Sequence
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments, select_all_or_fail
 from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.show.results import ResultPrinter, add_dry_run_argument
+from orchestrator.cli.verb.visiting import Result, visit_objects
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("nodes", nargs="*", help="node-1 node-2")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
+    add_selection_arguments(parser, "-l", "node-1 node-2")
+    add_dry_run_argument(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
     with CommandSession.from_options(options) as session:
-        for name in select_node_names(session, options):
-            set_unschedulable(session, name, unschedulable=True)
-    return 0
+        visit_objects(select_nodes(session, options), options, set_unschedulable, ResultPrinter(options))
+    return session.exit_code
 
 
-def select_node_names(session: CommandSession, options: argparse.Namespace) -> list[str]:
-    if options.nodes:
-        return [name.removeprefix("node/") for name in options.nodes]
-    if not options.selector:
+def select_nodes(session: CommandSession, options: argparse.Namespace) -> list[SelectedObject]:
+    """As in kubectl, a missing node ends the command before any node has changed."""
+    if not options.what and not (options.label_selector or "").strip():
         raise CommandError("which nodes? give names or -l SELECTOR", code=2)
-    return [item["metadata"]["name"] for item in session.list(session.find_resource("nodes"), labels=options.selector)]
+    return select_all_or_fail(session, options, build_node_words(options.what))
 
 
-def set_unschedulable(session: CommandSession, name: str, *, unschedulable: bool) -> None:
-    nodes = session.find_resource("nodes")
-    verb = "cordoned" if unschedulable else "uncordoned"
-    already = bool(session.get(nodes, name)["spec"].get("unschedulable")) == unschedulable
-    if not already:
-        session.patch(nodes, name, {"spec": {"unschedulable": unschedulable or None}})
-    print(f"node/{name} {'already ' if already else ''}{verb}", flush=True)
+def build_node_words(names: Sequence[str]) -> list[str]:
+    return ["nodes", *(re.sub("^(no|node|nodes)/", "", name) for name in names)]
+
+
+def set_unschedulable(node: SelectedObject, options: argparse.Namespace) -> Result:
+    unschedulable = options.command != "uncordon"
+    operation = "cordoned" if unschedulable else "uncordoned"
+    if bool(node.fetch()["spec"].get("unschedulable")) == unschedulable:
+        return Result(f"already {operation}")
+    return Result(operation, node.patch({"spec": {"unschedulable": unschedulable or None}}))

@@ -8,23 +8,22 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.remote import session as sessions
 from orchestrator.cli.remote.connection import ApiError
-from orchestrator.cli.remote.durations import parse_duration_argument
+from orchestrator.cli.remote.durations import WEEK_SECONDS, add_timeout_argument
+from orchestrator.cli.remote.selection import SelectedObject, has_labels
 from orchestrator.cli.remote.session import CommandSession
-from orchestrator.cli.remote.watching import watch_object
 from orchestrator.cli.show.progress import show_progress
-from orchestrator.cli.verb.nodes.cordon import select_node_names, set_unschedulable
+from orchestrator.cli.show.results import ResultPrinter, mark_dry_run
+from orchestrator.cli.verb.nodes import cordon
+from orchestrator.cli.verb.visiting import Result, visit_objects
 
 Object = dict[str, Any]
 RETRY_SECONDS = 5.0
 """The delay before retrying an eviction that a PodDisruptionBudget refused; kubectl's value."""
-NO_TIMEOUT_SECONDS = 7 * 86400.0
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("nodes", nargs="*", help="node-1 node-2")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
+    cordon.arguments(parser)
     parser.add_argument("--pod-selector", default="", metavar="LABELS", help="evict only these pods")
     parser.add_argument(
         "--ignore-daemonsets", action="store_true", help="leave the pods of DaemonSets, which would be recreated"
@@ -36,31 +35,41 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         "--force", action="store_true", help="also evict pods without a controller, which are not recreated"
     )
     parser.add_argument("--disable-eviction", action="store_true", help="delete pods and ignore PodDisruptionBudgets")
-    parser.add_argument("--grace-period", type=int, default=-1, metavar="SECONDS")
     parser.add_argument(
-        "--timeout",
-        type=parse_duration_argument,
-        default=0.0,
-        metavar="DURATION",
-        help="give up after this time (default: no limit)",
+        "--grace-period", type=int, default=-1, metavar="SECONDS", help="time for each pod to terminate"
     )
-    sessions.add_cluster_arguments(parser)
+    add_timeout_argument(parser)
 
 
 def run(options: argparse.Namespace) -> int:
+    """Cordon all nodes first, so that no replacement of a pod starts on the next node."""
+    has_labels({"metadata": {}}, options.pod_selector)  # Refuses an invalid selector before a node is cordoned.
+    printer = ResultPrinter(options)
     with CommandSession.from_options(options) as session:
-        pods = session.find_resource("pods")
-        for name in select_node_names(session, options):
-            set_unschedulable(session, name, unschedulable=True)
-            node_pods = session.list(pods, "", labels=options.pod_selector, fields=f"spec.nodeName={name}")
-            evictable = select_pods_to_evict(name, node_pods, options)
-            deadline = time.monotonic() + (options.timeout or NO_TIMEOUT_SECONDS)
-            for pod in evictable:
-                evict_pod(session, pod, options, deadline)
-            for pod in evictable:
-                wait_for_pod_deletion(session, pod, deadline)
-            print(f"node/{name} drained")
-    return 0
+        nodes = cordon.select_nodes(session, options)
+        visit_objects(nodes, options, cordon.set_unschedulable, printer)
+        if not session.exit_code:
+            visit_objects(nodes, options, drain_node, printer)
+    return session.exit_code
+
+
+def drain_node(node: SelectedObject, options: argparse.Namespace) -> Result:
+    session, resource = node.session, node.session.find_resource("pods")
+    node_pods = session.list(resource, "", labels=options.pod_selector, fields=f"spec.nodeName={node.name}")
+    pods = {
+        pod["metadata"]["uid"]: SelectedObject(session, resource, pod["metadata"]["namespace"], pod["metadata"]["name"])
+        for pod in select_pods_to_evict(node.name, node_pods, options)
+    }
+    deadline = time.monotonic() + (options.timeout or WEEK_SECONDS)
+    for pod in pods.values():
+        print(mark_dry_run(f"evicting pod {pod.namespace}/{pod.name}", options), flush=True)
+    if options.dry_run != "client":
+        evict_pods(list(pods.values()), options, deadline)
+    for uid, pod in pods.items() if options.dry_run == "none" else ():
+        with show_progress(f"waiting until pod {pod.namespace}/{pod.name} is gone"):
+            if None not in pod.watch(deadline - time.monotonic(), uid):
+                raise CommandError(f"pod {pod.namespace}/{pod.name} was evicted but still exists after the timeout")
+    return Result("drained")
 
 
 def select_pods_to_evict(node: str, pods: Sequence[Object], options: argparse.Namespace) -> list[Object]:
@@ -98,47 +107,31 @@ def find_eviction_blocker(pod: Object, options: argparse.Namespace) -> str:
     return ""
 
 
-def evict_pod(session: CommandSession, pod: Object, options: argparse.Namespace, deadline: float) -> None:
-    """Evict a pod; retry until ``deadline`` while a PodDisruptionBudget refuses."""
-    metadata = pod["metadata"]
-    namespace, name = metadata["namespace"], metadata["name"]
-    path = session.find_resource("pods").build_path(namespace, name)
-    grace = {"gracePeriodSeconds": options.grace_period} if options.grace_period >= 0 else {}
-    eviction = {
-        "apiVersion": "policy/v1",
-        "kind": "Eviction",
-        "metadata": {"name": name, "namespace": namespace},
-        "deleteOptions": grace,
-    }
-    print(f"evicting pod {namespace}/{name}", flush=True)
-    with show_progress(f"evicting pod {namespace}/{name}") as spinner:
-        while True:
-            try:
-                if options.disable_eviction:
-                    session.connection.request(
-                        "DELETE", path, None, {"apiVersion": "v1", "kind": "DeleteOptions", **grace}
-                    )
-                else:
-                    session.connection.request("POST", f"{path}/eviction", None, eviction)
-            except ApiError as error:
-                if error.code == 404:
-                    return
-                if error.code != 429:
-                    raise
-                if time.monotonic() + RETRY_SECONDS > deadline:
-                    raise CommandError(f"pod {namespace}/{name} was not evicted in time: {error}") from error
-                spinner.set_text(f"pod {namespace}/{name}: {error}; retrying in {RETRY_SECONDS:.0f} s")
-                time.sleep(RETRY_SECONDS)
-                continue
-            return
+def evict_pods(pods: Sequence[SelectedObject], options: argparse.Namespace, deadline: float) -> None:
+    """Evict the pods. Those that a PodDisruptionBudget protects are tried again until ``deadline``."""
+    with show_progress("evicting pods") as spinner:
+        while refusals := [(pod, reason) for pod in pods if (reason := evict_pod(pod, options))]:
+            pods, (first, reason) = [pod for pod, _ in refusals], refusals[0]
+            if time.monotonic() + RETRY_SECONDS > deadline:
+                raise CommandError(f"pod {first.namespace}/{first.name} was not evicted in time: {reason}")
+            spinner.set_text(f"pod {first.namespace}/{first.name}: {reason}; retrying in {RETRY_SECONDS:.0f} s")
+            time.sleep(RETRY_SECONDS)
 
 
-def wait_for_pod_deletion(session: CommandSession, pod: Object, deadline: float) -> None:
-    metadata = pod["metadata"]
-    name = f"{metadata['namespace']}/{metadata['name']}"
-    pods, seconds = session.find_resource("pods"), deadline - time.monotonic()
-    with show_progress(f"waiting until pod {name} is gone"):
-        if None not in watch_object(
-            session, pods, metadata["namespace"], metadata["name"], seconds, uid=metadata["uid"]
-        ):
-            raise CommandError(f"pod {name} was evicted but still exists after the timeout")
+def evict_pod(pod: SelectedObject, options: argparse.Namespace) -> str:
+    """Return the server's message if the eviction must be tried again later, else ""."""
+    body: Object = {"apiVersion": "v1", "kind": "DeleteOptions"}
+    body |= {"gracePeriodSeconds": options.grace_period} if options.grace_period >= 0 else {}
+    body |= {"dryRun": ["All"]} if options.dry_run == "server" else {}
+    metadata = {"name": pod.name, "namespace": pod.namespace}
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": metadata, "deleteOptions": body}
+    try:
+        if options.disable_eviction:
+            pod.session.connection.request("DELETE", pod.build_path(), None, body)
+        else:
+            pod.session.connection.request("POST", pod.build_path("eviction"), None, eviction)
+    except ApiError as error:
+        if error.code not in (404, 429):
+            raise
+        return str(error) if error.code == 429 else ""
+    return ""

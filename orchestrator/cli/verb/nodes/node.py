@@ -39,7 +39,7 @@ SERVER_METADATA = (
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("action", choices=["add"])
+    parser.add_argument("action", choices=["add"], help="what to do")
     parser.add_argument("--count", type=int, default=1, metavar="N", help="how many nodes (default 1)")
     parser.add_argument(
         "--like", default="", metavar="FILE", help="a manifest of one Node, whose size, labels and taints they get"

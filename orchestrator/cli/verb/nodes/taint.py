@@ -8,39 +8,36 @@ from typing import Any
 
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote import session as sessions
-from orchestrator.cli.remote.session import CommandSession
+from orchestrator.cli.remote.selection import SelectedObject, add_selection_arguments
+from orchestrator.cli.show.results import add_result_arguments
+from orchestrator.cli.verb.nodes.cordon import build_node_words
+from orchestrator.cli.verb.visiting import Result, retry_on_conflict, visit_selection
 
 Object = dict[str, Any]
 EFFECTS = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("words", nargs="+", help="node-1 key=value:NoSchedule other-")
+    add_selection_arguments(parser, "-l --all", "node-1 key=value:NoSchedule other-")
     parser.add_argument("--overwrite", action="store_true", help="allow changing the value of an existing taint")
-    parser.add_argument("-l", "--selector", default="", metavar="LABELS")
-    parser.add_argument("--all", action="store_true", help="all nodes")
+    add_result_arguments(parser)
     sessions.add_cluster_arguments(parser)
 
 
 def run(options: argparse.Namespace) -> int:
-    node_names, changes = split_nodes_and_taints(options.words)
-    with CommandSession.from_options(options) as session:
-        resource = session.find_resource("nodes")
-        if not node_names:
-            if not options.all and not options.selector:
-                raise CommandError("which nodes? give names, -l SELECTOR or --all", code=2)
-            node_names = [item["metadata"]["name"] for item in session.list(resource, labels=options.selector)]
-        for name in node_names:
-            node = session.get(resource, name)
-            taints = apply_taint_changes(
-                f"node/{name}", node["spec"].get("taints") or [], changes, overwrite=options.overwrite
-            )
-            revision = node["metadata"]["resourceVersion"]
-            session.patch(
-                resource, name, {"metadata": {"resourceVersion": revision}, "spec": {"taints": taints or None}}
-            )
-            print(f"node/{name} {'untainted' if all(remove for _, remove in changes) else 'tainted'}")
-    return 0
+    node_names, changes = split_nodes_and_taints(options.what)
+    operation = "untainted" if all(remove for _, remove in changes) else "tainted"
+
+    def write_taints(node: SelectedObject) -> Object:
+        obj = node.fetch()
+        taints = apply_taint_changes(node.title, obj["spec"].get("taints") or [], changes, overwrite=options.overwrite)
+        revision = obj["metadata"]["resourceVersion"]
+        return node.patch({"metadata": {"resourceVersion": revision}, "spec": {"taints": taints or None}})
+
+    def taint_node(node: SelectedObject, options: argparse.Namespace) -> Result:
+        return Result(operation, retry_on_conflict(lambda: write_taints(node)))
+
+    return visit_selection(options, build_node_words(node_names), taint_node)
 
 
 def split_nodes_and_taints(args: Sequence[str]) -> tuple[list[str], list[tuple[Object, bool]]]:

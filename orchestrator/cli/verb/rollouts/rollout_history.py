@@ -14,12 +14,22 @@ Object = dict[str, Any]
 REVISION_ANNOTATION = "deployment.kubernetes.io/revision"
 CHANGE_CAUSE_ANNOTATION = "kubernetes.io/change-cause"
 TEMPLATE_HASH_LABEL = "pod-template-hash"
+KEPT_ANNOTATIONS = (
+    "kubectl.kubernetes.io/last-applied-configuration",
+    "deprecated.deployment.rollback.to",
+    *(
+        f"deployment.kubernetes.io/{name}"
+        for name in ("revision", "revision-history", "desired-replicas", "max-replicas")
+    ),
+)
+"""The annotations of a Deployment that a rollback does not take from the ReplicaSet."""
 
 
 class RolloutRevision(NamedTuple):
     number: int
     cause: str
     template: Object
+    annotations: Object | None = None
 
 
 def list_revisions(session: CommandSession, resource: DiscoveredResource, obj: Object) -> list[RolloutRevision]:
@@ -49,9 +59,18 @@ def parse_replica_set(entry: Object) -> RolloutRevision | None:
     number = annotations.get(REVISION_ANNOTATION, "")
     if not number.isdigit():
         return None
-    return RolloutRevision(
-        int(number), annotations.get(CHANGE_CAUSE_ANNOTATION, ""), strip_hash_label(entry["spec"]["template"])
-    )
+    cause, template = annotations.get(CHANGE_CAUSE_ANNOTATION, ""), strip_hash_label(entry["spec"]["template"])
+    others = {
+        key: value for key, value in annotations.items() if key not in (*KEPT_ANNOTATIONS, CHANGE_CAUSE_ANNOTATION)
+    }
+    return RolloutRevision(int(number), cause, template, others or None)
+
+
+def restore_annotations(deployment: Object, revision: RolloutRevision) -> Object:
+    """The annotations of the Deployment after a rollback to ``revision``."""
+    current = deployment["metadata"].get("annotations") or {}
+    cause = {CHANGE_CAUSE_ANNOTATION: revision.cause} if revision.cause else {}
+    return {key: current[key] for key in KEPT_ANNOTATIONS if key in current} | (revision.annotations or {}) | cause
 
 
 def parse_controller_revision(entry: Object) -> RolloutRevision | None:
