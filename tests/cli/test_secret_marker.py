@@ -102,7 +102,7 @@ SCRIPT = f"""
 1 create secret generic colon --from-env-file colon.env
 0 create secret generic large --from-file large.txt
 0 label secret/large size=large
-1 diff -f broken
+2 diff -f broken
 1 diff -f secret-3.json => data.password: *** (before) -> *** (after)
 0 diff -f secret-2.json
 1 diff secrets --at REVISION => data.password

@@ -18,7 +18,9 @@ INTRODUCTION = """# Commands
 This page lists every command with its arguments. In a terminal, run `podium help` or `podium COMMAND --help`."""
 MIN_SHARING_COMMANDS = 5
 """The page explains an option only once if it has the same meaning in this many commands."""
-CONNECTION_FLAGS = ("`--kubeconfig`", "`--context`", "`--cluster`", "`--as`", "`--as-group`", "`--as-uid`")
+CONNECTION_FLAGS = tuple(
+    f"`--{name}`" for name in ("kubeconfig", "context", "cluster", "request-timeout", "as", "as-group", "as-uid")
+)
 ESCAPES = {"*": r"\*", "|": r"\|", "<": "&lt;"}
 
 

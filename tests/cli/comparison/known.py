@@ -88,7 +88,7 @@ DIFFERENCES = (
     Difference("`-o wide` is refused before a write, not after it", r"^(?!get).* -o wide", refuses),
     Difference(
         "a client dry run fails if the real command would fail",
-        r"^(delete|scale|set) .*--dry-run(=client| |$)",
+        r"^(delete|scale|set|create) .*--dry-run(=client| |$)",
         refuses,
     ),
     Difference(
@@ -107,6 +107,7 @@ DIFFERENCES = (
         refuses,
     ),
     Difference("`get --watch` takes one type or one name", r"^get cm a b (-w|--watch-only)", refuses),
+    Difference("an option after `--` is refused, not read as a name", r" cm -- a.* '?-", refuses),
     Difference("`cp` fails for a missing file", r"^cp .*missing", refuses),
     # Podium prints otherwise.
     Difference("every dry run is marked", r"^(taint|patch) .*--dry-run", prints_otherwise),
@@ -119,6 +120,9 @@ DIFFERENCES = (
         "a client dry run of a manifest adds only a namespace that `-n` gives",
         r"^(apply|create) .*--dry-run(=client)? -o (json|yaml)",
         prints_otherwise,
+    ),
+    Difference(
+        "`get -f` prints a List for several manifests, also if some are missing", r"^get -f .* '?-o", prints_otherwise
     ),
     Difference("`run --expose` creates the Service first", r"^run .*--expose.* -o name", prints_otherwise),
 )
