@@ -12,7 +12,7 @@ from pathlib import Path
 
 import structlog
 
-from tests.cli.comparison.known import find_reason, translate
+from tests.cli.comparison.known import EXAMPLES, find_reason, translate
 from tests.cli.comparison.lines import PROGRAM_VERBS, generate_lines
 from tests.cli.comparison.outcomes import observe, read_recording, run_in_process, run_program
 from tests.cli.comparison.sites import ObjectSite, ProgramSite
@@ -69,7 +69,8 @@ def compare_lines(site, lines, options):
 def main():
     options = parse_options()
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
-    lines, entries = generate_lines(options.seed, options.lines), []
+    generated, entries = generate_lines(options.seed, options.lines), []
+    lines = dict.fromkeys([*generated, *map(str.strip, EXAMPLES.strip().splitlines() if options.record else ())])
     for site_class in (ObjectSite, ProgramSite):
         own_lines = [line for line in lines if (line.split()[0] in PROGRAM_VERBS) == (site_class is ProgramSite)]
         with tempfile.TemporaryDirectory() as folder, site_class(Path(folder)) as site:
@@ -78,9 +79,9 @@ def main():
         options.record.write_bytes(
             lzma.compress("\n".join(json.dumps(entry, sort_keys=True) for entry in entries).encode())
         )
-    differing = [entry for entry in entries if "podium" in entry]
+    differing = [entry for entry in entries if "podium" in entry and entry["line"] in generated]
     counts = Counter((classify(entry["kubectl"], entry["podium"]), bool(entry["reasons"])) for entry in differing)
-    print(f"{len(entries) - counts.total()} of {len(entries)} lines have kubectl's outcome")
+    print(f"{len(generated) - counts.total()} of {len(generated)} lines have kubectl's outcome")
     for (kind, is_known), count in sorted(counts.items()):
         print(f"{count:5} {kind}, {'listed' if is_known else 'NOT LISTED'}")
     return 0 if all(is_known for _, is_known in counts) else 1

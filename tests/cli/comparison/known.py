@@ -70,7 +70,7 @@ DIFFERENCES = (
     ),
     Difference(
         "`apply`, `create` and `diff` keep a manifest's namespace against `-n`, with a warning",
-        r"^(apply|create|diff) .*-f (shop|unknown).yaml.* (-n|--namespace)",
+        r"^(apply|create|diff) .*-f (shop|unknown).yaml.* (-n (?!'')|--namespace)",
         accepts_more,
     ),
     Difference(
@@ -84,11 +84,17 @@ DIFFERENCES = (
         lambda words, kubectl, podium: kubectl["code"] == podium["code"],
     ),
     Difference("a new taint is the last of its list, not the first", r"^taint .*\w:\w+( |$)", orders_taints_otherwise),
+    Difference("`expose` takes a StatefulSet", r"^expose .*sts/db", accepts_more),
+    Difference(
+        "`get --ignore-not-found` also works with `--sort-by`, and with `-f -l`",
+        r"^get .*(--sort-by|-f .* (-l|--selector)).* --ignore-not-found",
+        lambda words, kubectl, podium: not kubectl["output"],
+    ),
     # Podium refuses more.
     Difference("`-o wide` is refused before a write, not after it", r"^(?!get).* -o wide", refuses),
     Difference(
         "a client dry run fails if the real command would fail",
-        r"^(delete|scale|set|create) .*--dry-run(=client| |$)",
+        r"^(delete|scale|set|create|replace) .*--dry-run(=client| |$)",
         refuses,
     ),
     Difference(
@@ -98,7 +104,7 @@ DIFFERENCES = (
     ),
     Difference(
         "an argument without an effect is refused",
-        r"^set env (?!.*[A-Z][=-])|^auth whoami extra|^diff -f empty|^get --raw",
+        r"^set env (?!.*[A-Z][=-])|^auth whoami extra| -f empty|^get --raw|^create .* -- extra",
         refuses,
     ),
     Difference(
@@ -122,10 +128,43 @@ DIFFERENCES = (
         prints_otherwise,
     ),
     Difference(
-        "`get -f` prints a List for several manifests, also if some are missing", r"^get -f .* '?-o", prints_otherwise
+        "if a manifest fails, `-o` of `get` still prints a List, and `-o` of `apply` a single object",
+        r"^(get -f|apply -f unknown).* '?-o",
+        prints_otherwise,
     ),
     Difference("`run --expose` creates the Service first", r"^run .*--expose.* -o name", prints_otherwise),
 )
+
+EXAMPLES = """
+    delete secrets --all -l app=a
+    taint node-1 k=2:NoSchedule
+    exec p echo a
+    annotate -k overlay k=v
+    logs two side -c ''
+    delete configmaps a -l app=a
+    apply -f shop.yaml -n default
+    get -f unknown.yaml -l app=b
+    create cm new --from-literal=k=v --from-env-file=settings.env
+    create deployment new --image=a,b -- x
+    label cm a k=v --list
+    taint nodes node-3 j:PreferNoSchedule
+    expose sts/db --name=new
+    get deploy,sts --sort-by=.metadata.name --ignore-not-found
+    label cm a k=v -o wide
+    delete cm missing --dry-run
+    set image cronjob/nightly main=new log=new
+    auth whoami extra
+    rollout restart deploy -l ''
+    get cm a b -w --request-timeout=3s
+    delete cm -- a -n shop
+    cp p:@/missing copy
+    patch cm a -p 'data: {k: new}' --dry-run=server
+    rollout undo deploy/web -o yaml
+    apply -f a.yaml --dry-run=client -o json
+    get -f new.yaml '-ojsonpath={.items[0].metadata.name}'
+    run new --image=app --port=80 --expose -o name
+"""
+"""A line for each entry. Every recording has these lines beside the generated ones."""
 
 
 def translate(line):

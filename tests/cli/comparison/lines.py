@@ -40,7 +40,7 @@ PARTS = {
 OBJECT_LINES = (
     (8, "get ($ALL_MAPS|$MAPS|cm|deploy,sts|pods p q|nodes -l tier|secrets -A) $READ [--ignore-not-found]"),
     (1, "get --raw (/livez|/missing|/livez pods|/livez -l a=b|/livez -o yaml)"),
-    (1, "get (cm a|cm -l app=b|cm a b|cm ''|cm,secret) (-w|--watch-only) --request-timeout=1s [-o name|-o yaml]"),
+    (1, "get (cm a|cm -l app=b|cm a b|cm ''|cm,secret) (-w|--watch-only) --request-timeout=3s [-o name|-o yaml]"),
     (2, "describe ($MAPS|$WORKLOADS|pod p|svc/web|node node-1|cm -A -l app=a) [--show-events=false|--show-events]"),
     (8, "delete $ALL_MAPS [--ignore-not-found|--ignore-not-found=true|--wait=false|--wait] $DRY_RUN [-o name]"),
     (
@@ -179,7 +179,9 @@ PROGRAM_LINES = (
 )
 PROGRAM_VERBS = ("logs", "exec", "cp")
 INNERMOST_CHOICE = re.compile(r"\(([^()\[\]]*)\)|\[([^()\[\]]*)\]")
-OPTION_SHARE = 0.45
+OPTION_SHARE = 0.4
+USUAL_SHARE = 0.25
+"""How often the first alternative, which is correct, is preferred. Otherwise most lines would have some mistake."""
 
 
 def expand(template, random):
@@ -189,7 +191,8 @@ def expand(template, random):
     def choose(match):
         if match[1] is None and random.random() > OPTION_SHARE:
             return ""
-        return random.choice(match[0][1:-1].split("|"))
+        alternatives = match[0][1:-1].split("|")
+        return alternatives[0] if match[1] and random.random() < USUAL_SHARE else random.choice(alternatives)
 
     while INNERMOST_CHOICE.search(template):
         template = INNERMOST_CHOICE.sub(choose, template)

@@ -49,7 +49,8 @@ def run_program(program, site, words):
 def observe(run, site, line):
     """The outcome of a line, and its error messages. The site then has its original state again."""
     words = [word.replace("@/", f"{site.work}/") for word in shlex.split(line)]
-    code, output, errors = run(site, words)
+    with site.let_time_pass():
+        code, output, errors = run(site, words)
     # Podium exits with 2 for a malformed line. Only for `diff` do 1 and 2 mean different things in kubectl.
     code = 1 if code == 2 and words[0] != "diff" else code
     return {"code": code, "output": read_output(words, output), "changes": site.take_changes()}, errors

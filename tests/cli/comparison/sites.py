@@ -2,7 +2,9 @@
 
 import re
 import shutil
-from contextlib import ExitStack, suppress
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 
 from podium import Cluster, StatusError
 from tests.cli.comparison import objects
@@ -83,6 +85,9 @@ class Site(ExitStack):
             (self.work / name).parent.mkdir(parents=True, exist_ok=True)
             (self.work / name).write_text(text)
 
+    def let_time_pass(self):
+        return nullcontext()
+
     def take_changes(self):
         if changes := subtract(self.baseline, self.read_state()):
             self.undo(changes)
@@ -103,6 +108,23 @@ class ObjectSite(Site):
         self.cluster.apply(objects.build("Namespace", "shop", namespace=""))
         self.apply_stages(lambda namespace, name: True)
         self.reset_nodes()
+
+    @contextmanager
+    def let_time_pass(self):
+        """Advance the virtual clock while a command waits, because a controller may repeat a write after a delay."""
+        has_ended = threading.Event()
+
+        def advance():
+            while not has_ended.wait(0.5):
+                self.settle(1)
+
+        with ThreadPoolExecutor(1) as pool:
+            advancing = pool.submit(advance)
+            try:
+                yield
+            finally:
+                has_ended.set()
+                advancing.result()
 
     def settle(self, seconds):
         self.cluster.advance(seconds)

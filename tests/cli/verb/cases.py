@@ -22,7 +22,8 @@ def check_row(site, row):
     lines, *expectations = row.split(" => ")
     expected_code, _, lines = lines.partition(" ")
     try:
-        results = [run_in_process(site, shlex.split(line)) for line in lines.split(" && ")]
+        with site.let_time_pass():
+            results = [run_in_process(site, shlex.split(line)) for line in lines.split(" && ")]
     finally:
         changed = sorted(site.take_changes())
     text = "".join(results[-1][1:])

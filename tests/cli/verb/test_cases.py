@@ -138,14 +138,14 @@ def test_a_flag_has_its_effect_or_is_refused(object_site, row):
 0 get nodes -l app=none => ^No resources found$
 1 get cm missing => !No resources found
 0 get cm missing --ignore-not-found => !.
-0 get cm a -w --request-timeout 1s -o yaml => ^---\napiVersion
+0 get cm a -w --request-timeout 3s -o yaml => ^---\napiVersion
 0 describe pod/p svc/web node/node-1 deploy/web => ^Events: => ^Endpoints: => ^Non-terminated Pods
     => ^NewReplicaSet: +web-
 0 describe pod/p => Normal +Started
 0 describe pod/p --show-events=false => !Normal +Started
 0 events --for pod/p => ^LAST SEEN => Started => !pod/q
 0 events --for pod/p --types warning => ^No events found in default namespace$ => !LAST SEEN
-0 events --for pod/p --no-headers -w --request-timeout 1s => Started => !LAST SEEN
+0 events --for pod/p --no-headers -w --request-timeout 3s => Started => !LAST SEEN
 0 events --for pod/p -o name => ^event/p\.
 0 top nodes --sort-by memory => \ANAME +CPU.*\nnode-3
 0 top pods -A --containers -l app=web => ^NAMESPACE +POD +NAME => ^shop
