@@ -1,6 +1,7 @@
 """A machine without Docker, made of namespaces, whose ordinary user has the account that rootless Podman needs."""
 
 import json
+import os
 import shlex
 import shutil
 import subprocess
@@ -63,6 +64,14 @@ class PodmanMachine:
         podium = f'podium() {{ {shlex.quote(user.python)} -m orchestrator.cli.main "$@"; }}; cd\n'
         environment = user.environment | {"XDG_RUNTIME_DIR": f"/run/user/{UID}"}
         return run_command([*self.enter, *user.switch, "sh", "-ec", podium + script], environment, timeout, stdin)
+
+    def cut_power(self):
+        """Kill all processes of the user, and clear the directories that a boot clears."""
+        script = f"""
+        while PIDS=$(ps -o pid= -U {UID}); do kill -KILL $PIDS || true; sleep 0.1; done
+        rm -rf /run/user/{UID}/* /dev/shm/*
+        """
+        run_command([*self.enter, "sh", "-ec", script], dict(os.environ), 60, None)
 
     def apply(self, *objects):
         self.run("podium apply -f -", json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))

@@ -3,9 +3,11 @@
 import json
 import os
 import re
+import shlex
 
 import pytest
 
+from orchestrator.kubelet.runtime.docker.specification import POD_UID
 from tests.e2e import pod_fields
 from tests.e2e.images import USERS, build_busybox_archive
 from tests.e2e.podman_machine import USE_OVERLAY, start_podman_machine
@@ -20,6 +22,7 @@ CLAIM = {
     "metadata": {"name": "data"},
     "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}},
 }
+POLICIES = ("Always", "Never")
 FETCH = "podium exec web -- busybox timeout 5 busybox wget -qO- http://web.default.svc.cluster.local/page"
 
 
@@ -180,3 +183,26 @@ def test_the_advice_about_vfs_ends_the_warning_and_keeps_the_cluster():
         machine.run(f"cat >{warning.split()[-1].removesuffix('.')}", "\n".join(lines))
         assert "vfs" not in machine.run("podium doctor; podium up -d 2>&1")
         assert machine.wait("podium exec web -- cat /data/page") == "kept\n"
+
+
+def test_after_a_power_cut_the_pods_follow_their_restart_policies_and_a_stuck_leftover_fails_alone():
+    with start_podman_machine() as machine:
+        (machine.user.home / "image.tar").write_bytes(build_busybox_archive())
+        machine.run(f"podman import --change 'ENV PATH=/bin' image.tar {USERS}; podium up -d")
+        command = ("sh", "-c", "echo began; sleep 1000")
+        machine.apply(CLAIM, *(build_pod(name.lower(), USERS, *command, restartPolicy=name) for name in POLICIES))
+        machine.wait("podium logs always | grep began && podium logs never")
+        sandbox = json.loads(machine.run("podman inspect $(podman ps -q --filter name=k8s_POD_never)"))[0]
+        labels = sandbox["Config"]["Labels"] | {POD_UID: "gone"}
+        flags = shlex.join(f"--label={name}={value}" for name, value in labels.items())
+        machine.run(f"podman create --name stuck {flags} podium.dev/pause:2")
+        machine.run("podman create --name foreign --network container:stuck podium.dev/pause:2")
+        machine.cut_power()
+        machine.run("podium up -d")
+        machine.wait("podium exec always -- echo runs")
+        assert machine.run("podium logs always --previous") == "began\n"
+        machine.wait("podium get pod never -o jsonpath={.status.phase} | grep Failed")
+        assert machine.run("podium logs never") == "began\n"
+        machine.wait("podium status | grep 'earlier start is not removed (stuck: '")
+        machine.run("podman rm foreign")
+        machine.wait("podium status | grep 'earlier start' >/dev/null || echo gone")

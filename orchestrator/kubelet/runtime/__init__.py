@@ -9,5 +9,5 @@ In reading order: ``runtime`` (the interface), ``errors``, and the implementatio
 - ``docker/`` (a Docker engine), ``cri/`` (containerd and CRI-O)
 
 Shared by the implementations: ``deadlines``, ``exec``, ``image_name``, ``image_user``, ``oom_group``, ``oom_log``,
-``pod_cgroup``, ``image_disk``, ``pulling``, ``relist``.
+``pod_cgroup``, ``image_disk``, ``leftovers``, ``pulling``, ``relist``.
 """

@@ -58,6 +58,7 @@ from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_setting
 from orchestrator.kubelet.runtime.errors import ExecTimeout, NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import MAX_EXEC_OUTPUT
 from orchestrator.kubelet.runtime.image_user import check_non_root
+from orchestrator.kubelet.runtime.leftovers import remove_leftovers
 from orchestrator.kubelet.runtime.process.logs import read_log
 from orchestrator.kubelet.runtime.process.proc_stats import machine_usage, read_machine_info
 from orchestrator.kubelet.runtime.runtime import (
@@ -79,9 +80,6 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.settings import DEFAULT_LOG_ROTATION, LogRotation
 
-UNSTARTED_REMOVAL_ATTEMPTS = 40
-UNSTARTED_REMOVAL_RETRY_SECONDS = 0.25
-"""Together, the time for the runtime to finish a start that a killed daemon had requested: 10 s."""
 MAX_STARTS = 8
 """The most sandboxes and containers that are started concurrently."""
 NETWORK_SECONDS = 10.0
@@ -185,21 +183,15 @@ class CriRuntime:
             self._watcher = RuntimeWatcher(self._connected_client, self._runtime_view, notify, self._check_health)
 
     async def _remove_unstarted_containers(self) -> None:
-        """Remove the containers that a killed daemon had created but not started.
+        """Remove the containers that a killed daemon had created but not started."""
+        created = [listed for listed in await self._runtime_view.list_containers() if listed.state == api.CREATED]
+        names = {listed.id: f"{listed.metadata.name} ({listed.id[:12]})" for listed in created}
+        await remove_leftovers(names, self._remove_if_unstarted, self._tasks)
 
-        The runtime refuses to remove a container whose start is still in progress, so the removal is retried until
-        that start has ended.
-        """
-        for attempts_left in reversed(range(UNSTARTED_REMOVAL_ATTEMPTS)):
-            try:
-                for listed in await self._runtime_view.list_containers():
-                    if listed.state == api.CREATED:
-                        await self.remove_container(listed.id)
-                return
-            except RuntimeFailure:
-                if not attempts_left:
-                    raise
-                await asyncio.sleep(UNSTARTED_REMOVAL_RETRY_SECONDS)
+    async def _remove_if_unstarted(self, container_id: str) -> None:
+        for listed in await self._runtime_view.list_containers():
+            if listed.id == container_id and listed.state == api.CREATED:
+                await self.remove_container(container_id)
 
     async def _fetch_runtime_status(self) -> api.Status:
         return await _fetch_status(self._connected_client)

@@ -8,6 +8,7 @@ from typing import Any
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.nodes.usage import CgroupStats
 from orchestrator.kubelet.runtime.docker.specification import ATTEMPT, CONTAINER_LABEL, IMAGE_NAME, POD_UID, REPO_DIGEST
+from orchestrator.kubelet.runtime.oom_log import KILLED_EXIT_CODE
 from orchestrator.kubelet.runtime.runtime import ContainerMetrics, MachineInfo, RunState, RuntimeContainer, Sandbox
 
 START_FAILED_EXIT_CODE = 128
@@ -85,6 +86,7 @@ def parse_container(inspected: InspectResult, message: str) -> RuntimeContainer:
     phase, code, reason = _read_state(state)
     created = parse_timestamp(inspected["Created"])
     failed = reason == "StartError"
+    started = created if failed else parse_timestamp(state.get("StartedAt", ""))
     return RuntimeContainer(
         inspected["Id"],
         labels[POD_UID],
@@ -94,8 +96,8 @@ def parse_container(inspected: InspectResult, message: str) -> RuntimeContainer:
         inspected["Image"],
         phase,
         created,
-        created if failed else parse_timestamp(state.get("StartedAt", "")),
-        (parse_timestamp(state.get("FinishedAt", "")) or created) if phase is RunState.EXITED else 0.0,
+        started,
+        (parse_timestamp(state.get("FinishedAt", "")) or started or created) if phase is RunState.EXITED else 0.0,
         code,
         code - SIGNAL_EXIT_BASE if phase is RunState.EXITED and code in (137, 143) else 0,
         reason,
@@ -113,6 +115,11 @@ def parse_listed_state(entry: Mapping[str, Any], *, is_podman: bool) -> RunState
     return state
 
 
+def has_ended_with_machine(state: InspectResult) -> bool:
+    """After a reboot, Podman 4.3 lists the containers that were running as "created". It keeps their start times."""
+    return state["Status"] == "created" and not state.get("Error") and bool(parse_timestamp(state.get("StartedAt", "")))
+
+
 def has_failed_to_start(state: InspectResult) -> bool:
     """After a failed start, Docker records an exit code and an error. Podman records only the error."""
     return state["Status"] == "created" and bool(state.get("ExitCode") or state.get("Error"))
@@ -123,6 +130,10 @@ def _read_state(state: InspectResult) -> tuple[RunState, int, str]:
     status, code = state["Status"], int(state.get("ExitCode") or 0)
     if status in ("running", "paused", "restarting"):
         return RunState.RUNNING, 0, ""
+    if has_ended_with_machine(state):
+        if parse_timestamp(state.get("FinishedAt", "")):
+            return RunState.EXITED, code, ""
+        return RunState.EXITED, KILLED_EXIT_CODE, "ContainerStatusUnknown"
     if has_failed_to_start(state):
         return RunState.EXITED, START_FAILED_EXIT_CODE, "StartError"
     if status == "created":

@@ -53,6 +53,7 @@ from orchestrator.kubelet.runtime.docker.watcher import EngineWatcher
 from orchestrator.kubelet.runtime.errors import NoSuchContainer, RuntimeFailure
 from orchestrator.kubelet.runtime.exec import collect_exec_result
 from orchestrator.kubelet.runtime.image_disk import find_snapshot_folder, measure_folder_disk
+from orchestrator.kubelet.runtime.leftovers import remove_leftovers
 from orchestrator.kubelet.runtime.oom_group import enable_group_kill
 from orchestrator.kubelet.runtime.oom_log import KILLED_EXIT_CODE, was_oom_killed
 from orchestrator.kubelet.runtime.process.proc_stats import machine_usage
@@ -79,6 +80,7 @@ from orchestrator.kubelet.support import CLAIM_FIELDS
 
 if TYPE_CHECKING:
     import aiodocker
+    from aiodocker.containers import DockerContainer
 
     from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
 
@@ -216,9 +218,15 @@ class DockerRuntime:
 
     async def _remove_unstarted_containers(self) -> None:
         """Remove containers that a previous daemon created but did not start before it died."""
-        for inspected in await self._inspect_containers():
-            if inspected["State"]["Status"] == "created":
-                await self.remove_container(inspected["Id"])
+        created = [entry for entry in await self._list_containers() if entry["State"] == "created"]
+        created.sort(key=lambda entry: parsing.is_sandbox(entry["Labels"]))
+        names = {entry.id: entry["Names"][0].lstrip("/") for entry in created}
+        await remove_leftovers(names, self._remove_if_unstarted, self._tasks)
+
+    async def _remove_if_unstarted(self, container_id: str) -> None:
+        state = (await self._inspect_container(container_id))["State"]
+        if state["Status"] == "created" and not parsing.has_ended_with_machine(state):
+            await self.remove_container(container_id)
 
     async def close(self) -> None:
         watcher, self._watcher = self._watcher, None
@@ -261,11 +269,14 @@ class DockerRuntime:
         inspected = await self._inspect_containers(f"{POD_UID}={uid}")
         return await self._build_runtime_pod(inspected) if inspected else None
 
-    async def _inspect_containers(self, label: str = "") -> list[parsing.InspectResult]:
-        """The engine's details of our containers, oldest first."""
+    async def _list_containers(self, label: str = "") -> list[DockerContainer]:
         label_filters = [f"{OWNER_LABEL}={self._owner}", *([label] if label else [])]
         with translate_engine_errors("EngineFailed"):
-            listed = await self._docker_client.containers.list(all=True, filters=json.dumps({"label": label_filters}))
+            return await self._docker_client.containers.list(all=True, filters=json.dumps({"label": label_filters}))
+
+    async def _inspect_containers(self, label: str = "") -> list[parsing.InspectResult]:
+        """The engine's details of our containers, oldest first."""
+        listed = await self._list_containers(label)
         summaries = {container.id: (container["State"], container["NetworkSettings"]) for container in listed}
         results = await asyncio.gather(
             *(self._inspect_cache.get_or_inspect(*entry, self._inspect_if_present) for entry in summaries.items())
@@ -392,7 +403,9 @@ class DockerRuntime:
     async def remove_pod(self, pod_uid: str) -> None:
         if self.before_removal is not None:
             await self.before_removal(pod_uid)
-        for inspected in reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}")):
+        newest_first = reversed(await self._inspect_containers(f"{POD_UID}={pod_uid}"))
+        # Sandboxes last, even if the clock was set back: Podman keeps a container whose namespaces others have joined.
+        for inspected in sorted(newest_first, key=lambda entry: parsing.is_sandbox(entry["Config"]["Labels"])):
             await self._remove_sandbox_or_container(inspected)
         self._configs.pop(pod_uid, None)
         await asyncio.to_thread(shutil.rmtree, self._root / pod_uid, True)
