@@ -117,3 +117,9 @@ def test_a_truncated_snapshot_is_refused(data: Path, tmp_path: Path, capsys: pyt
 def test_commands_report_that_no_store_runs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert "no store runs here" in run_store_command(capsys, "status", "--data-dir", str(tmp_path))[1]
     assert "there is no log" in run_store_command(capsys, "check", "--data-dir", str(tmp_path))[1]
+
+
+def test_a_rotation_leaves_a_file_alone_that_is_no_key_file(tmp_path):
+    (file := tmp_path / "podium.yaml").write_text("nodes: 3\n")
+    assert main(["store", "rotate", str(file)]) == 1
+    assert file.read_text() == "nodes: 3\n"

@@ -91,6 +91,32 @@ def test_a_killed_cluster_moves_and_goes_back_with_rising_revisions(site):
     site.expect_refusal("holds a cluster already", "first", *site.move)
 
 
+def test_an_undo_leaves_the_copy_in_etcd_usable_unless_the_old_log_opens(site):
+    keys, config, log = site.folder / "keys", site.folder / "podium.yaml", site.folder / "first/store/moved.sqlite"
+    config.write_text(f"encryptionKeys: {keys}")
+    site.manage("first", *UP, "--config", str(config))
+    site.ask("first", "create", "secret", "generic", "db", "--from-literal", "password=example")
+    uids, old_key = site.list_uids("first"), keys.read_text()
+    for command in DOWN, site.move, ("up", "--detach"), ("store", "rotate", str(keys)), ("store", "encrypt"):
+        site.manage("first", *command)
+    new_key = keys.read_text().removesuffix(old_key)
+    keys.write_text(old_key + new_key)
+    site.expect_refusal("is retired", "first", "store", "encrypt")
+    keys.write_text(new_key)
+    site.manage("first", *DOWN)
+    for flags in (), ("--force",):
+        site.expect_refusal("does not open: .* is encrypted with key", "first", "store", "move", "--undo", *flags)
+    log.rename(site.folder / "log")
+    site.expect_refusal("is gone", "first", "store", "move", "--undo")
+    (site.folder / "log").rename(log)
+    site.manage("first", "up", "--detach")
+    assert site.list_uids("first") == uids
+    keys.write_text(new_key + old_key)
+    for command in DOWN, ("store", "move", "--undo"), ("up", "--detach"):
+        site.manage("first", *command)
+    assert site.list_uids("first") == uids
+
+
 def test_neither_copy_starts_after_an_interruption_until_the_move_is_repeated(site, monkeypatch):
     site.manage("first", *UP)
     site.write("first", "last")

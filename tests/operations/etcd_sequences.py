@@ -1,7 +1,8 @@
 """Plays a random sequence of the manual's procedures on a real etcd, and compares each step with a plain model.
 
 The machines are data directories whose daemons run simulated nodes at the loopback address. A failed seed keeps its
-files. A seed determines the procedures, but not their timing. To play other seeds than those of the tests::
+files. A seed determines the procedures, but not their timing. Seeds that end in 4 or 9 encrypt the Secrets and remove
+keys. To play other seeds than those of the tests::
 
     python -m tests.operations.etcd_sequences $(seq 4 30)
 """
@@ -19,11 +20,15 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 
+import pytest
+
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.remote.connection import ApiConnection
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.cluster.members.state_file import read_member_state
+from orchestrator.daemon.encryption_key import read_key_record
 from orchestrator.store.etcd_backend.encoding import encode_key
+from tests.e2e.daemon import CommandFailed
 from tests.e2e.joining import wait_for_output
 from tests.e2e.members import SECONDS, Members
 from tests.store.etcd import run_etcd
@@ -64,6 +69,9 @@ class Site(Members):
         }
         return [step for step, weight in weights.items() for _ in range(weight)]
 
+    def list_start_options(self):
+        return []
+
     def perform(self, step):
         print(f"{self.folder.name}: {step}", flush=True)
         getattr(self, f"_{step}")()
@@ -96,7 +104,7 @@ class Site(Members):
             list(pool.map(lambda name: self.manage(name, *arguments), self.nodes))
 
     def _start(self):
-        self.manage(self.server, *UP, *[self.store] * self.on_etcd)
+        self.manage(self.server, *UP, *self.list_start_options(), *[self.store] * self.on_etcd)
 
     def _join(self):
         """A former member comes back before a new machine joins."""
@@ -162,7 +170,7 @@ class Site(Members):
         name = next(self.names)
         (self.folder / name).mkdir(0o700)
         shutil.copytree(self.folder / server / "pki", self.folder / name / "pki")
-        self.manage(name, *UP, self.store)
+        self.manage(name, *UP, *self.list_start_options(), self.store)
         if read_member_state(self.folder / server):
             self.nodes = {name: f"node-{self._read_number(name)}-1"}
             for member in lost:
@@ -178,10 +186,46 @@ class Site(Members):
         block_until(lambda: len({file.read_text() for file in files}) == 1, timeout_seconds=SECONDS, interval_seconds=1)
 
 
+class EncryptedSite(Site):
+    """One machine with encrypted Secrets, whose operator removes each key that has been replaced."""
+
+    has_key_of_old_log = True
+
+    def list_possible_steps(self):
+        return [step for step in super().list_possible_steps() if step != "join"] + ["remove_key"] * 2 * self.on_etcd
+
+    def list_start_options(self):
+        config = self.folder / "podium.yaml"
+        config.write_text(f"encryptionKeys: {read_key_record(self.folder / self.server) or self.folder / 'keys'}")
+        return [f"--config={config}"]
+
+    def _remove_key(self):
+        keys = Path(read_key_record(self.folder / self.server))
+        self.manage(self.server, "store", "rotate", str(keys))
+        self.manage(self.server, "store", "encrypt")
+        keys.write_text(keys.read_text().split()[0])
+        self.has_key_of_old_log = False
+        self._run_on_all("down", "--keep-containers")
+        self._run_on_all("up", "--detach")
+
+    def _move(self):
+        super()._move()
+        self.has_key_of_old_log = True
+
+    def _undo(self):
+        if self.has_key_of_old_log:
+            super()._undo()
+            return
+        self._run_on_all("down", "--keep-containers")
+        with pytest.raises(CommandFailed, match="nothing was undone"):
+            self.manage(self.server, "store", "move", "--undo")
+        self._run_on_all("up", "--detach")
+
+
 @contextmanager
-def start_site(folder, seed, *, on_etcd):
+def start_site(folder, seed, *, on_etcd, is_encrypted=False):
     with run_etcd(folder / "etcd") as url:
-        site = Site(folder, url, random.Random(seed), on_etcd=on_etcd)
+        site = (EncryptedSite if is_encrypted else Site)(folder, url, random.Random(seed), on_etcd=on_etcd)
         try:
             site.perform("start")
             yield site
@@ -192,7 +236,7 @@ def start_site(folder, seed, *, on_etcd):
 
 def run_seed(seed: int) -> None:
     folder = Path(tempfile.mkdtemp(prefix=f"podium-etcd-{seed}-"))
-    with start_site(folder, seed, on_etcd=seed % 2 == 0) as site:
+    with start_site(folder, seed, on_etcd=seed % 2 == 0, is_encrypted=seed % 5 == 4) as site:
         for _ in range(STEPS):
             site.perform(site.generator.choice(site.list_possible_steps()))
     shutil.rmtree(folder)

@@ -101,3 +101,19 @@ async def test_a_key_is_used_only_when_every_member_holds_it(tmp_path):
         second.write_text(second.read_text() + first.read_text())
         await switch_key(store, name, system.clock)
         assert (await ENCRYPTION.read(store)).key == name
+
+
+async def test_a_replaced_key_is_used_again_only_with_consent(tmp_path):
+    old, new = rotate_keys(tmp_path / "keys"), rotate_keys(tmp_path / "keys")
+    async with System() as system:
+        store = await system.spawn(child(Store, MemoryLog(), name="store"))
+        released_record = f'{{"key":"{old}","proposedKey":"","answers":{{}}}}'
+        await store.ask(Batch([Change(ENCRYPTION.key, (released_record.encode(),))]))
+        await system.spawn(child(EncryptionGate, store, 0, tmp_path / "keys", name="gate"))
+        for name in new, new, "", new:
+            await switch_key(store, name, system.clock)
+            with pytest.raises(Refused, match=f"key {old} is retired"):
+                await switch_key(store, old, system.clock)
+            assert (await ENCRYPTION.read(store)).key == name
+        await switch_key(store, old, system.clock, allow_retired=True)
+        assert (await ENCRYPTION.read(store)).list_used_keys() == (new, old)

@@ -20,13 +20,16 @@ COMMAND = "podium store encrypt"
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--undo", action="store_true", help="store the Secrets in plaintext again")
+    parser.add_argument(
+        "--allow-retired-key", action="store_true", help="encrypt with the first key even if another has replaced it"
+    )
 
 
 def run(options: argparse.Namespace) -> int:
     try:
         config = _read_running_config(options.data_dir)
         name = "" if options.undo else _read_newest_key(config.encryption_keys)
-        revision = asyncio.run(_change_key(config, name))
+        revision = asyncio.run(_change_key(config, name, allow_retired=options.allow_retired_key))
     except Refused as error:
         raise CommandError(f"{COMMAND}: {error.message}; then repeat this command") from error
     except (ActorError, ConfigError, LogError, OSError) as error:
@@ -62,7 +65,7 @@ def _read_newest_key(key_file: Path | None) -> str:
     )
 
 
-async def _change_key(config: ClusterConfig, name: str) -> int:
+async def _change_key(config: ClusterConfig, name: str, *, allow_retired: bool) -> int:
     """Returns etcd's own revision after the last write."""
     from orchestrator.cluster.members.encryption import rewrite_secrets, switch_key
     from orchestrator.store.etcd_backend.client import EtcdClient, EtcdRefused, EtcdUnavailable
@@ -74,7 +77,7 @@ async def _change_key(config: ClusterConfig, name: str) -> int:
     create_store = partial(EtcdStore, config.etcd_endpoints, settings=etcd, key_file=config.encryption_keys)
     async with System() as system:
         store = await system.spawn(child(create_store), name="store")
-        await switch_key(store, name, system.clock)
+        await switch_key(store, name, system.clock, allow_retired=allow_retired)
         await rewrite_secrets(store)
         if await store.ask(GetKeysInUse()) != {name}:
             raise Refused("conflict", "another command or an earlier release writes Secrets with another key; stop it")

@@ -61,11 +61,16 @@ class EncryptionGate(Actor):
         return replace(record, answers=record.answers | {self._member: has_key})
 
 
-async def switch_key(store: Ref[StoreRequest], name: str, clock: Clock) -> None:
+async def switch_key(store: Ref[StoreRequest], name: str, clock: Clock, *, allow_retired: bool = False) -> None:
     """Make all members write with the key ``name``, or in plaintext for "". Raises ``ActorError``."""
+    used = (await ENCRYPTION.read(store)).list_used_keys()  # The answer of a member of 0.6.0 drops the earlier keys.
+    if name in used[:-1] and not allow_retired:
+        remedy = f"make key {used[-1]} or a new key the first line of the key file, or add --allow-retired-key"
+        raise Refused("unsafe", f"key {name} is retired, because key {used[-1]} has replaced it; {remedy}")
     if name:
         await _collect_answers(store, name, clock)
-    await ENCRYPTION.update(store, lambda record: EncryptionRecord(name))
+    earlier = tuple(key for key in used if key != name)
+    await ENCRYPTION.update(store, lambda record: EncryptionRecord(name, earlier_keys=earlier))
 
 
 async def _collect_answers(store: Ref[StoreRequest], name: str, clock: Clock) -> None:

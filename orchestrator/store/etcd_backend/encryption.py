@@ -37,6 +37,12 @@ class EncryptionRecord(msgspec.Struct, frozen=True, rename="camel"):
     proposed_key: str = ""
     answers: dict[int, bool] = {}
     """Whether each member holds the proposed key. A daemon that is alone has the number 0."""
+    earlier_keys: tuple[str, ...] = ()
+    """The keys that were in use before ``key``, the oldest first. Release 0.6.0 did not record them."""
+
+    def list_used_keys(self) -> tuple[str, ...]:
+        """All but the last of these keys are retired. A return to plaintext retires no key."""
+        return (*self.earlier_keys, self.key) if self.key else self.earlier_keys
 
 
 class GetKeysInUse(Ask[set[str]], wire_name="orchestrator.store.etcd.GetKeysInUse"):

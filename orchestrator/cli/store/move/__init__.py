@@ -1,7 +1,7 @@
 """``podium store move``: move a stopped cluster from the built-in store to an empty etcd, or undo that.
 
 The logs are set aside before etcd gets a key, and etcd's copy is disabled before they come back. So the two copies
-never run together, wherever the command is interrupted.
+never run together, wherever the command is interrupted. An undo first checks that the logs still open.
 
 - ``to_etcd``, ``undo``: the two directions
 - ``files``: the changes in the data directory

@@ -73,5 +73,10 @@ def resolve_settings(data_dir: Path, options: argparse.Namespace) -> tuple[last_
     """The options of the last start with this command's ``--store`` and ``--config``, and their configuration."""
     changes = {name: str(value) for name in ("store", "config") if (value := getattr(options, name))}
     merged = last_start.load_absolute_options(data_dir) | changes
+    return merged, build_start_config(data_dir, merged)
+
+
+def build_start_config(data_dir: Path, options: last_start.StartOptions) -> ClusterConfig:
+    """The configuration of a start with ``options``. Raises ``ConfigError``."""
     no_options = argparse.Namespace(**dict.fromkeys(last_start.OPTIONS))
-    return merged, build_cluster_config(last_start.apply_last_options(no_options, merged, data_dir))
+    return build_cluster_config(last_start.apply_last_options(no_options, options, data_dir))

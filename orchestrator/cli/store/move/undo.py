@@ -12,14 +12,26 @@ from orchestrator.apiserver.bootstrap.endpoint_reconciler import MASTER_LEASES, 
 from orchestrator.cli import last_start
 from orchestrator.cli.hints import format_podium_command
 from orchestrator.cli.store.move.errors import MoveError
-from orchestrator.cli.store.move.files import MoveMarker, put_log_back, read_marker, resolve_settings
+from orchestrator.cli.store.move.files import (
+    MOVED_LOG_FILE,
+    MoveMarker,
+    build_start_config,
+    put_log_back,
+    read_marker,
+    resolve_settings,
+    set_log_aside,
+)
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.incarnation.record import read_incarnation_record, write_incarnation_record
 from orchestrator.cluster.members.state_file import write_member_state
 from orchestrator.daemon.datadir import MEMBER_FILE, DataDirContents
+from orchestrator.store.backup import load_log_state
+from orchestrator.store.errors import LogError
 from orchestrator.store.etcd_backend.client import EtcdClient, EtcdOutcomeUnknown, EtcdRefused, EtcdUnavailable
 from orchestrator.store.etcd_backend.encoding import DELETE_COMMAND
 from orchestrator.store.etcd_backend.moving import LATE_MEMBER_REMEDY, EtcdMove
+from orchestrator.store.log.encryption import load_keys
 
 
 async def undo_move(contents: DataDirContents, options: argparse.Namespace) -> list[str]:
@@ -29,6 +41,9 @@ async def undo_move(contents: DataDirContents, options: argparse.Namespace) -> l
         raise MoveError(f"{contents.path} has no log that a move has set aside; {LATE_MEMBER_REMEDY}")
     first, config = next(iter(markers.values())), resolve_settings(contents.path, options)[1]
     store, notes = config.store or first.store, []
+    key_file = _find_key_file(contents.path, first, config)
+    for folder, marker in markers.items():
+        await _check_log(folder, marker, key_file)
     may_have_run = any(marker.has_run_on_etcd(folder) for folder, marker in markers.items())
     client = EtcdClient(ClusterConfig(store=store).etcd_endpoints, config.etcd)
     try:
@@ -51,6 +66,27 @@ async def undo_move(contents: DataDirContents, options: argparse.Namespace) -> l
         *notes,
         f"next: {format_podium_command('up --detach', contents.path)}",
     ]
+
+
+def _find_key_file(data_dir: Path, marker: MoveMarker, current: ClusterConfig) -> Path | None:
+    """The key file of the next start, which has the options from before the move unless their files are gone."""
+    try:
+        key_file = build_start_config(data_dir, marker.options).encryption_keys
+    except (ConfigError, OSError):
+        key_file = current.encryption_keys
+    return key_file if key_file and key_file.exists() else None
+
+
+async def _check_log(daemon_dir: Path, marker: MoveMarker, key_file: Path | None) -> None:
+    """Raise ``MoveError`` unless a store could start from the log that was set aside."""
+    set_log_aside(daemon_dir, marker)  # An interruption may have left the files of the log apart.
+    log, outcome = daemon_dir / MOVED_LOG_FILE, "nothing was undone"
+    try:
+        if not log.exists() or not log.stat().st_size:
+            raise MoveError(f"{outcome}, because the log from before the move is gone: {log}")
+        await load_log_state(str(log), load_keys(key_file) if key_file else None)
+    except LogError as error:
+        raise MoveError(f"{outcome}, because {log} does not open: {error}") from error
 
 
 async def _disable_copy(move: EtcdMove, cluster_id: str) -> bool:
