@@ -10,7 +10,7 @@ from orchestrator.apimachinery.selectors import from_label_selector
 from orchestrator.client.kinds import NETWORKPOLICIES, NODES, PODS
 from orchestrator.diagnostics.indexes import find_selecting
 from orchestrator.diagnostics.node import NETWORK_REMEDY, is_simulated
-from orchestrator.diagnostics.search import RootCause, Search, list_objects
+from orchestrator.diagnostics.search import RootCause, Search, State, list_objects
 from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
@@ -32,8 +32,10 @@ def explain_network_policy(policy: Object) -> Search[RootCause | None]:
     event = yield from find_latest_event(policy, "NotEnforced")
     if event is not None:
         nodes = yield from list_objects(NODES, "")
-        remedy = NETWORK_REMEDY if nodes and all(map(is_simulated, nodes)) else "Run the nodes as root, with nft."
-        return RootCause(f"{name} has no effect: {quote_event(event)}", remedy)
+        sentence = f"{name} has no effect: {quote_event(event)}"
+        if nodes and all(map(is_simulated, nodes)):  # There is no traffic that the policy would have to block.
+            return RootCause(sentence, NETWORK_REMEDY, state=State.NOTE)
+        return RootCause(sentence, "Run the nodes as root, with nft.")
     return None
 
 

@@ -139,6 +139,8 @@ class State(StrEnum):
     """The state usually ends by itself, as the start of a pod does."""
     INTENDED = "intended"
     """A setting asks for the state, as ``spec.suspend`` does."""
+    NOTE = "note"
+    """The object works, and lacks something that many applications do not need."""
     UNCHECKED = "unchecked"
     """The user may not read what a diagnosis needs."""
 

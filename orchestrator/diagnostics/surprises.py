@@ -9,12 +9,21 @@ from collections.abc import Callable, Sequence
 
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import DAEMONSETS, INGRESSES, NODES, PODS, SERVICES, Kind
+from orchestrator.client.kinds import DAEMONSETS, INGRESSES, NODES, PODS, SERVICES, STATEFULSETS, Kind
 from orchestrator.client.view import View
 from orchestrator.controllers.nodes.fit import check_node_fit
 from orchestrator.controllers.nodes.taints import NO_EXECUTE, NO_SCHEDULE, get_taints, tolerates
 from orchestrator.controllers.workloads.daemonset_pod import DaemonSetInfo, get_target_node, read_daemonset_info
-from orchestrator.diagnostics.search import RootCause, Search, State, get_object, list_objects, list_views, to_view
+from orchestrator.diagnostics.search import (
+    RootCause,
+    Search,
+    State,
+    get_object,
+    is_missing,
+    list_objects,
+    list_views,
+    to_view,
+)
 from orchestrator.diagnostics.service import (
     explain_ignored_annotations,
     explain_shadowed_route,
@@ -64,6 +73,18 @@ def _describe_obstacle(info: DaemonSetInfo, node: View) -> str:
     if field == "nodeSelector":
         return f"no match for nodeSelector {format_labels(info.spec['nodeSelector'])}"
     return field and f"no match for {field}"
+
+
+def explain_missing_pod_names(statefulset: Object) -> Search[RootCause | None]:
+    service = statefulset["spec"].get("serviceName")
+    if not service or not (yield from is_missing(SERVICES, service, statefulset["metadata"]["namespace"])):
+        return None
+    return RootCause(
+        f"{object_title(STATEFULSETS, statefulset)} runs, but its pods have no names in DNS: "
+        f"service/{service} (spec.serviceName) does not exist",
+        f"Create the headless Service {service}.",
+        state=State.NOTE,
+    )
 
 
 def explain_mixed_backends(service: Object) -> Search[RootCause | None]:
@@ -117,6 +138,7 @@ def list_ingress_routes(ingress: Object) -> list[tuple[str, str]]:
 
 SURPRISE_FINDERS: dict[Kind, Callable[[Object], Search[RootCause | None]]] = {
     DAEMONSETS: explain_skipped_nodes,
+    STATEFULSETS: explain_missing_pod_names,
     SERVICES: explain_mixed_backends,
     INGRESSES: explain_served_ingress,
 }

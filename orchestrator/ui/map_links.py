@@ -8,7 +8,7 @@ from functools import partial
 import msgspec
 
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS, SECRETS, SERVICES, Kind
+from orchestrator.client.kinds import HORIZONTALPODAUTOSCALERS, PERSISTENTVOLUMECLAIMS, SECRETS, SERVICES, Kind
 from orchestrator.diagnostics.scheduling import report_missing_claim
 from orchestrator.diagnostics.search import RootCause, Search, Subject, get_object, is_missing
 from orchestrator.diagnostics.service import explain_ingress_backend, explain_missing_certificate, list_ingress_backends
@@ -19,6 +19,8 @@ from orchestrator.diagnostics.sources import (
     iter_volume_sources,
 )
 from orchestrator.diagnostics.storage import volume_claim_name
+from orchestrator.diagnostics.text import object_title
+from orchestrator.diagnostics.workloads.replicas import WORKLOAD_KINDS
 from orchestrator.network.gateway_api.attachment import check_service_port, iter_backends
 from orchestrator.network.gateway_api.cluster_info import parse_reference
 
@@ -46,6 +48,14 @@ def iter_route_references(owner: Subject, route: Object) -> Iterator[Reference]:
             yield Reference(SERVICES, target.name, partial(_check_backend, owner, backend))
 
 
+def iter_autoscaler_references(autoscaler: Object) -> Iterator[Reference]:
+    """The target, if it has a built-in kind. The conditions of the autoscaler report on any other target."""
+    target = autoscaler["spec"]["scaleTargetRef"]
+    for kind in WORKLOAD_KINDS:
+        if (kind.group, kind.kind) == (target.get("apiVersion", "").rpartition("/")[0], target["kind"]):
+            yield Reference(kind, target["name"], partial(_check_scale_target, autoscaler, kind, target["name"]))
+
+
 def iter_pod_references(owner: Subject, pod: Object) -> Iterator[Reference]:
     """The references of a pod or a pod template of the workload ``owner``."""
     spec = pod["spec"]
@@ -70,6 +80,17 @@ def _check_backend(owner: Subject, backend: Object) -> Search[RootCause | None]:
     if error is None:
         return None
     return RootCause(f"{owner.title}: {error.message} (backendRefs)", "Correct the backend or the Service.")
+
+
+def _check_scale_target(autoscaler: Object, kind: Kind, name: str) -> Search[RootCause | None]:
+    target = Subject(kind, autoscaler["metadata"]["namespace"], name)
+    if not (yield from is_missing(kind, name, target.namespace)):
+        return None
+    title = object_title(HORIZONTALPODAUTOSCALERS, autoscaler)
+    return RootCause(
+        f"{title} scales {target.title}, which does not exist (spec.scaleTargetRef)",
+        f"Create {target.title}, or correct the reference.",
+    )
 
 
 def _check_source(owner: Subject, source: SourceReference) -> Search[RootCause | None]:

@@ -15,6 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import (
     CONFIGMAPS,
     CRONJOBS,
+    HORIZONTALPODAUTOSCALERS,
     INGRESSES,
     JOBS,
     PERSISTENTVOLUMECLAIMS,
@@ -32,7 +33,13 @@ from orchestrator.diagnostics.survey.problems import WORKLOAD_KINDS
 from orchestrator.diagnostics.survey.snapshot import Snapshot
 from orchestrator.diagnostics.text import format_labels, get_labels, is_condition_true, name_workload
 from orchestrator.network.gateway_api.cluster_info import GROUP
-from orchestrator.ui.map_links import Reference, iter_ingress_references, iter_pod_references, iter_route_references
+from orchestrator.ui.map_links import (
+    Reference,
+    iter_autoscaler_references,
+    iter_ingress_references,
+    iter_pod_references,
+    iter_route_references,
+)
 
 ROUTE_KINDS = (Kind(GROUP, "v1", "httproutes", "HTTPRoute"), Kind(GROUP, "v1", "grpcroutes", "GRPCRoute"))
 MAX_MAP_OBJECTS = 2000
@@ -57,7 +64,8 @@ def list_route_kinds(catalog: ResourceCatalog) -> list[Kind]:
 
 def build_map(namespace: str, route_kinds: Sequence[Kind] = ()) -> Search[Object]:
     """The response of ``/podium/v1/map``."""
-    snapshot, plain_kinds = Snapshot(namespace), (INGRESSES, *route_kinds, SERVICES, PERSISTENTVOLUMECLAIMS)
+    snapshot = Snapshot(namespace)
+    plain_kinds = (INGRESSES, *route_kinds, SERVICES, HORIZONTALPODAUTOSCALERS, PERSISTENTVOLUMECLAIMS)
     yield from snapshot.load((*plain_kinds, *WORKLOAD_KINDS, PODS, CONFIGMAPS, SECRETS))
     gaps = {"you may not list": snapshot.forbidden, "could not be listed": snapshot.unread}
     unchecked = [f"{', '.join(kind.resource for kind in kinds)}, which {why}" for why, kinds in gaps.items() if kinds]
@@ -171,6 +179,8 @@ def _iter_references(member: Member) -> Iterator[Reference]:
         yield from iter_ingress_references(obj)
     elif subject.kind in ROUTE_KINDS:
         yield from iter_route_references(subject, obj)
+    elif subject.kind == HORIZONTALPODAUTOSCALERS:
+        yield from iter_autoscaler_references(obj)
     pods = [(pod.object, pod.deleting or _get_pod_state(pod) in ("failed", "succeeded")) for pod in member.pods]
     if subject.kind in WORKLOAD_KINDS:
         is_finished = subject.kind == JOBS and (is_condition_true(obj, "Complete") or is_condition_true(obj, "Failed"))
@@ -203,6 +213,8 @@ def _describe_member(member: Member) -> str:
     if kind == SERVICES:
         ports = ", ".join(str(port["port"]) for port in spec.get("ports") or ())
         return spec.get("externalName") or (ports and f"port {ports}")
+    if kind == HORIZONTALPODAUTOSCALERS:
+        return f"{spec.get('minReplicas', 1)} to {spec['maxReplicas']} pods"
     if kind == PERSISTENTVOLUMECLAIMS:
         return str((member.view.status.get("capacity") or {}).get("storage", ""))
     if kind == INGRESSES or kind in ROUTE_KINDS:

@@ -17,6 +17,9 @@ NAMES = ("first", "second")
 WIDGET_FIELDS = f"properties: {{power: {{type: string, enum: ['on', 'off'], description: '{MARKUP}'}}}}"
 WIDGET = "apiVersion: example.com/v1\nkind: Widget\n"
 POD = "apiVersion: v1\nkind: Pod\n"
+CLAIM = "apiVersion: v1\nkind: PersistentVolumeClaim\n"
+ROLE = "apiVersion: rbac.authorization.k8s.io/v1\nkind: Role\n"
+SCALER = "apiVersion: autoscaling/v2\nkind: HorizontalPodAutoscaler\nmetadata: {namespace: first}\n"
 DEPLOYMENT = "object/apps/v1/deployments/NAME/NAME"
 SCREENS = {
     "?ns=NAME": "service/NAME in NAME",
@@ -149,7 +152,7 @@ def test_a_kind_that_was_defined_after_the_first_visit_is_known(page, cluster):
     expect(page.get_by_text("There is no Gadget.")).to_be_visible()
 
 
-@pytest.mark.nightly_except("field", "flow")
+@pytest.mark.nightly_except("field", "flow", "kind", "object")
 @pytest.mark.parametrize(
     ("text", "option", "result"),
     [
@@ -161,8 +164,39 @@ def test_a_kind_that_was_defined_after_the_first_visit_is_known(page, cluster):
         (f"{POD}---\n{WIDGET}po", "power", "power: "),
         (f"{WIDGET}power: of", "off", 'power: "off"'),
         (f"{WIDGET}metadata:\n  lab", "labels", "  labels:\n    "),
+        ("apiV", "apiVersion", "apiVersion: "),
+        ("apiVersion: apps/v1\nkind: D", "DaemonSet", "kind: DaemonSet"),
+        ("kind: Widg", "Widget", "kind: Widget"),
+        ("kind: CronJob\napiVersion: ", "batch/v1", "apiVersion: batch/v1"),
+        ("apiVersion: example.c", "example.com/v1", "apiVersion: example.com/v1"),
+        (f"{POD}spec: {{containers: [{{resources: {{limits: {{mem^}}}}}}]}}", "memory", "{limits: {memory: }}}]}"),
+        (f"{CLAIM}spec:\n  resources:\n    requests:\n      ", "storage", "      storage: "),
+        (f"{ROLE}rules:\n- apiGroups: [batch]\n  resources:\n  - ", "cronjobs", "  - cronjobs"),
+        (f"{ROLE}rules: [{{resources: [pods/lo^]}}]", "pods/log", "[pods/log]}]"),
+        (f"{POD}spec: {{volumes: [{{configMap: {{name: sec^}}}}]}}", "second", "{name: second}}]}"),
+        (f"{SCALER}spec: {{scaleTargetRef: {{kind: Deployment, name: ^}}}}", "first", "name: first}}"),
     ],
-    ids=["field", "required", "list", "value", "flow", "custom field", "custom value", "custom metadata"],
+    ids=[
+        "field",
+        "required",
+        "list",
+        "value",
+        "flow",
+        "custom field",
+        "custom value",
+        "custom metadata",
+        "first field",
+        "kind",
+        "custom kind",
+        "version of a kind",
+        "version",
+        "compute resource",
+        "storage resource",
+        "API resource",
+        "subresource",
+        "object",
+        "target",
+    ],
 )
 def test_fields_and_values_are_completed_from_the_schema(page, text, option, result):
     write_manifest(page, text)

@@ -1,5 +1,7 @@
 """The map of a namespace in a real browser."""
 
+import re
+
 import pytest
 from playwright.sync_api import expect
 
@@ -7,7 +9,7 @@ from orchestrator import Cluster
 from tests.diagnostics.parts import join_manifests, object_
 from tests.e2e.browser import launch_chromium, list_accessibility_violations, log_in_as_admin, show_screen
 from tests.e2e.gateway_definitions import definition
-from tests.ui.mistakes import MISTAKES, build_application, build_ingress
+from tests.ui.mistakes import MISTAKES, build_application, build_autoscaler, build_ingress
 
 pytestmark = pytest.mark.e2e
 
@@ -64,6 +66,30 @@ def test_the_keyboard_follows_links_and_opens_the_answer(page, cluster):
     page.keyboard.press("Tab")
     page.keyboard.press("Enter")
     expect(page.get_by_test_id("ready")).to_have_text("0")
+
+
+def test_a_long_name_takes_the_free_width_and_wraps_without_it(page, cluster):
+    name = "shop-application-controller-metrics"
+    show_map(page, cluster, "names", build_application(name))
+    label = get_card(page, f"deployment/{name}").locator("strong")
+    for width, line_counts in (600, (2, 3)), (1280, (1,)):
+        page.set_viewport_size({"width": width, "height": 900})
+        expect(label).to_have_css("height", re.compile("|".join(f"^{17 * count}px" for count in line_counts)))
+        assert label.evaluate("label => label.scrollWidth <= label.clientWidth")
+
+
+def test_pointing_at_a_card_or_focusing_it_highlights_only_its_links(page, cluster):
+    application = build_application("shop", container="envFrom: [{secretRef: {name: token}}]")
+    show_map(page, cluster, "links", application, build_autoscaler("gone"))
+    expect(get_card(page, "deployment/gone")).to_contain_text("missing")
+    active = page.locator("[data-link].active")
+    get_card(page, "secret/token").focus()
+    expect(active).to_have_attribute("data-link", "deployment/shop secret/token")
+    get_card(page, "service/shop").hover()
+    expect(active).to_have_attribute("data-link", "service/shop deployment/shop")
+    expect(page.locator('[data-link="deployment/shop secret/token"]')).to_have_css("opacity", "0.2")
+    page.mouse.move(0, 0)
+    expect(active).to_have_attribute("data-link", "deployment/shop secret/token")
 
 
 @pytest.mark.nightly

@@ -27,6 +27,12 @@ def build_application(name, **parts):
     return join_manifests(build_deployment(name, **parts), build_service(name))
 
 
+def build_autoscaler(name):
+    target = f"scaleTargetRef: {{apiVersion: apps/v1, kind: Deployment, name: {name}}}"
+    metadata = f"apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {{name: {name}}}"
+    return f"{{{metadata}, spec: {{{target}, maxReplicas: 3}}}}"
+
+
 def build_ingress(name, *services, port=80, more=""):
     paths = ", ".join(
         f"{{path: /{target}, pathType: Prefix, backend: {{service: {{name: {target}, port: {{number: {port}}}}}}}}}"

@@ -10,7 +10,7 @@ from orchestrator.ui.reasons import perform_search
 from tests.diagnostics.parts import MINUTELY_CRONJOB, MOUNT, object_
 from tests.diagnostics.situations import claim, job, pod, service, workload
 from tests.support.grants import BOB, build_binding, build_cluster_role
-from tests.ui.mistakes import build_application, build_ingress
+from tests.ui.mistakes import build_application, build_autoscaler, build_ingress
 
 TWO_SECRETS = "envFrom: [{secretRef: {name: first}}, {secretRef: {name: second}}]"
 
@@ -116,3 +116,15 @@ async def test_a_namespace_with_too_many_objects_is_refused(cluster, monkeypatch
     assert len((await read_map(cluster, build_application("web")))["nodes"]) == 2
     with pytest.raises(StatusError, match="a map shows at most"):
         await read_map(cluster, pod("extra"))
+
+
+async def test_a_ready_stateful_set_without_its_service_gets_only_a_note(cluster):
+    graph = await read_map(cluster, workload("StatefulSet", "serviceName: absent"))
+    assert graph["nodes"]["statefulset/web"]["why"]["state"] == "note"
+
+
+async def test_an_autoscaler_is_linked_to_its_target_also_if_that_is_missing(cluster):
+    graph = await read_map(cluster, workload(), build_autoscaler("web"), build_autoscaler("gone"))
+    assert list_targets(graph) == {"deployment/web": False, "deployment/gone": True}
+    assert graph["nodes"]["deployment/gone"]["missing"]
+    assert graph["nodes"]["deployment/web"]["detail"].endswith("ready")

@@ -76,6 +76,7 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
         entries.append(Entry(pod, conflict, (pod.namespace, pod.title), others))
     idle: list[Subject] = []
     partly_checked: list[Subject] = []
+    noted: list[tuple[Subject, RootCause]] = []
     subjects, checked = list(_iter_subjects(snapshot)), 0
     for subject in _list_last_written(snapshot, subjects):
         if overwrites := (yield from snapshot.run(explain_overwrites(subject))):
@@ -87,6 +88,8 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
         cause = yield from snapshot.run(explain_object(subject.kind, subject.name, subject.namespace, is_named=False))
         if cause is not None and cause.state is State.INTENDED:
             idle.append(subject)
+        elif cause is not None and cause.state is State.NOTE:
+            noted.append((subject, cause))
         elif cause is not None and cause.state is State.UNCHECKED:
             partly_checked.append(subject)
         elif cause is not None:
@@ -100,7 +103,7 @@ def survey_cluster(namespace: str = "") -> Search[Object]:
     return {
         "problems": [_encode_entry(entry) for entry in entries if entry.cause.state is State.FAILING],
         "inProgress": [_encode_entry(entry) for entry in entries if entry.cause.state is State.IN_PROGRESS],
-        "notes": list(_list_notes(snapshot, idle)),
+        "notes": [*_merge_notes(noted), *_list_notes(snapshot, idle)],
         "unchecked": unchecked,
     }
 
@@ -181,6 +184,16 @@ def _lacks_probe(snapshot: Snapshot, service: View) -> bool:
         for pod in pods.select(service.namespace, labels)[:1]
         for _, number in list_tcp_targets(service.object, pod.object)
     )
+
+
+def _merge_notes(noted: list[tuple[Subject, RootCause]]) -> Iterator[str]:
+    """One note for each kind. It quotes the diagnosis of the first object, and names the other objects."""
+    by_kind: dict[Kind, list[tuple[Subject, RootCause]]] = {}
+    for subject, cause in noted:
+        by_kind.setdefault(subject.kind, []).append((subject, cause))
+    for (first, cause), *others in by_kind.values():
+        sentence = cause.sentence.replace(first.title, first.full_title, 1)
+        yield f"{sentence}; likewise {format_names(other.full_title for other, _ in others)}" if others else sentence
 
 
 def _list_notes(snapshot: Snapshot, idle: list[Subject]) -> Iterator[str]:

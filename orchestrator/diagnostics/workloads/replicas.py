@@ -17,7 +17,6 @@ from orchestrator.client.kinds import (
     PODS,
     REPLICASETS,
     REPLICATIONCONTROLLERS,
-    SERVICES,
     STATEFULSETS,
     Kind,
 )
@@ -38,7 +37,6 @@ from orchestrator.diagnostics.search import (
     Search,
     State,
     get_object,
-    is_missing,
     list_views,
     read_time,
     to_view,
@@ -216,12 +214,4 @@ def _explain_status(kind: Kind, workload: View, pods: Sequence[View]) -> Search[
             return cause or explain_unknown(kind, workload.object, f"has {ready} of {desired} pods ready")
     if cause := _explain_min_ready_seconds(workload):
         return RootCause(f"{name}: {cause.sentence}", cause.next, state=cause.state)
-    if cause := prepend_path(name, (yield from explain_crashing_pods(pods))):
-        return cause
-    service = workload.spec.get("serviceName")
-    if not service or not (yield from is_missing(SERVICES, service, workload.namespace)):
-        return None
-    return RootCause(
-        f"{name} runs, but its pods have no names in DNS: service/{service} (spec.serviceName) does not exist",
-        f"Create the headless Service {service}.",
-    )
+    return prepend_path(name, (yield from explain_crashing_pods(pods)))

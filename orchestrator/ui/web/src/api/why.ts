@@ -15,7 +15,7 @@ export interface Why {
   /** What decides the behaviour of an object without a problem. */
   facts?: string;
   /** Whether the user has to act. It is absent if there is no cause. */
-  state?: "failing" | "inProgress" | "intended" | "unchecked";
+  state?: "failing" | "inProgress" | "intended" | "note" | "unchecked";
   /** Whether the answer is the result of a connection to a pod. */
   connected?: boolean;
   /** Where the user reaches a Service or an Ingress: at the URL, while the command runs if there is one. */

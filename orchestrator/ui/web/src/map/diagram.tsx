@@ -5,7 +5,11 @@ import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { Summary } from "./card";
 import { type Graph, type MapLink, type MapNode, hasOwnProblem, isFailing } from "./graph";
 
-const CARD_WIDTH = 216;
+const [MIN_CARD_WIDTH, MAX_CARD_WIDTH] = [216, 440];
+/** The space between two columns, which grows with the number of links if the page has room. */
+const [MIN_GAP, MAX_GAP, GAP_PER_LINK] = [60, 180, 8];
+/** The padding and the border around a diagram. */
+const FRAME_WIDTH = 36;
 
 interface Placement {
   size: { width: number; height: number };
@@ -15,14 +19,37 @@ interface Placement {
 }
 
 const getLinkKey = ({ source, target }: MapLink) => `${source} ${target}`;
+const clamp = (value: number, lowest: number, highest: number) => Math.min(Math.max(value, lowest), highest);
 const findCard = (box: HTMLElement, id: string) => box.querySelector<HTMLElement>(`[data-node="${CSS.escape(id)}"]`)!;
 
-function place({ nodes, links }: Graph, box: HTMLElement): Placement {
-  const graph = new graphlib.Graph().setGraph({ rankdir: "LR", nodesep: 20, ranksep: 60 });
-  for (const { id } of nodes) graph.setNode(id, { width: CARD_WIDTH, height: findCard(box, id).offsetHeight });
+function arrange({ nodes, links }: Graph, box: HTMLElement, gap: number) {
+  const graph = new graphlib.Graph().setGraph({ rankdir: "LR", nodesep: 20, ranksep: gap });
+  for (const { id } of nodes) graph.setNode(id, { width: findCard(box, id).offsetWidth, height: findCard(box, id).offsetHeight });
   for (const { source, target } of links) graph.setEdge(source, target, {});
   layout(graph);
-  const cards = new Map(nodes.map(({ id }) => [id, { left: graph.node(id).x - CARD_WIDTH / 2, top: graph.node(id).y - graph.node(id).height / 2 }]));
+  return graph;
+}
+
+/** Widens each column to its longest name, as far as the page has room. Returns the gap between the columns. */
+function fitColumns(application: Graph, box: HTMLElement): number {
+  const cards = application.nodes.map(({ id }) => findCard(box, id));
+  for (const card of cards) card.style.width = "max-content";
+  const draft = arrange(application, box, MIN_GAP);
+  const columns = [...Map.groupBy(cards, (card) => draft.node(card.dataset.node!).x).values()];
+  const wishes = columns.map((column) => clamp(Math.max(...column.map((card) => card.offsetWidth + 1)), MIN_CARD_WIDTH, MAX_CARD_WIDTH) - MIN_CARD_WIDTH);
+  const wished = wishes.reduce((sum, wish) => sum + wish);
+  const free = box.closest(".map-applications")!.clientWidth - FRAME_WIDTH - columns.length * (MIN_CARD_WIDTH + MIN_GAP) + MIN_GAP;
+  const share = clamp(free / (wished || 1), 0, 1);
+  columns.forEach((column, index) => column.forEach((card) => (card.style.width = `${MIN_CARD_WIDTH + Math.floor(share * wishes[index]!)}px`)));
+  return Math.floor(clamp(Math.min(GAP_PER_LINK * application.links.length, MIN_GAP + (free - wished) / (columns.length - 1 || 1)), MIN_GAP, MAX_GAP));
+}
+
+function place(application: Graph, box: HTMLElement): Placement {
+  const { nodes, links } = application;
+  const graph = arrange(application, box, fitColumns(application, box));
+  const boxes = nodes.map(({ id }) => graph.node(id));
+  const cards = new Map(nodes.map(({ id }, index) => [id, { left: boxes[index].x - boxes[index].width / 2, top: boxes[index].y - boxes[index].height / 2 }]));
+  const getColumnWidth = (x: number): number => boxes.find((card) => Math.abs(card.x - x) < 1)?.width ?? 0;
   const findAnchor = (id: string, selector: string, offset: number): Point => {
     const part = findCard(box, id).querySelector<HTMLElement>(selector)!;
     return { x: cards.get(id)!.left + offset, y: cards.get(id)!.top + part.offsetTop + part.offsetHeight / 2 };
@@ -31,8 +58,8 @@ function place({ nodes, links }: Graph, box: HTMLElement): Placement {
     // Dagre's inner points alternate between the gaps and the columns that a long link crosses.
     const crossings = (graph.edge(link.source, link.target).points as Point[]).slice(1, -1).filter((_, index) => index % 2);
     return [
-      findAnchor(link.source, link.why ? `[data-target="${CSS.escape(link.target)}"]` : ".map-summary", CARD_WIDTH),
-      ...crossings.flatMap(({ x, y }) => [-1, 1].map((side) => ({ x: x + (side * CARD_WIDTH) / 2, y }))),
+      findAnchor(link.source, link.why ? `[data-target="${CSS.escape(link.target)}"]` : ".map-summary", graph.node(link.source).width),
+      ...crossings.flatMap(({ x, y }) => [-1, 1].map((side) => ({ x: x + (side * getColumnWidth(x)) / 2, y }))),
       findAnchor(link.target, ".map-summary", -6),
     ];
   };
@@ -47,7 +74,7 @@ function Line({ link, points, isActive }: { link: MapLink; points: Point[]; isAc
     return `C${(before.x + x) / 2} ${before.y} ${(before.x + x) / 2} ${y} ${x} ${y}`;
   });
   return (
-    <g class={link.why ? "broken" : isActive ? "active" : ""} data-link={getLinkKey(link)}>
+    <g class={`${link.why ? "broken" : ""} ${isActive ? "active" : ""}`} data-link={getLinkKey(link)}>
       <path d={`M${start.x} ${start.y}${curves.join("")}`} />
       <polygon points="-1,-4 6,0 -1,4" transform={`translate(${end.x} ${end.y})`} />
       {link.why && (
@@ -77,7 +104,17 @@ export function Diagram({ graph, selected, onSelect }: { graph: Graph; selected:
   const box = useRef<HTMLDivElement>(null);
   const [placement, setPlacement] = useState<Placement>();
   const [pointed, setPointed] = useState("");
-  useLayoutEffect(() => setPlacement(place(graph, box.current!)), [JSON.stringify(graph)]);
+  const [focused, setFocused] = useState("");
+  useLayoutEffect(() => {
+    const update = () => setPlacement(place(graph, box.current!));
+    update();
+    addEventListener("resize", update);
+    return () => removeEventListener("resize", update);
+  }, [JSON.stringify(graph)]);
+  const highlighted = pointed || focused || selected;
+  const activeLinks = graph.links.filter(({ source, target }) => source === highlighted || target === highlighted);
+  const linked = new Set(activeLinks.flatMap(({ source, target }) => [source, target]));
+  const getLayer = (link: MapLink) => 2 * Number(activeLinks.includes(link)) + Number(Boolean(link.why));
 
   const moveFocus = (id: string, event: KeyboardEvent) => {
     const neighbour = placement && !event.altKey && !event.metaKey && findNeighbour(id, event.key, graph.links, placement);
@@ -91,21 +128,22 @@ export function Diagram({ graph, selected, onSelect }: { graph: Graph; selected:
       <button
         type="button"
         key={node.id}
-        class={`map-card ${node.missing ? "missing" : (node.why?.state ?? "")}`}
-        style={{ width: `${CARD_WIDTH}px`, ...toPixels(placement?.cards.get(node.id)) }}
+        class={`map-card ${node.missing ? "missing" : (node.why?.state ?? "")} ${linked.has(node.id) ? "linked" : ""}`}
+        style={toPixels(placement?.cards.get(node.id))}
         data-node={node.id}
         title={node.id + (outgoing.length ? ` leads to ${outgoing.map(({ target }) => target).join(", ")}` : "")}
         aria-pressed={node.id === selected}
         onClick={() => onSelect(node.id)}
         onKeyDown={(event) => moveFocus(node.id, event)}
-        onFocus={() => setPointed(node.id)}
-        onBlur={() => setPointed("")}
+        onFocus={() => (setPointed(""), setFocused(node.id))}
+        onBlur={() => setFocused("")}
         onMouseEnter={() => setPointed(node.id)}
         onMouseLeave={() => setPointed("")}
       >
         <span class="map-summary">
           <Summary node={node} />
           {isFailing(node) && <span class="map-alert" role="img" aria-label="Problem" />}
+          {node.why?.state === "note" && <span class="map-alert note" role="img" aria-label="Note" title={node.why.sentence} />}
         </span>
         {hasOwnProblem(node, graph) && <span class="map-answer">{node.why!.sentence}</span>}
         {outgoing.filter(({ why }) => why).map(({ target, why }) => (
@@ -118,10 +156,10 @@ export function Diagram({ graph, selected, onSelect }: { graph: Graph; selected:
   };
   return (
     <div class="map-diagram" ref={box} style={toPixels(placement?.size)}>
-      <svg aria-hidden="true">
-        {graph.links.toSorted((a, b) => Number(Boolean(a.why)) - Number(Boolean(b.why))).map((link) => {
+      <svg aria-hidden="true" class={activeLinks.length ? "highlighting" : ""}>
+        {graph.links.toSorted((a, b) => getLayer(a) - getLayer(b)).map((link) => {
           const points = placement?.lines.get(getLinkKey(link));
-          return points && <Line key={getLinkKey(link)} link={link} points={points} isActive={[link.source, link.target].includes(pointed || selected)} />;
+          return points && <Line key={getLinkKey(link)} link={link} points={points} isActive={activeLinks.includes(link)} />;
         })}
       </svg>
       {graph.nodes.map(renderCard)}

@@ -39,12 +39,13 @@ export interface Application extends Graph {
 /** An object with more links, such as a ConfigMap that all workloads read, is repeated in each of its applications. */
 const MAX_SHARED_LINKS = 6;
 
-const ROLE_ORDER = ["route", "service", "workload", "config", "secret", "claim"] as const;
+const ROLE_ORDER = ["route", "service", "autoscaler", "workload", "config", "secret", "claim"] as const;
 const ROLES: Record<string, (typeof ROLE_ORDER)[number]> = {
   Ingress: "route",
   HTTPRoute: "route",
   GRPCRoute: "route",
   Service: "service",
+  HorizontalPodAutoscaler: "autoscaler",
   ConfigMap: "config",
   Secret: "secret",
   PersistentVolumeClaim: "claim",

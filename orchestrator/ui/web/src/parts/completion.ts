@@ -7,21 +7,20 @@ import { isMap, isPair, isSeq, parseAllDocuments, stringify, visit } from "yaml"
 import { request } from "../api/http";
 import type { Fields } from "../api/types";
 import { findFieldSchema, findKindSchema, formatType, getOpenApiPath, resolveSchema } from "../model/openapi";
+import { type Place, listNames, listResourceKeys } from "./names";
 
 /** Replaces the word that is being typed, so that the parser finds a scalar at the cursor. */
 const PLACEHOLDER = "podiumCursor";
 const API_VERSION = /^(?:([a-z0-9][a-z0-9.-]*)\/)?([a-z0-9-]+)$/;
+/** The schema of a manifest whose kind is not known yet. */
+const ANY_OBJECT = { required: ["apiVersion", "kind"], properties: { apiVersion: { type: "string" }, kind: { type: "string" }, metadata: { type: "object" } } };
 const EXPLAIN_DELAY_MS = 150;
 const HINT = "Move the cursor to a field to read its description. Ctrl+Space lists the possible fields or values.";
 
 /** A key or a value in a manifest. */
-interface Token {
+interface Token extends Place {
   text: string;
   isKey: boolean;
-  /** The keys from the root to the token's field. Null stands for an item of a list. */
-  path: (string | null)[];
-  /** The keys of the innermost mapping. */
-  siblings: string[];
   apiVersion: string;
   kind: string;
 }
@@ -38,7 +37,8 @@ function findToken(text: string, offset: number): Token | undefined {
           text: String(value),
           isKey: role === "key",
           path: ancestors.flatMap((node) => (isPair(node) ? [String(node.key)] : isSeq(node) ? [null] : [])),
-          siblings: ancestors.findLast(isMap)?.items.map(({ key }) => String(key)) ?? [],
+          siblings: ancestors.findLast(isMap)?.toJSON() ?? {},
+          namespace: String(manifest.getIn(["metadata", "namespace"]) ?? ""),
           apiVersion: String(manifest.get("apiVersion") ?? ""),
           kind: String(manifest.get("kind") ?? ""),
         };
@@ -71,21 +71,24 @@ function listValues(schema: Fields): Completion[] {
   return values.map((value) => ({ label: String(value), apply: formatScalar(value) }));
 }
 
-async function complete(load: LoadSchemas, context: CompletionContext): Promise<CompletionResult | null> {
+async function complete(load: LoadSchemas, getNamespace: () => string, context: CompletionContext): Promise<CompletionResult | null> {
   const { state, pos } = context;
-  const from = context.matchBefore(/[\w-]*/)!.from;
+  const from = context.matchBefore(/[\w./-]*/)!.from;
   if (!context.explicit && !/^\w/.test(state.sliceDoc(from, pos))) return null;
   const line = state.doc.lineAt(pos);
   const rest = state.sliceDoc(pos, line.to);
   const startsField = /^\s*(- +)*$/.test(state.sliceDoc(line.from, from)) && !rest.trim();
-  const token = findToken(state.sliceDoc(0, from) + PLACEHOLDER + (startsField ? ":" : "") + state.sliceDoc(pos), from + 1);
+  const fillIn = (ending: string) => findToken(state.sliceDoc(0, from) + PLACEHOLDER + ending + state.sliceDoc(pos), from + 1);
+  const token = fillIn(startsField ? ":" : "");
   if (token?.text !== PLACEHOLDER) return null;
   const { root, schemas } = await load(token);
-  const schema = findFieldSchema(root, token.isKey ? token.path.slice(0, -1) : token.path, schemas);
+  const schema = findFieldSchema(root.properties ? root : ANY_OBJECT, token.isKey ? token.path.slice(0, -1) : token.path, schemas);
+  const resources = token.isKey && schema.additionalProperties ? listResourceKeys(token, findFieldSchema(root, token.path.slice(0, -2), schemas)) : [];
+  const properties: Fields = { ...Object.fromEntries(resources.map((name) => [name, schema.additionalProperties])), ...schema.properties };
   const newLine = `\n${" ".repeat(from - line.from + 2)}`;
-  const names = Object.keys((token.isKey && schema.properties) || {}).filter((name) => !token.siblings.includes(name));
+  const names = Object.keys(token.isKey ? properties : {}).filter((name) => !Object.hasOwn(token.siblings, name));
   const fields = names.map((name): Completion => {
-    const field = resolveSchema(schema.properties[name], schemas);
+    const field = resolveSchema(properties[name], schemas);
     const isRequired = schema.required?.includes(name);
     const opening = startsField && field.type === "object" ? newLine : startsField && field.type === "array" ? `${newLine}- ` : " ";
     return {
@@ -96,7 +99,11 @@ async function complete(load: LoadSchemas, context: CompletionContext): Promise<
       boost: isRequired ? 1 : 0,
     };
   });
-  return { from, options: [...fields, ...listValues(schema)], validFor: /^[\w-]*$/ };
+  // An item of a list of strings looks like a key until its line is complete.
+  const place = !token.isKey ? token : token.path.at(-2) === null && schema.type === "string" ? fillIn("") : undefined;
+  const known = place ? await listNames({ ...place, namespace: place.namespace || getNamespace() }) : [];
+  const values = known.map((completion) => ({ ...completion, apply: formatScalar(completion.label) }));
+  return { from, options: [...fields, ...listValues(schema), ...values], validFor: /^[\w./-]*$/ };
 }
 
 /** The heading and the description of the field at the cursor. */
@@ -134,10 +141,11 @@ function createExplanationPanel(load: LoadSchemas, view: EditorView): Panel {
   };
 }
 
-export function createFieldHelp(): Extension {
+/** `getNamespace` returns the namespace of a manifest that names none. */
+export function createFieldHelp(getNamespace = () => "default"): Extension {
   const load = createSchemaLoader();
   return [
-    autocompletion({ icons: false, override: [(context) => (context.state.readOnly ? null : complete(load, context))] }),
+    autocompletion({ icons: false, override: [(context) => (context.state.readOnly ? null : complete(load, getNamespace, context))] }),
     showPanel.of((view) => createExplanationPanel(load, view)),
   ];
 }

@@ -26,6 +26,8 @@ async function readManifestFile(file: File): Promise<string> {
 }
 
 export default function Creator({ namespace }: { namespace: string }) {
+  const currentNamespace = useRef(namespace);
+  currentNamespace.current = namespace;
   const [created, setCreated] = useState<Obj[]>([]);
   const [error, setError] = useState("");
   const view = useRef<EditorView | null>(null);
@@ -95,7 +97,7 @@ export default function Creator({ namespace }: { namespace: string }) {
         ))}
       </div>
       <Problem text={error} />
-      <Text value={FIRST_EXAMPLE} extensions={[createFieldHelp()]} onMake={(editorView) => (view.current = editorView)} />
+      <Text value={FIRST_EXAMPLE} extensions={[createFieldHelp(() => currentNamespace.current)]} onMake={(editorView) => (view.current = editorView)} />
     </section>
   );
 }

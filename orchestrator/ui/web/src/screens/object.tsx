@@ -36,6 +36,7 @@ const DIAGNOSED_HEALTH: Record<NonNullable<Why["state"]>, Health | null> = {
   failing: { level: "bad", word: "Problem" },
   inProgress: { level: "busy", word: "In progress" },
   intended: null,
+  note: null,
   unchecked: null,
 };
 
