@@ -23,14 +23,13 @@ DEFAULT_CAPABILITIES = frozenset(
 
 
 def dropped_capabilities(add: Iterable[str], drop: Iterable[str]) -> list[int]:
-    """The numbers of all capabilities except those in ``add`` and the defaults that ``drop`` does not name.
+    """The numbers of the capabilities that remain dropped after ``add`` and ``drop`` have changed the defaults.
 
-    ``ALL`` stands for every capability.
+    As in containerd and CRI-O, ``ALL`` is applied before the named capabilities, and a drop after an addition.
     """
     added, removed = {_normalize_name(name) for name in add}, {_normalize_name(name) for name in drop}
-    if "ALL" in added:
-        return []
-    kept = added if "ALL" in removed else added | (DEFAULT_CAPABILITIES - removed)
+    initial = () if "ALL" in removed else CAPABILITY_NAMES if "ALL" in added else DEFAULT_CAPABILITIES
+    kept = added.union(initial) - removed
     return [number for number, name in enumerate(CAPABILITY_NAMES) if name not in kept]
 
 

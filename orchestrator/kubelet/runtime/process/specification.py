@@ -88,8 +88,8 @@ def _build_default_environment(pod: StoredPod, root: Path, program: Program) -> 
 
 def _describe_process(config: ContainerConfig, *, keeps_capabilities: bool) -> dict[str, Any]:
     """In the user namespace of an ordinary user, capabilities would serve only to undo the container's mounts."""
-    added = ("ALL",) if config.privileged else config.add_capabilities
-    requested = (added, config.drop_capabilities) if keeps_capabilities else ((), ("ALL",))
+    wanted = (("ALL",), ()) if config.privileged else (config.add_capabilities, config.drop_capabilities)
+    requested = wanted if keeps_capabilities else ((), ("ALL",))
     return {
         "memory": config.memory_bytes,
         "user": config.user,
