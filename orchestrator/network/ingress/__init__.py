@@ -10,14 +10,17 @@ controller of another class, such as ingress-nginx, can run beside it.
 | ``host_options`` | pure: the annotations that the Ingresses of a host share |
 | ``routing`` | pure: the table and the warnings of a set of Ingresses |
 | ``table_update`` | pure: computes only the routes that a change affects |
-| ``certificates`` | the certificate for each host |
+| ``certificates`` | TLS contexts, and their selection by SNI, for Gateway API too |
+| ``host_certificates`` | which Ingress provides the certificate of each host |
 | ``backends`` | the endpoints of a Service, for Gateway API too |
 | ``guard`` | keeps the routers from the machine's loopback and link-local addresses |
 | ``cors`` | pure: the CORS filter, for Gateway API too |
 | ``actions`` | pure: redirects, rewrites and CORS, from the annotations that ``api.ingress`` accepts |
 | ``forwarder`` | sends a request to an endpoint and streams the response back |
 | ``mirroring`` | sends copies of requests to mirror backends |
+| ``requests`` | redirects, refuses or forwards a request |
 | ``listener`` | the HTTP and HTTPS servers |
 | ``write_queue`` | writes in the background and repeats failed writes, for Gateway API too |
-| ``router`` | the actor: watches the objects, updates the table and the status of the Ingresses |
+| ``statuses`` | writes the router's address into the Ingresses |
+| ``router`` | the actor: watches the objects, and updates the table, the certificates and the statuses |
 """

@@ -1,19 +1,11 @@
-"""The actor of the Ingress router. It owns the listener and the table, and writes the status of its Ingresses."""
+"""The actor of the Ingress router. It owns the listener and the table, and follows the objects."""
 
 from __future__ import annotations
 
-import asyncio
 import ssl
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
-from ipaddress import ip_address
-from itertools import count
 from typing import Any
-from urllib.parse import quote
-from weakref import WeakValueDictionary
-
-from aiohttp import web
-from multidict import CIMultiDict
 
 from actors import Actor, Exit
 from orchestrator.api.ingress import (
@@ -23,35 +15,27 @@ from orchestrator.api.ingress import (
     get_class_name,
     is_built_in_class,
 )
-from orchestrator.apimachinery.addresses import format_url_host
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.boundary import Guard, ObjectBoundary
 from orchestrator.client.client import Client
-from orchestrator.client.errors import TransportError
 from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import INGRESSCLASSES, INGRESSES, SECRETS
 from orchestrator.client.messages import Enqueue
-from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject, build_involved_object
+from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject, build_involved_object
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
-from orchestrator.http.grpc import error_response
-from orchestrator.network.changes import ChangeLog, Relation, replace_entries
+from orchestrator.network.changes import ChangeLog, replace_entries
 from orchestrator.network.classes import ensure_class
-from orchestrator.network.ingress.actions import build_cors_headers, find_redirect, rewrite_target
 from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
-from orchestrator.network.ingress.certificates import CertificateSelector, context_from_secret, make_server_context
-from orchestrator.network.ingress.cors import is_preflight
-from orchestrator.network.ingress.forwarder import Forwarder, ForwardingChanges, round_robin
+from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.network.ingress.guard import Network
+from orchestrator.network.ingress.host_certificates import SECRET_PREFIX, HostCertificates
 from orchestrator.network.ingress.listener import IngressListener
+from orchestrator.network.ingress.requests import RequestHandler
 from orchestrator.network.ingress.routing import IngressRouting, compute_routing
+from orchestrator.network.ingress.statuses import StatusWriter, choose_published_addresses, find_published_ports
 from orchestrator.network.ingress.table import (
     IngressTable,
-    PathMatch,
-    is_acme_challenge,
-    normalize_path,
-    parse_host_header,
 )
 from orchestrator.network.ingress.table_update import TablePlanner
 from orchestrator.network.ingress.write_queue import (
@@ -66,10 +50,8 @@ from orchestrator.network.ingress.write_queue import (
 from orchestrator.network.partial_update import PartialUpdater, UpdateTarget
 
 DEFAULT_CLASS_ANNOTATION = "ingressclass.kubernetes.io/is-default-class"
-MAX_INLINE_STEPS = 200_000
-"""If the regular expressions may need more steps for a request, they run in a thread instead of the event loop."""
-CLASS_PREFIX, SECRET_PREFIX = "class:", "secret:"
-"""Distinguish the keys of IngressClasses and Secrets from the keys of Ingresses."""
+CLASS_PREFIX = "class:"
+"""Distinguishes the keys of IngressClasses from the keys of Ingresses."""
 
 KeyPairFactory = Callable[[], tuple[bytes, bytes]]
 INGRESS_STATUS = BackgroundWork(
@@ -128,24 +110,15 @@ class IngressRouter(Actor):
         self._table = IngressTable()
         self._planner = TablePlanner()
         self._changes = ChangeLog()
-        self._dependencies = Relation[str, str]()
-        """The Secrets that each Ingress names."""
         self._served: dict[str, Object] = {}
         self._access_problems: dict[str, str] = {}
         self._listener: IngressListener | None = None
-        self._forwarder: Forwarder | None = None
-        self._certificates: CertificateSelector | None = None
-        self._contexts = WeakValueDictionary[tuple[str, int], ssl.SSLContext]()
-        """The TLS context of each certificate, by the Secret's key and revision."""
-        self._host_certificates: dict[str, dict[str, ssl.SSLContext]] = {}
-        """The TLS context of each host, by the key of its Ingress."""
-        self._tls_hosts = Relation[str, str]()
+        self._requests: RequestHandler | None = None
+        self._selector: CertificateSelector | None = None
         self._context_by_host: dict[str, ssl.SSLContext] = {}
+        self._certificates = HostCertificates(self._context_by_host, self._guard, self._warn_once)
         self._reported: dict[str, set[tuple[str, str]]] = {}
         """For each Ingress, its uid and the text of each warning that has already been recorded."""
-        self._round_robin = count()
-        self._matching_lock = asyncio.Lock()
-        """Keeps costly requests from occupying more than one thread of the shared pool."""
         self._writes = WriteQueue(INGRESS_STATUS)
 
     async def start(self) -> None:
@@ -156,9 +129,19 @@ class IngressRouter(Actor):
         )
         self._backends = await BackendResolver.from_informers(self._informers, self._allowed_networks, self._names)
         self._classes = await subscribe(INGRESSCLASSES, ref, wrap_keys(choose_update_time, CLASS_PREFIX), "classes")
-        secret_keys = self._changes.follow_lookups(self._dependencies.values, SECRET_PREFIX, UPDATE_NOW)
+        secret_keys = self._changes.follow_lookups(self._certificates.secrets.values, SECRET_PREFIX, UPDATE_NOW)
         self._secrets = await subscribe(SECRETS, ref, secret_keys, "secrets")
         self._ingresses = await subscribe(INGRESSES, ref, wrap_keys(_choose_ingress_update_time), "ingresses")
+        published = choose_published_addresses(self._addresses)
+        self._statuses = StatusWriter(
+            self.context,
+            self._client,
+            self._recorder,
+            self._ingresses,
+            self._writes,
+            addresses=self._addresses,
+            published=published,
+        )
         if not self._is_fallback:
             self.context.task(self._create_ingress_class(), "ingress class")
 
@@ -168,9 +151,10 @@ class IngressRouter(Actor):
     async def _close_listener(self) -> None:
         if self._listener is not None:
             await self._listener.close()
-        if self._forwarder is not None:
-            await self._forwarder.close()
-        self._listener = self._forwarder = None
+            self._statuses.ports = []
+        if self._requests is not None:
+            await self._requests.close()
+        self._listener = self._requests = None
 
     async def receive(self, message: Enqueue) -> Any:
         if tuple(message.keys) == UPDATE_LATER:
@@ -209,14 +193,14 @@ class IngressRouter(Actor):
         ingresses = {key: view for key, view in views.items() if key in self._routes.applied}
         # An open listener stays open, because clients already know its ports.
         if ingresses and self._listener is None:
-            await self._start_listener(_find_published_ports(ingresses.values()) if self._keeps_ports else ())
+            await self._start_listener(find_published_ports(ingresses.values()) if self._keeps_ports else ())
         self._update_certificates({key: ingresses.get(key) for key in keys})
         writes.update(dict.fromkeys(keys))
         for key, view in ingresses.items():
-            writes[key] = guard_write(self._guard(view, "status"), partial(self._write_status, view))
+            writes[key] = guard_write(self._guard(view, "status"), partial(self._statuses.write_status, view))
         if self._is_replaced():
             await self._close_listener()
-            writes.update({key: partial(self._clear_status, key) for key in owned})
+            writes.update({key: partial(self._statuses.clear_status, key) for key in owned})
 
     def _is_replaced(self) -> bool:
         return self._is_fallback and any(view.spec.get("controller") != CONTROLLER for view in self._classes.list())
@@ -227,7 +211,7 @@ class IngressRouter(Actor):
             changed = [*self._ingresses.keys(), *self._served]
         keys = [*self._writes.failed_keys]
         for key in changed:
-            keys += self._dependencies.get_keys(key) if key.startswith(SECRET_PREFIX) else (key,)
+            keys += self._certificates.secrets.get_keys(key) if key.startswith(SECRET_PREFIX) else (key,)
         return dict.fromkeys(keys)
 
     def _read_ingress(self, key: str) -> View | None:
@@ -289,62 +273,22 @@ class IngressRouter(Actor):
             ACCESS_CONTROL.report_success()
 
     async def _start_listener(self, published_ports: Sequence[int]) -> None:
-        self._forwarder = Forwarder()
+        self._requests = RequestHandler(self.context, lambda: self._table, self._backends)
         pair = await self.context.blocking(self._default_pair)
-        self._certificates = CertificateSelector(make_server_context(*pair), self._default_pair)
-        self._certificates.hosts = self._context_by_host
-        self._listener = IngressListener(self._handle_request, self._addresses, self._certificates.default_context)
+        self._selector = CertificateSelector(make_server_context(*pair), self._default_pair)
+        self._selector.hosts = self._context_by_host
+        self._listener = IngressListener(self._requests.handle, self._addresses, self._selector.default_context)
         await self._listener.open(self._ports, published_ports)
-        for wanted, port in zip(self._ports, (self._listener.http, self._listener.https), strict=True):
+        self._requests.https_port = self._listener.https
+        self._statuses.ports = [self._listener.http, self._listener.https]
+        for wanted, port in zip(self._ports, self._statuses.ports, strict=True):
             if wanted not in (0, port):
                 CONFIGURED_PORTS.report_failure(f"cannot be opened, so {port} is used", subject=f"port {wanted}")
         self.context.log.info("serving Ingresses", http=self._listener.http, https=self._listener.https)
 
     def _update_certificates(self, ingresses: Mapping[str, View | None]) -> None:
-        hosts = {host for key, view in ingresses.items() for host in self._load_certificates(key, view)}
-        previous = {host: self._context_by_host.pop(host) for host in hosts if host in self._context_by_host}
-        for host in hosts:
-            if keys := self._tls_hosts.get_keys(host):
-                self._context_by_host[host] = self._host_certificates[max(keys, key=self._rank_by_age)][host]
-        if not previous.items() <= self._context_by_host.items():
-            assert self._certificates is not None
-            assert self._listener is not None
-            self._listener.drain_stale_tls_connections(self._certificates.list_current_contexts())
-
-    def _rank_by_age(self, key: str) -> tuple[str, str]:
-        """The newest Ingress decides the certificate of a host."""
-        return self._served[key]["metadata"].get("creationTimestamp") or "", key
-
-    def _load_certificates(self, key: str, view: View | None) -> Iterable[str]:
-        """Returns the old and new hosts of an Ingress. After an exception, the Ingress keeps its certificates."""
-        if view is None:
-            self._dependencies.set_values(key, ())
-            self._host_certificates.pop(key, None)
-        else:
-            with self._guard(view, "certificates"):
-                names = (tls.get("secretName") for tls in view.spec.get("tls") or ())
-                self._dependencies.set_values(key, (f"{SECRET_PREFIX}{view.namespace}/{name}" for name in names))
-                self._host_certificates[key] = dict(self._load_host_certificates(view))
-        return self._tls_hosts.set_values(key, self._host_certificates.get(key, ()))
-
-    def _load_host_certificates(self, view: View) -> Iterator[tuple[str, ssl.SSLContext]]:
-        for tls in view.spec.get("tls") or ():
-            if not (name := tls.get("secretName")):
-                continue
-            secret = self._secrets.get_key(f"{view.namespace}/{name}")
-            if secret is None:
-                text = f"secret/{name} does not exist; its hosts get another certificate"
-                self._warn_once(view, "BadCertificate", text)
-                continue
-            key = secret.key, secret.revision
-            try:
-                context = self._contexts.get(key) or context_from_secret(secret.object)
-            except ValueError as error:
-                self._warn_once(view, "BadCertificate", f"secret/{name} cannot be used: {error}", secret.revision)
-                continue
-            self._contexts[key] = context
-            hosts = tls.get("hosts") or [rule.get("host", "") for rule in view.spec.get("rules") or ()]
-            yield from ((host.lower(), context) for host in hosts if host)
+        if self._certificates.update(ingresses, self._secrets) and self._listener and self._selector:
+            self._listener.drain_stale_tls_connections(self._selector.list_current_contexts())
 
     def _warn_once(self, view: View, reason: str, text: str, revision: int = 0) -> None:
         """Repeat the Event for each ``revision`` of its cause, so that ``podium why`` sees that the cause lasts."""
@@ -352,125 +296,6 @@ class IngressRouter(Actor):
         if (key := (view.uid, f"{revision} {text}")) not in reported:
             reported.add(key)
             self._recorder.event(build_involved_object(INGRESSES, view), WARNING, reason, text, action="Serving")
-
-    async def _write_status(self, view: View) -> None:
-        if self._listener is None:
-            return  # Another controller has taken over.
-        ports = [self._listener.http, self._listener.https]
-        published = choose_published_addresses(self._addresses)
-        wanted: list[Object] = [{"ip": address} for address in published]
-        if ports != [80, 443]:
-            wanted = [entry | {"ports": [{"port": port, "protocol": "TCP"} for port in ports]} for entry in wanted]
-        if ((view.status.get("loadBalancer") or {}).get("ingress")) == wanted:
-            return
-        try:
-            change = {"status": {"loadBalancer": {"ingress": wanted}}}
-            await self._client.patch(INGRESSES, view.name, view.namespace, change, subresource="status")
-        except (StatusError, TransportError) as error:
-            self.context.log.warning("the status of an Ingress was not written", ingress=view.key, reason=str(error))
-            self._writes.record_failure(view.key, error)
-            return
-        port = "" if ports[0] == 80 else f":{ports[0]}"
-        text = f"served at {' and '.join(f'http://{format_url_host(address)}{port}' for address in published)}"
-        self._recorder.event(build_involved_object(INGRESSES, view), NORMAL, "Served", text, action="Serving")
-
-    async def _clear_status(self, key: str) -> None:
-        """Remove this router's address, so that a script that waits for an address waits for the new controller."""
-        view = self._ingresses.get_key(key)
-        entries = () if view is None else (view.status.get("loadBalancer") or {}).get("ingress") or ()
-        if view is not None and any(entry.get("ip") in self._addresses for entry in entries):
-            change = {"status": {"loadBalancer": {"ingress": None}}}
-            try:
-                await self._client.patch(INGRESSES, view.name, view.namespace, change, subresource="status")
-            except (StatusError, TransportError) as error:
-                self._writes.record_failure(key, error)
-
-    # Requests
-
-    async def _handle_request(self, request: web.BaseRequest) -> web.StreamResponse:
-        table, host, path = self._table, parse_host_header(request.host), normalize_path(request.path)
-        if is_acme_challenge(path):
-            host = table.redirected_hosts.get(host, host)
-        elif host in table.redirected_hosts:
-            port = "".join(request.host.partition(":")[1:])
-            return _redirect(308, f"{request.scheme}://{table.redirected_hosts[host]}{port}{request.raw_path}")
-        rules = table.select_rules(host, path)
-        if rules.count_steps() > MAX_INLINE_STEPS:
-            async with self._matching_lock:
-                match = await self.context.blocking(rules.find_match)
-        else:
-            match = rules.find_match()
-        if match is None:
-            return error_response(request, 404, "No Ingress serves this host and path.")
-        if (response := self._answer_without_backend(request, match, host, path)) is not None:
-            return response
-        return await self._forward_request(request, match, path)
-
-    async def _forward_request(self, request: web.BaseRequest, match: PathMatch, path: str) -> web.StreamResponse:
-        backend = match.rule.backend
-        endpoints = await self._backends.resolve_endpoints(backend)
-        if not endpoints:
-            return error_response(request, 503, self._backends.describe_missing_endpoints(backend))
-        assert self._forwarder is not None
-        http2 = self._backends.speaks_http2(backend, request)
-        tls = self._backends.speaks_tls(backend, match.rule.options.values.get("backend-protocol", ""))
-        candidates = round_robin(endpoints, next(self._round_robin))
-        return await self._forwarder.forward(
-            request, candidates, _build_changes(request, match, path), http2=http2, tls=tls
-        )
-
-    def _answer_without_backend(
-        self, request: web.BaseRequest, match: PathMatch, host: str, path: str
-    ) -> web.StreamResponse | None:
-        rule = match.rule
-        if rule.options.is_denied:
-            return error_response(request, 403, "This Ingress asks for access control that Podium lacks.")
-        if not (rule.options.values or rule.tls_hosts) or is_acme_challenge(path):
-            return None
-        if not request.secure and rule.requires_https(host):
-            assert self._listener is not None
-            port = "" if self._listener.https == 443 else f":{self._listener.https}"
-            return _redirect(308, f"https://{format_url_host(host)}{port}{request.raw_path}")
-        if rule.cors is not None and is_preflight(request.method, request.headers):
-            return web.Response(status=204, headers=build_cors_headers(rule.cors, request.headers, is_preflight=True))
-        redirect = find_redirect(rule.options, path, match.groups, request.raw_path)
-        return None if redirect is None else _redirect(*redirect)
-
-
-def _redirect(code: int, location: str) -> web.Response:
-    return web.Response(status=code, headers={"Location": location})
-
-
-def _build_changes(request: web.BaseRequest, match: PathMatch, path: str) -> ForwardingChanges | None:
-    rule, target = match.rule, request.raw_path
-    if path != request.path and is_acme_challenge(path):  # The backend must get the path that escaped the redirects.
-        target = quote(path) + "".join(target.partition("?")[1:])
-    template = rule.options.values.get("rewrite-target", rule.path)
-    if template != rule.path:
-        target = rewrite_target(template, match.groups, target)
-    elif rule.cors is None and target == request.raw_path:
-        return None
-
-    def add_cors_headers(headers: CIMultiDict[str]) -> None:
-        if rule.cors is not None:
-            vary = ", ".join([*headers.getall("Vary", ()), "Origin"])
-            headers.update(build_cors_headers(rule.cors, request.headers, is_preflight=False) | {"Vary": vary})
-
-    return ForwardingChanges(target, lambda headers: None, add_cors_headers)
-
-
-def _find_published_ports(ingresses: Iterable[View]) -> Sequence[int]:
-    """The HTTP port and the HTTPS port in the status of an Ingress; empty if the usual ports were in use."""
-    entries = (entry for view in ingresses for entry in (view.status.get("loadBalancer") or {}).get("ingress") or ())
-    port_lists = ([port.get("port", 0) for port in entry.get("ports") or ()] for entry in entries)
-    return next((ports for ports in port_lists if len(ports) == 2 and all(0 < port < 2**16 for port in ports)), ())
-
-
-def choose_published_addresses(addresses: Sequence[str]) -> list[str]:
-    """The first address of each IP family, that of IPv4 first. A loopback address is not published beside another."""
-    families = ([address for address in addresses if (":" in address) is is_ipv6] for is_ipv6 in (False, True))
-    first = [family[0] for family in families if family]
-    return [address for address in first if not ip_address(address).is_loopback] or first
 
 
 def _choose_ingress_update_time(old: View | None, new: View | None) -> Iterable[str]:

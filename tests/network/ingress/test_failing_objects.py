@@ -4,7 +4,7 @@ import pytest
 from cryptography.hazmat.primitives import serialization
 
 from orchestrator.client.kinds import EVENTS, INGRESSES
-from orchestrator.network.ingress import router, table
+from orchestrator.network.ingress import host_certificates, router, statuses, table
 from tests.network.ingress.harness import start_router
 from tests.network.suspensions import describe_failures, plant_exception
 from tests.support.polling import wait_until
@@ -30,8 +30,8 @@ async def test_an_ingress_that_raises_keeps_its_routes_until_a_retry_succeeds(mo
     ("owner", "function", "is_affected"),
     [
         (router, "get_class_name", lambda ingress: ingress["metadata"]["name"] == "bad"),
-        (router, "context_from_secret", lambda secret: True),
-        (router.IngressRouter, "_write_status", lambda self, view: view.name == "bad"),
+        (host_certificates, "context_from_secret", lambda secret: True),
+        (statuses.StatusWriter, "write_status", lambda self, view: view.name == "bad"),
     ],
 )
 async def test_each_step_contains_its_exception(monkeypatch, contained_exceptions, owner, function, is_affected):
