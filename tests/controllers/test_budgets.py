@@ -129,3 +129,22 @@ async def test_a_finished_job_is_deleted_after_its_ttl() -> None:
         assert not (await harness.client.get(JOBS, "j", "default"))["metadata"].get("deletionTimestamp")
         await harness.settle(20.0)
         assert (await harness.client.get(JOBS, "j", "default"))["metadata"]["finalizers"] == ["foregroundDeletion"]
+
+
+async def test_a_budget_follows_the_scale_of_a_workload_whose_pods_do_not_change() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(DisruptionController)
+        owner = await harness.client.create(REPLICASETS, replicaset(replicas=1))
+        pod = bare_pod("web-1", {"app": "web"})
+        reference = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "controller": True}
+        pod["metadata"]["ownerReferences"] = [reference | {key: owner["metadata"][key] for key in ("name", "uid")}]
+        await harness.client.create(PODS, pod)
+        await harness.client.create(PODDISRUPTIONBUDGETS, budget(maxUnavailable=1))
+        await harness.make_ready()
+        for replicas, allowed in (1, 1), (3, 0):
+            await harness.client.patch(
+                REPLICASETS, owner["metadata"]["name"], "default", {"spec": {"replicas": replicas}}
+            )
+            await harness.settle()
+            status = await get_budget_status(harness)
+            assert (status["expectedPods"], status["disruptionsAllowed"]) == (replicas, allowed)

@@ -31,7 +31,7 @@ from orchestrator.client.requests import update_status
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.controller import Controller
-from orchestrator.controllers.framework.keys import WatchedKind, own_keys
+from orchestrator.controllers.framework.keys import Lookups, WatchedKind, own_keys
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.workloads.autoscaler_target import CACHED_TARGET_KINDS, parse_scale, resolve_target_kind
@@ -187,15 +187,17 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
         self._pods_by_budget: dict[str, BudgetPods] = {}
+        self._workloads = Lookups()
 
     def watches(self) -> list[WatchedKind]:
         return [
             WatchedKind(PODDISRUPTIONBUDGETS, self._keys_for_budget),
             WatchedKind(PODS, IdleFilteredKeys(self._has_no_budgets, self._keys_for_pod)),
+            *map(self._workloads.watch, CACHED_TARGET_KINDS),
         ]
 
     def reads(self) -> Mapping[Kind, Mapping[str, Index]]:
-        return {**{kind: {} for kind in CACHED_TARGET_KINDS}, CUSTOMRESOURCEDEFINITIONS: {BY_KIND: index_by_kind}}
+        return {CUSTOMRESOURCEDEFINITIONS: {BY_KIND: index_by_kind}}
 
     def _has_no_budgets(self) -> bool:
         return not self.cache(PODDISRUPTIONBUDGETS)
@@ -215,20 +217,20 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
                     self._pods_by_budget[key].changed_names[pod.name] = None
         if not keys or _affects_budget(old, new):
             return keys
-        # Workloads are not watched, so any change of a pod is an occasion to read the size of its workload again.
+        # Custom workloads are not watched, so any change of a pod is an occasion to read their size again.
         return [budget.key for budget in filter(None, map(budgets.get_key, keys)) if needs_workload_sizes(budget.spec)]
 
-    async def _sum_workload_sizes(self, pods: BudgetPods) -> int:
+    async def _sum_workload_sizes(self, budget: View, pods: BudgetPods) -> int:
         """The total replicas of the workloads that control the pods. Raises ``LookupError`` if a size is unknown."""
         samples = [next(reversed(owned.values())) for uid, owned in pods.by_owner.items() if uid is not None]
-        return sum(dict([await self._read_workload_size(pod) for pod in samples]).values())
+        return sum(dict([await self._read_workload_size(budget, pod) for pod in samples]).values())
 
-    async def _read_workload_size(self, pod: View) -> tuple[str, int]:
+    async def _read_workload_size(self, budget: View, pod: View) -> tuple[str, int]:
         """The uid and the replicas of the workload that controls the pod."""
         reference = next(entry for entry in pod.metadata["ownerReferences"] if entry.get("controller"))
         kind = resolve_target_kind(reference, find_definitions(self.cache(CUSTOMRESOURCEDEFINITIONS), reference))
-        if kind in CACHED_TARGET_KINDS and (workload := self._find_cached_owner(pod, kind)) is not None:
-            deployment = self._find_cached_owner(workload, DEPLOYMENTS) if kind == REPLICASETS else None
+        if kind in CACHED_TARGET_KINDS and (workload := self._find_cached_owner(budget, pod, kind)) is not None:
+            deployment = self._find_cached_owner(budget, workload, DEPLOYMENTS) if kind == REPLICASETS else None
             workload = deployment or workload
             return workload.uid, workload.spec.get("replicas", 1)
         try:
@@ -243,17 +245,17 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
                 return reference["uid"], parse_scale(scale).replicas
         raise LookupError(f'found no controllers for pod "{pod.name}"')
 
-    def _find_cached_owner(self, view: View, kind: Kind) -> View | None:
+    def _find_cached_owner(self, budget: View, view: View, kind: Kind) -> View | None:
         if view.owner is None:
             return None
-        owner = self.cache(kind).get(view.namespace, view.owner.name)
+        owner = self._workloads.get_object(budget.key, self.cache(kind), f"{view.namespace}/{view.owner.name}")
         return owner if owner is not None and owner.uid == view.owner.uid else None
 
     async def _plan_status(self, budget: View, pods: BudgetPods) -> DisruptionPlan:
         if not needs_workload_sizes(budget.spec):
             return plan_budget_status(budget, pods, 0, self.now())
         try:
-            replicas = await self._sum_workload_sizes(pods)
+            replicas = await self._sum_workload_sizes(budget, pods)
         except LookupError as error:
             return DisruptionPlan(_build_sync_failed_status(budget, str(error), self.now()), RETRY_SECONDS)
         return plan_budget_status(budget, pods, replicas, self.now())
@@ -288,6 +290,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         pods.unchecked.clear()
 
     async def reconcile(self, key: str) -> Outcome:
+        self._workloads.forget(key)
         budget = self.cache(PODDISRUPTIONBUDGETS).get_key(key)
         if budget is None:
             return DONE
