@@ -17,6 +17,8 @@ class VolumeAccess(NamedTuple):
     user: int | None = None
     on_mismatch: bool = False
     """Whether a volume is left alone whose root directory already has the right group and mode."""
+    always: bool = False
+    """Whether the pod names the policy ``Always``, the default except in the built-in provisioner's volumes."""
 
 
 DEFAULT_ACCESS = VolumeAccess()
@@ -37,4 +39,5 @@ def read_volume_access(spec: Object) -> VolumeAccess:
         pod_context.get("fsGroup"),
         users.pop() if len(users) == 1 else None,
         pod_context.get("fsGroupChangePolicy") == "OnRootMismatch",
+        pod_context.get("fsGroupChangePolicy") == "Always",
     )

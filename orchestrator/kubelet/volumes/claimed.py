@@ -38,6 +38,8 @@ class VolumeLocation(NamedTuple):
     """Whether the path was created if it was missing, which only a user's hostPath volume can ask for."""
     block: bool = False
     """Whether the volume is a block device, which containers use without a file system."""
+    provisioned: bool = False
+    """Whether the built-in provisioner has created the directory. Its files are not changed again for each pod."""
 
 
 class ClaimedVolumes:
@@ -78,7 +80,8 @@ class ClaimedVolumes:
         await asyncio.to_thread(_ensure_path_exists, location)
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
-            await self._apply_fs_group(location.path, group, read_only=read_only, on_mismatch=volume_access.on_mismatch)
+            on_mismatch = volume_access.on_mismatch or (location.provisioned and not volume_access.always)
+            await self._apply_fs_group(location.path, group, read_only=read_only, on_mismatch=on_mismatch)
         elif group is not None and group not in (self._groups.get(location.path), location.path.stat().st_gid):
             log.warning("the volume is in use with another fsGroup", pod=pod.title, volume=volume["name"], group=group)
         if location.managed:
@@ -115,7 +118,7 @@ class ClaimedVolumes:
         block = source.get("volumeMode") == "Block"
         annotations = persistent_volume.get("metadata", {}).get("annotations") or {}
         if has_provisioned_directory(annotations, source):
-            return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True)
+            return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True, provisioned=True)
         managed = "local" in source and not self._is_mapped_read_only(path)
         machine_path = Path(map_node_path(self._host_paths, path))
         if block or "hostPath" not in source:

@@ -49,11 +49,11 @@ def has_fs_group(root: Path, group: int, *, read_only: bool) -> bool:
     alone."""
     root_stat = root.stat()
     required_mode = (READ_ONLY_MODE if read_only else WRITABLE_MODE) | DIRECTORY_MODE
-    return (
-        root_stat.st_gid == group
-        and stat.S_ISDIR(root_stat.st_mode)
-        and root_stat.st_mode & required_mode == required_mode
-    )
+    if root_stat.st_gid != group:
+        if os.geteuid() == 0 or group in (os.getegid(), *os.getgroups()):
+            return False
+        required_mode |= required_mode >> 3 & 0o7  # This user could only open the files to everybody.
+    return stat.S_ISDIR(root_stat.st_mode) and root_stat.st_mode & required_mode == required_mode
 
 
 def set_file_owner(path: Path, user: int) -> None:

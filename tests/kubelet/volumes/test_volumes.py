@@ -16,6 +16,7 @@ from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Relabel
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.ownership import has_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
 from tests.kubelet.pod_builders import container, manifest, view
@@ -73,8 +74,27 @@ async def test_files_keep_their_modes_if_the_root_has_the_group_already(node: Vo
     assert (await node.mode("data", "private"))[0] == "0o600", "another pod uses the volume"
     await node.volumes.remove_pod_volumes("u2")
     await node.volumes.remove_pod_volumes("u3")
-    await node.prepare(CLAIM, uid="u4", fsGroup=GROUP)
+    await node.prepare(CLAIM, uid="u4", fsGroup=GROUP, fsGroupChangePolicy="Always")
     assert (await node.mode("data", "private"))[0] == "0o660"
+
+
+@pytest.mark.parametrize(("is_provisioned", "mode"), [(True, "0o600"), (False, "0o660")])
+async def test_only_a_provisioned_directory_keeps_its_modes_by_default(node, tmp_path, is_provisioned, mode):
+    await (node.provision() if is_provisioned else node.claim(spec={"local": {"path": str(tmp_path)}}))
+    await node.prepare(CLAIM, fsGroup=GROUP)
+    (await node.find_path("data") / "private").touch(0o600)
+    await node.volumes.remove_pod_volumes("u1")
+    await node.prepare(CLAIM, uid="u2", fsGroup=GROUP)
+    assert (await node.mode("data", "private"))[0] == mode
+
+
+@pytest.mark.parametrize(("user", "mode", "fits"), [(1000, 0o2777, True), (1000, 0o777, False), (0, 0o2777, False)])
+def test_a_root_that_is_open_to_everybody_fits_a_group_that_the_user_cannot_set(
+    tmp_path, monkeypatch, user, mode, fits
+):
+    monkeypatch.setattr(os, "geteuid", lambda: user)
+    tmp_path.chmod(mode)
+    assert has_fs_group(tmp_path, 4712, read_only=False) is fits
 
 
 async def test_a_missing_provisioned_directory_is_never_created_again(node: VolumeHarness, tmp_path: Path) -> None:
