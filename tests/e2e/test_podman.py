@@ -74,6 +74,17 @@ def running():
         yield machine
 
 
+def test_podman_waits_for_the_network_container_without_a_busy_loop_and_notices_its_exit(running):
+    count_sleeps = (
+        "cat /proc/$(pgrep -nf '^podman system service')/task/*/status | awk '/^vol/ {n += $2} END {print n}'"
+    )
+    before, after = map(int, running.run(f"{count_sleeps}; sleep 2; {count_sleeps}").split())
+    assert after - before < 1000
+    container = running.run("podman ps -q --filter name=-network").strip()
+    running.run(f"podman kill {container}")
+    running.wait(f"podman ps -q --filter name=-network | grep -v {container}")
+
+
 def test_a_pod_runs_in_the_namespaces_of_the_host(running):
     script = "hostname >/data/page; exec httpd -f -p 8080 -h /data"
     running.apply(build_pod("web", USERS, "sh", "-c", script, hostNetwork=True, hostPID=True))

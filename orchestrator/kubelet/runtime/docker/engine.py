@@ -31,6 +31,8 @@ REQUEST_SECONDS = 120.0
 """Timeout of a request that does not stream, like ``runtimeRequestTimeout`` of the Kubernetes kubelet."""
 WAIT_SECONDS = 60.0
 """Timeout of one request that waits for the exit of a container."""
+PODMAN_WAIT_INTERVAL = "500ms"
+"""How often Podman checks whether the container of such a request has exited."""
 HEALTH_CHECK_SECONDS = 10.0
 """Timeout of a health check. An engine with a deadlock still answers pings, but not questions about its networks."""
 PODMAN_INFO_SECONDS = 50.0
@@ -119,10 +121,23 @@ class DockerEngine:
     async def prepare_removal(self, docker: aiodocker.Docker, container_id: str) -> None:
         """A forced removal on Podman sends SIGTERM and waits ten seconds, so the container is killed first."""
         with contextlib.suppress(RuntimeFailure), translate_engine_errors("KillFailed"):
-            if self._is_podman is None:
-                self._is_podman = await detect_podman(docker)
-            if self._is_podman:
+            if await self._detect_podman(docker):
                 await docker.containers.container(container_id).kill(signal="SIGKILL")
+
+    async def _detect_podman(self, docker: aiodocker.Docker) -> bool:
+        if self._is_podman is None:
+            self._is_podman = await detect_podman(docker)
+        return self._is_podman
+
+    async def wait_for_late_exit(self, docker: aiodocker.Docker, container_id: str) -> int:
+        """Like ``wait_for_exit``, for a container that runs for long. Podman serves Docker's route with a busy loop."""
+        if not await self._detect_podman(docker):
+            return await wait_for_exit(docker.containers.container(container_id))
+        path, params = f"libpod/containers/{container_id}/wait", {"interval": PODMAN_WAIT_INTERVAL}
+        while True:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(WAIT_SECONDS), open_request(docker, path, "POST", params=params) as response:
+                    return int(await response.text())
 
     async def remove_sandbox(self, docker: aiodocker.Docker, sandbox_id: str, networks: Iterable[str]) -> None:
         """Remove a sandbox that is in ``networks``. Raises ``RuntimeFailure``.

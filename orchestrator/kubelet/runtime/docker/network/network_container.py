@@ -20,7 +20,7 @@ from actors import Actor
 from actors.log import Log
 from actors.patterns.tasks import RequestTasks
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors, wait_for_exit
+from orchestrator.kubelet.runtime.docker.engine import DockerEngine, disconnect, translate_engine_errors
 from orchestrator.kubelet.runtime.docker.images import create_pause_container
 from orchestrator.kubelet.runtime.docker.network.pod_network import DockerNetwork, ensure_network
 from orchestrator.kubelet.runtime.docker.pause import PAUSE_IMAGE
@@ -169,7 +169,7 @@ class NetworkContainer:
             try:
                 async with RequestTasks() as setup:
                     setup.start(self._setup.prepare_container(docker), "router setup")
-                    code = await wait_for_exit(container)
+                    code = await self._engine.wait_for_late_exit(docker, container.id)
             finally:
                 recovery.cancel()
             last_line = "".join(await container.log(stderr=True, tail=1)).strip()
