@@ -15,6 +15,7 @@ from orchestrator.diagnostics.text import (
     find_latest_event,
     format_labels,
     get_labels,
+    is_newer,
     object_title,
     quote_event,
 )
@@ -30,7 +31,8 @@ def explain_network_policy(policy: Object) -> Search[RootCause | None]:
             "Correct spec.podSelector, or the labels of the pods.",
         )
     event = yield from find_latest_event(policy, "NotEnforced")
-    if event is not None:
+    end = event and (yield from find_latest_event(policy, "Enforced"))
+    if event is not None and not (end and is_newer(end, event)):
         nodes = yield from list_objects(NODES, "")
         sentence = f"{name} has no effect: {quote_event(event)}"
         if nodes and all(map(is_simulated, nodes)):  # There is no traffic that the policy would have to block.

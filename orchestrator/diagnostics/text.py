@@ -85,6 +85,11 @@ def event_timestamp(event: Object) -> str:
     )
 
 
+def is_newer(obj: Object, event: Object) -> bool:
+    """Timestamps have whole seconds only. These Events come from Podium, whose versions are numbers of one sequence."""
+    return int(obj["metadata"]["resourceVersion"]) > int(event["metadata"]["resourceVersion"])
+
+
 def find_latest_event(
     obj: Object,
     *reasons: str,

@@ -16,6 +16,7 @@ from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import (
     event_timestamp,
     format_labels,
+    is_newer,
     list_warnings,
     object_title,
     quote_event,
@@ -36,6 +37,8 @@ JUDGED_REASONS = frozenset(
     )
 )
 """The reasons for which a diagnosis checks whether the cause still exists. All other warnings are quoted."""
+JUDGED_FOR_POLICY = ("NetworkPolicy", "NotEnforced")
+"""The warning of a pod with this reason is quoted."""
 LISTEN_FAILURE = re.compile(r"cannot listen on \w+ (?P<address>\S+):(?P<port>\d+)(?=: )")
 LOOPBACK_CLUSTER_IP = re.compile(r"127\.(9[6-9]|10\d|11[01])\.")
 """The addresses in 127.96.0.0/12."""
@@ -68,6 +71,9 @@ def describe_port_limits(warnings: Iterable[tuple[Object, Object]]) -> Iterator[
 
 def quote_warnings(events: Iterable[Object]) -> Iterator[str]:
     """The newest warning of each reason that no diagnosis judges."""
+    events = (
+        event for event in events if (event["involvedObject"].get("kind"), event.get("reason")) != JUDGED_FOR_POLICY
+    )
     newest = {event.get("reason", ""): event for event in sorted(events, key=event_timestamp)}
     for reason, event in newest.items():
         if reason not in JUDGED_REASONS:
@@ -138,12 +144,7 @@ def _has_listen_failure_ended(service: Object, failure: Object, text: str) -> Se
     fields = f"involvedObject.uid={meta['uid']},reason=ListenFailureEnded"
     ends = yield from list_objects(EVENTS, meta["namespace"], fields=fields, optional=True)
     ends = [event for event in ends if event.get("message", "").endswith(text.removeprefix("cannot listen on"))]
-    return any(_is_newer(event, failure) for event in ends)
-
-
-def _is_newer(obj: Object, event: Object) -> bool:
-    """Timestamps have whole seconds only. These Events come from Podium, whose versions are numbers of one sequence."""
-    return int(obj["metadata"]["resourceVersion"]) > int(event["metadata"]["resourceVersion"])
+    return any(is_newer(event, failure) for event in ends)
 
 
 def _explain_bad_certificate(ingress: Object, event: Object) -> Search[RootCause | None]:
@@ -151,7 +152,7 @@ def _explain_bad_certificate(ingress: Object, event: Object) -> Search[RootCause
         name = tls.get("secretName", "")
         if event.get("message", "").startswith(f"secret/{name} cannot be used"):
             secret = yield from get_object(SECRETS, name, ingress["metadata"]["namespace"])
-            if secret is not None and not _is_newer(secret, event):
+            if secret is not None and not is_newer(secret, event):
                 sentence = f"{object_title(INGRESSES, ingress)} has no certificate: {to_clause(event['message'])}"
                 return RootCause(sentence, f"Put a certificate and its key into tls.crt and tls.key of secret/{name}.")
     return None

@@ -9,20 +9,51 @@ from collections.abc import Callable
 from datetime import datetime
 from typing import Any
 
+from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import NETWORKPOLICIES
 from orchestrator.client.view import View
 from orchestrator.controllers.framework.actions import Action, Emit
 from orchestrator.controllers.framework.controller import Controller
 
 NOT_ENFORCED_MESSAGE = "the policy is stored, but this cluster's network does not enforce it: all traffic stays allowed"
+CHECK_SECONDS = 5.0
 
 
 class NetworkPolicyWarningController(Controller, kind=NETWORKPOLICIES):
-    def __init__(self, *args: Any, enforced: Callable[[], bool] = lambda: False, **options: Any) -> None:
-        """Create the controller. ``enforced`` returns whether some component enforces policies. That component reports
-        its own failures."""
+    """``enforced`` returns whether some component enforces policies. That component reports its own failures.
+
+    The answer can change only with ``has_router``. A policy from before ``started_at`` may have an outdated warning.
+    """
+
+    def __init__(
+        self,
+        *args: Any,
+        enforced: Callable[[], bool] = lambda: False,
+        has_router: bool = False,
+        started_at: float = 0.0,
+        **options: Any,
+    ) -> None:
         super().__init__(*args, **options)
         self._enforced = enforced
+        self._has_router = has_router
+        self._enforced_since = started_at
+
+    async def start(self) -> None:
+        await super().start()
+        if self._has_router:
+            self.context.task(self._follow_router(self._enforced()), "router")
+
+    async def _follow_router(self, was_enforced: bool) -> None:
+        while True:
+            await self.context.clock.sleep(CHECK_SECONDS)
+            if self._enforced() != was_enforced:
+                was_enforced, self._enforced_since = not was_enforced, self.now()
+                for key in list(self.cache(NETWORKPOLICIES).keys()):
+                    self.queue.add(key)
 
     def plan(self, obj: View, observed: Any, now: datetime) -> Action | None:
-        return None if self._enforced() else Emit("NotEnforced", NOT_ENFORCED_MESSAGE, warning=True)
+        if not self._enforced():
+            return Emit("NotEnforced", NOT_ENFORCED_MESSAGE, warning=True)
+        if self._enforced_since and parse_time(obj.metadata["creationTimestamp"]) <= self._enforced_since:
+            return Emit("Enforced", "the policy is enforced")
+        return None

@@ -16,7 +16,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import NAMESPACES, NETWORKPOLICIES, PODS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.nodes.isolation import IsolatePod
-from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject, build_involved_object
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject, build_involved_object
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
@@ -36,6 +36,8 @@ if TYPE_CHECKING:
 DEBOUNCE_SECONDS = 0.01
 """The delay before the rules are updated, so that changes in quick succession are applied together."""
 RETRY_SECONDS = 5.0
+REPEAT_SECONDS = 300.0
+"""The warning about a lasting failure is repeated, because it expires, and another machine may report a success."""
 STARTING_SECONDS = 300.0
 """How long a starting pod is remembered before it appears in the pod cache, whose watch may have stalled."""
 UNWATCHED_STARTING_SECONDS = 5.0
@@ -110,8 +112,8 @@ class NetworkPolicyEnforcer(Actor):
         """Whether a ``SyncRules`` or ``RetryRules`` is on its way."""
         self._announcements = announcements or Announcements()
         self._failing_since: float | None = None
-        self._reported: dict[str, str] = {}
-        """For each policy that is not enforced, by uid, the reason that was last reported in an Event."""
+        self._reported: dict[str, tuple[str, float]] = {}
+        """For each policy that is not enforced, by uid, the reason that was last reported in an Event, and when."""
 
     async def start(self) -> None:
         self._boundary = ObjectBoundary(self.context, self._recorder, "the policy enforcer", self._retry_object)
@@ -190,7 +192,7 @@ class NetworkPolicyEnforcer(Actor):
                 self._failing_since = self.context.clock.monotonic()
             return str(error)
         POLICY_RULES.report_success()
-        self._reported.clear()
+        self._report_recovery()
         self._failing_since = None
         if self._policy_parts and self._announcements.uncached:
             self._schedule_retry()
@@ -298,13 +300,22 @@ class NetworkPolicyEnforcer(Actor):
         return await self.context.blocking(compiler.compile_changes, changes, namespaces)
 
     def _report_not_enforced(self, policies: Iterable[View], reason: str) -> None:
+        now = self.context.clock.monotonic()
         for view in policies:
-            if self._reported.get(view.uid) != reason:
-                self._reported[view.uid] = reason
+            last_reason, reported_at = self._reported.get(view.uid, (None, now))
+            if last_reason != reason or now - reported_at >= REPEAT_SECONDS:
+                self._reported[view.uid] = reason, now
                 text = f"the policy is stored, but not enforced: {reason}"
                 self._recorder.event(
                     build_involved_object(NETWORKPOLICIES, view), WARNING, "NotEnforced", text, action="Enforcing"
                 )
+
+    def _report_recovery(self) -> None:
+        for view in self._policies.list() if self._reported else ():
+            if view.uid in self._reported:
+                about = build_involved_object(NETWORKPOLICIES, view)
+                self._recorder.event(about, NORMAL, "Enforced", "the policy is enforced", action="Enforcing")
+        self._reported.clear()
 
 
 def _create_compiler() -> PolicyCompiler:

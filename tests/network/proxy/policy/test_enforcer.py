@@ -52,6 +52,17 @@ async def test_a_refusal_causes_one_event_and_is_retried() -> None:
         assert len(harness.filter.rulesets) == tries + 1
 
 
+async def test_a_lasting_refusal_is_repeated_and_its_end_is_reported() -> None:
+    async with start_enforcer() as harness:
+        harness.filter.problem = "no permission"
+        await harness.policy()
+        await harness.settle(310.0)
+        harness.filter.problem = ""
+        await harness.settle(12.0)
+        events = (await harness.client.list(EVENTS)).objects()
+        assert [(event["reason"], event["count"]) for event in events] == [("NotEnforced", 2), ("Enforced", 1)]
+
+
 async def test_a_pod_is_isolated_before_its_status_has_the_address() -> None:
     async with start_enforcer() as harness:
         await harness.client.create(PODS, {"metadata": {"name": "web"}, "status": {"phase": "Pending"}}, "default")
