@@ -50,7 +50,9 @@ def explain_pod(pod: Object) -> Search[RootCause | None]:
         node_reason = yield from _explain_lost_node(name, pod)
         if node_reason is None or not pod["metadata"].get("deletionTimestamp"):
             deleted_at = pod["metadata"].get("deletionTimestamp")
-            return disrupted.with_state((yield from judge_wait(deleted_at)))
+            return (yield from _explain_mounted_volume(name, pod)) or disrupted.with_state(
+                (yield from judge_wait(deleted_at))
+            )
         return RootCause(
             f"{disrupted.sentence}; it stays, because {node_reason.sentence}",
             (yield from _suggest_out_of_service_taint(pod)),
@@ -121,6 +123,17 @@ def _suggest_out_of_service_taint(pod: Object) -> Search[str]:
     return f"{remedy} If it is off for good: {taint}"
 
 
+def _explain_mounted_volume(name: str, pod: Object) -> Search[RootCause | None]:
+    deleted_at = pod["metadata"].get("deletionTimestamp")
+    if not deleted_at or (failure := (yield from find_latest_event(pod, "FailedUnmount"))) is None:
+        return None
+    return RootCause(
+        f"{name} is being deleted, but {quote_event(failure)}",
+        "Check the pods of the CSI driver and their logs. A forced deletion does not protect the mounted volume.",
+        state=(yield from judge_wait(deleted_at)),
+    )
+
+
 def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
     node_reason = yield from _explain_lost_node(name, pod)
     if node_reason is not None:
@@ -128,6 +141,8 @@ def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
             f"{name} is being deleted, but its node cannot confirm it: {node_reason.sentence}",
             (yield from _suggest_out_of_service_taint(pod)),
         )
+    if unmount := (yield from _explain_mounted_volume(name, pod)):
+        return unmount
     if (failure := (yield from find_latest_event(pod, "FailedKillPod"))) is not None:
         return RootCause(
             f"{name} is being deleted, but the container runtime did not stop it: {quote_event(failure)}",

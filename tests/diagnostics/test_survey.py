@@ -145,6 +145,23 @@ async def test_a_port_that_needs_root_is_a_note_if_the_service_answers_elsewhere
     assert (len(survey["problems"]), len(survey["notes"])) == (problems, 1 - problems)
 
 
+async def test_a_deleted_pod_names_the_driver_that_it_waits_for(cluster):
+    cluster.behave(Rule(Behaviour(stop_seconds=999), image="app:1"))
+    await survey_after(cluster, pod())
+    await cluster.delete("pod/web")
+    await record_warning(cluster, await cluster.get("pod/web"), "FailedUnmount", "the CSI driver disks has not")
+    assert "is being deleted, but the CSI driver disks has not" in await cluster.why("pod/web")
+
+
+async def test_a_policy_has_no_effect_only_until_it_is_reported_as_enforced(cluster):
+    metadata = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}}
+    survey = await survey_after(cluster, metadata | {"spec": {"podSelector": {}}})
+    assert (survey["problems"], ["has no effect" in note for note in survey["notes"]]) == ([], [True])
+    await record_warning(cluster, await cluster.get("networkpolicy/deny"), "Enforced", "enforced", "Normal")
+    assert (await survey_after(cluster))["notes"] == []
+    assert "no effect" not in await cluster.why("networkpolicy/deny")
+
+
 async def test_a_refused_signal_explains_why_a_deleted_pod_stays(cluster):
     cluster.behave(Rule(Behaviour(stop_seconds=999), image="app:1"))
     await survey_after(cluster, pod())

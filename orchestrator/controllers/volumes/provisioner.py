@@ -119,6 +119,8 @@ def build_volume(claim: View, storage_class: View, path: str, nodes: tuple[str, 
         "storageClassName": get_storage_class_name(claim),
         "volumeMode": "Filesystem",
     }
+    if options := storage_class.rest.get("mountOptions"):
+        spec["mountOptions"] = options
     if nodes:
         spec["nodeAffinity"] = build_node_affinity(nodes)
         if asks_for_local_type(claim, storage_class):  # Such a volume is valid only with a node affinity.

@@ -85,6 +85,9 @@ class CsiDriverRegistry:
         self._limit_updates: dict[str, float] = {}
         """For each driver, the time at which its volume limit was read last."""
 
+    def is_registered(self, name: str) -> bool:
+        return name in self._drivers
+
     def get(self, name: str) -> CsiDriver:
         """Return the driver of this name. Raises ``RuntimeFailure`` if it is not registered."""
         if name not in self._drivers:

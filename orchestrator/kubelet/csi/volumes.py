@@ -121,6 +121,8 @@ class CsiVolumes:
         self._is_report_pending = False
         """Whether that list has to be written again, because a write failed."""
         self._releases: dict[str, asyncio.Task[None]] = {}
+        self._unmount_errors: dict[str, str] = {}
+        """Why the last attempt to unmount a target path has failed."""
         self._refreshing: set[PodVolumeKey] = set()
         self._tasks = BackgroundTasks()
 
@@ -419,6 +421,19 @@ class CsiVolumes:
             task.add_done_callback(lambda _: self._releases.pop(uid, None))
         await asyncio.wait({self._releases[uid]}, timeout=RELEASE_TIMEOUT_SECONDS)
 
+    async def check_unmounted(self, uid: str) -> None:
+        """Raise ``RuntimeFailure`` while the pod has a volume that is mounted, or that its driver is still releasing.
+
+        A driver that is gone, as after a reboot, is not awaited unless it has left a mount.
+        """
+        for name, mounted in list(self._ledger.pods.get(uid, {}).items()):
+            is_last_user = not self._ledger.is_shared(uid, name, mounted.device)
+            paths = filter(None, map(self._root.real_path, (mounted.target, mounted.staging * is_last_user)))
+            if self.drivers.is_registered(mounted.driver) or await asyncio.to_thread(any, map(is_mounted, paths)):
+                cause = self._unmount_errors.get(mounted.target, "it has not answered yet")
+                text = f'the CSI driver {mounted.driver} has not unmounted the volume "{name}": {cause}'
+                raise RuntimeFailure("FailedUnmount", text)
+
     async def _unmount_with_retries(self, uid: str) -> None:
         delay = 0.5
         while volumes := dict(self._ledger.pods.get(uid, {})):
@@ -429,10 +444,12 @@ class CsiVolumes:
                 except (RuntimeFailure, OSError) as failure:
                     log.warning("a CSI volume is still mounted", uid=uid, volume=name, reason=str(failure))
                     UNMOUNTING.report_failure(failure, subject=mounted.target)
+                    self._unmount_errors[mounted.target] = getattr(failure, "message", str(failure))
                 except Exception as error:
                     UNMOUNTING.report_failure(log_contained_exception(mounted.target, error), subject=mounted.target)
                 else:
                     UNMOUNTING.report_success(subject=mounted.target)
+                    self._unmount_errors.pop(mounted.target, None)
             if uid in self._ledger.pods:
                 await self._clock.sleep(delay)
                 delay = min(2 * delay, MAX_RETRY_SECONDS)

@@ -71,7 +71,8 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from orchestrator.kubelet.support import unenforced_fields, unsupported_fields
-from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, VolumeManager
+from orchestrator.kubelet.volumes.mount_options import describe_ignored_options
+from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, MountProvider, VolumeManager
 from orchestrator.occurrences import log_occurrence
 
 MAX_RETRIES_PER_EVENT = 64
@@ -316,6 +317,9 @@ class ActionExecutor:
             self._reporter.warning(
                 pod_state, "NotEnforced", f"The {name} runtime does not enforce {'; '.join(unenforced)}"
             )
+        if isinstance(self._volume_manager, MountProvider):
+            for text in describe_ignored_options(self._volume_manager.get_directory_options(pod_state.uid), support):
+                self._reporter.warning(pod_state, "MountOptionsIgnored", text)
         ports = config.ports if support.kernel_forwards_ports else ()
         if self._host.ipv6 and not sandbox.ipv6 and not pod_state.pod().spec.host_network:
             text = f"The network of the {name} runtime has no IPv6, so the pod has one address"
@@ -583,6 +587,13 @@ class ActionExecutor:
     async def _remove_from_node(self, pod_state: PodState) -> None:
         if not await remove_ended_pod(pod_state, self._runtime, self._volume_manager):
             self._request_orphan_search()
+        if isinstance(self._volume_manager, MountProvider):
+            try:  # While the pod exists, its claims are protected, and their volumes are not deleted.
+                await self._volume_manager.check_unmounted(pod_state.uid)
+            except RuntimeFailure as failure:
+                if not pod_state.observed.object_deleted:
+                    raise
+                self._reporter.warning(pod_state, failure.reason, failure.message)
 
     async def _delete_pod(self, pod_state: PodState, action: DeletePod) -> None:
         pod_state.finished = True

@@ -8,6 +8,6 @@ In reading order:
   volume), ``atomic`` (replaces all files of a directory at once)
 - ``access`` (the users and groups of a pod), ``ownership`` (the group and modes of files)
 - ``memory`` and ``limits`` (``emptyDir``), ``secret`` (Secrets and tokens in memory), ``image``, ``claimed``
-  (PersistentVolumes), ``local`` (the directories of the built-in provisioner's volumes)
+  (PersistentVolumes), ``mount_options``, ``local`` (the directories of the built-in provisioner's volumes)
 - ``mounts`` (CSI, NFS and disks), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``)
 """

@@ -23,6 +23,7 @@ from orchestrator.kubelet.volumes.access import VolumeAccess
 from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvider
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
+from orchestrator.kubelet.volumes.mount_options import asks_for_read_only
 from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
@@ -40,6 +41,8 @@ class VolumeLocation(NamedTuple):
     """Whether the volume is a block device, which containers use without a file system."""
     provisioned: bool = False
     """Whether the built-in provisioner has created the directory. Its files are not changed again for each pod."""
+    options: tuple[str, ...] = ()
+    """The volume's ``mountOptions``."""
 
 
 class ClaimedVolumes:
@@ -66,6 +69,8 @@ class ClaimedVolumes:
         """The UIDs of the pods that use each directory."""
         self.local_directories: dict[str, dict[str, Path]] = {}
         """For each pod, the directories of its managed volumes by the names of the PersistentVolumes."""
+        self.mount_options: dict[str, dict[str, tuple[str, ...]]] = {}
+        """For each pod, the ``mountOptions`` of its directories by the names of its volumes."""
 
     async def prepare(self, pod: Pod, volume: Object, volume_access: VolumeAccess) -> None:
         location = await self._locate_volume(pod, volume)
@@ -73,10 +78,12 @@ class ClaimedVolumes:
             if not await asyncio.to_thread(location.path.is_block_device):
                 raise RuntimeFailure("FailedMount", f"expected a block device, found none at {location.path}")
             return
+        if location.options:
+            self.mount_options.setdefault(pod.uid, {})[volume["name"]] = location.options
         users = self._users.setdefault(location.path, set())
         if pod.uid in users:
             return
-        group = volume_access.group if location.managed else None
+        group = volume_access.group if location.managed and not asks_for_read_only(location.options) else None
         await asyncio.to_thread(_ensure_path_exists, location)
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
@@ -115,23 +122,28 @@ class ClaimedVolumes:
         if not path:
             raise RuntimeFailure("FailedMount", f'persistentvolume "{volume_name}" has no path on this node')
         check_paths(path, f'the path of persistentvolume "{volume_name}"', "FailedMount")
-        block = source.get("volumeMode") == "Block"
+        block, options = source.get("volumeMode") == "Block", tuple(source.get("mountOptions") or ())
         annotations = persistent_volume.get("metadata", {}).get("annotations") or {}
         if has_provisioned_directory(annotations, source):
-            return VolumeLocation(await self._locate_local_volume(volume_name, source), managed=True, provisioned=True)
+            directory = await self._locate_local_volume(volume_name, source)
+            return VolumeLocation(directory, managed=True, provisioned=True, options=options)
         managed = "local" in source and not self._is_mapped_read_only(path)
         machine_path = Path(map_node_path(self._host_paths, path))
         if block or "hostPath" not in source:
-            return VolumeLocation(machine_path, managed, block=block)
+            return VolumeLocation(machine_path, managed, block=block, options=options)
         kind = source["hostPath"].get("type") or ""
         try:
             machine_path = await self._path_provider.provide(pod, machine_path, kind)
         except OSError as error:
             raise RuntimeFailure("FailedMount", str(error)) from error
-        return VolumeLocation(machine_path, managed, created=kind in CREATED_TYPES)
+        return VolumeLocation(machine_path, managed, created=kind in CREATED_TYPES, options=options)
 
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
-        """Whether the setting ``hostPaths`` forbids writes to the path of a claimed volume."""
+        """Whether its ``mountOptions`` or the setting ``hostPaths`` forbid writes to the path of a claimed volume."""
+        if asks_for_read_only(self.mount_options.get(pod.uid, {}).get(volume["name"], ())):
+            return True
+        if not self._host_paths:
+            return False
         name = await self._sources.get_bound_volume_name(pod, volume)
         source = (await self._sources.get_persistent_volume(name) or {}).get("spec", {})
         return self._is_mapped_read_only(get_volume_path(source))
@@ -156,6 +168,7 @@ class ClaimedVolumes:
 
     def forget_pod(self, pod_uid: str) -> None:
         self.local_directories.pop(pod_uid, None)
+        self.mount_options.pop(pod_uid, None)
         for path, users in list(self._users.items()):
             users.discard(pod_uid)
             if not users:

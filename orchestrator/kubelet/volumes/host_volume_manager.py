@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 
@@ -94,6 +95,13 @@ class HostVolumeManager:
         await self._volumes.release(pod_uid)
         if self.devices is not None:
             await self.devices.release(pod_uid)
+
+    def get_directory_options(self, pod_uid: str) -> Mapping[str, Sequence[str]]:
+        return self._volumes.get_directory_options(pod_uid)
+
+    async def check_unmounted(self, pod_uid: str) -> None:
+        if self._volumes.mounts is not None and self._volumes.mounts.csi is not None:
+            await self._volumes.mounts.csi.check_unmounted(pod_uid)
 
     def login_finder(self, pod_state: PodState) -> FindLogins | None:
         return partial(self._find_logins, pod_state.namespace, pod_state.object()["spec"])

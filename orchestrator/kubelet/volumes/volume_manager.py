@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from orchestrator.apimachinery.bounded_cache import bounded_cache
@@ -99,6 +100,17 @@ class DeviceProvider(Protocol):
 
     async def release(self, pod_uid: str) -> None:
         """Unmount the pod's volumes and free its devices, after its containers have ended."""
+
+
+@runtime_checkable
+class MountProvider(Protocol):
+    """The extra methods of a ``VolumeManager`` that mounts volumes."""
+
+    def get_directory_options(self, pod_uid: str) -> Mapping[str, Sequence[str]]:
+        """The ``mountOptions`` of the pod's prepared volumes that are directories of the machine, by their names."""
+
+    async def check_unmounted(self, pod_uid: str) -> None:
+        """Raise ``RuntimeFailure`` while a CSI driver has not unmounted a volume of the pod."""
 
 
 def container_role(pod: Pod, container: Container) -> ContainerRole:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 
 from actors.log import Log
@@ -221,15 +221,18 @@ class PodVolumes:
         return self._volume_path(pod.uid, name)
 
     async def is_read_only(self, pod: Pod, volume: Object) -> bool:
-        """Whether the volume's own field ``readOnly``, or the setting ``hostPaths``, forbids writes to a volume."""
+        """Whether the volume's ``readOnly`` or ``mountOptions``, or the setting ``hostPaths``, forbid writes."""
         if any((volume.get(source) or {}).get("readOnly") for source in ("persistentVolumeClaim", "csi", "nfs")):
             return True
         if "hostPath" in volume:
             mapping = find_mapping(self._host_paths, volume["hostPath"]["path"])
             return mapping is not None and mapping.read_only
-        if not self._host_paths or not ("persistentVolumeClaim" in volume or "ephemeral" in volume):
+        if not ("persistentVolumeClaim" in volume or "ephemeral" in volume):
             return False
         return await self._claimed.is_read_only(pod, volume)
+
+    def get_directory_options(self, pod_uid: str) -> Mapping[str, Sequence[str]]:
+        return self._claimed.mount_options.get(pod_uid, {})
 
     async def choose_relabel(self, pod: Pod, volume: Object, path: Path) -> Relabel:
         """How a prepared volume at ``path`` is labelled for SELinux. The machine's own files keep their labels."""

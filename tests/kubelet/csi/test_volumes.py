@@ -421,3 +421,25 @@ async def test_any_pod_starts_the_search_for_drivers_that_run_outside_pods(tmp_p
             return (await machine.client.list(CSINODES)).objects()
 
         await wait_until(is_registered)
+
+
+async def test_a_volume_counts_as_mounted_until_its_driver_has_released_it_or_has_left_no_mount(monkeypatch):
+    monkeypatch.setattr(volumes, "RELEASE_TIMEOUT_SECONDS", 0)
+    async with start_node() as machine:
+        await create_bound_claim(machine.client)
+        for uid in "u1", "u2":
+            await machine.mounts.prepare(pod(uid=uid), VOLUME, VolumeAccess())
+        await machine.mounts.release("u2")
+        await wait_until(lambda: not machine.target("u2").exists())
+        machine.driver.failing.add("NodeUnpublishVolume")
+        await machine.mounts.release("u1")
+        await wait_until(lambda: machine.csi._unmount_errors)
+        await machine.csi.check_unmounted("u2")
+        with pytest.raises(RuntimeFailure, match=f"{NAME} has not unmounted .*NodeUnpublishVolume fails"):
+            await machine.csi.check_unmounted("u1")
+        (machine.root.real / "plugins_registry/driver.sock").unlink()
+        await wait_until(lambda: not machine.csi.drivers.is_registered(NAME))
+        await machine.csi.check_unmounted("u1")
+        monkeypatch.setattr(volumes, "is_mounted", lambda path: path == machine.target("u1"))
+        with pytest.raises(RuntimeFailure, match="has not unmounted"):
+            await machine.csi.check_unmounted("u1")

@@ -13,9 +13,12 @@ from actors import LoopClock
 from orchestrator.api.volumes import build_node_affinity
 from orchestrator.client.kinds import PERSISTENTVOLUMES, SECRETS
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.runtime.process.support import select_support
 from orchestrator.kubelet.runtime.runtime import Relabel
 from orchestrator.kubelet.settings import PathMapping
+from orchestrator.kubelet.support import RuntimeSupport
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.mount_options import describe_ignored_options
 from orchestrator.kubelet.volumes.ownership import has_fs_group
 from orchestrator.kubelet.volumes.payload import build_volume_payload
 from orchestrator.kubelet.volumes.sources import VolumeSources
@@ -95,6 +98,24 @@ def test_a_root_that_is_open_to_everybody_fits_a_group_that_the_user_cannot_set(
     monkeypatch.setattr(os, "geteuid", lambda: user)
     tmp_path.chmod(mode)
     assert has_fs_group(tmp_path, 4712, read_only=False) is fits
+
+
+@pytest.mark.parametrize(
+    ("options", "is_read_only", "ignored"),
+    [(["ro"], True, []), (["ro", "rw"], False, []), (["noexec,ro", "defaults"], True, ["noexec"])],
+)
+async def test_a_mount_option_of_a_directory_takes_effect_or_is_named(node, tmp_path, options, is_read_only, ignored):
+    await node.claim(spec={"local": {"path": str(tmp_path)}, "mountOptions": options})
+    await node.prepare(CLAIM, fsGroup=GROUP)
+    assert await node.volumes.is_read_only(node.pod, CLAIM) is is_read_only
+    assert ((await node.mode("data"))[0] == "0o700") is is_read_only
+    warnings = describe_ignored_options(node.volumes.get_directory_options("u1"), RuntimeSupport())
+    assert [text.rpartition(": ")[2] for text in warnings] == ignored
+
+
+def test_ro_is_named_where_the_runtime_cannot_enforce_it():
+    [warning] = describe_ignored_options({"data": ["ro"]}, select_support(own_network=False, confined=False))
+    assert warning.endswith("no effect: ro")
 
 
 async def test_a_missing_provisioned_directory_is_never_created_again(node: VolumeHarness, tmp_path: Path) -> None:
