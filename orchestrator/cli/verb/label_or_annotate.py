@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from orchestrator.apimachinery.display.secret_masking import mask_secret
+from orchestrator.apimachinery.names import check_label_value
 from orchestrator.cli.errors import CommandError
 from orchestrator.cli.parsing import refuse_flags
 from orchestrator.cli.remote import session as sessions
@@ -58,6 +59,9 @@ def run(options: argparse.Namespace) -> int:
         raise CommandError("no change given; key=value sets, key- removes", code=2)
     if options.list:
         refuse_flags(options, "--list", "--output")
+    for value in changes.values() if field == "labels" else ():
+        if problems := check_label_value(value or ""):
+            raise CommandError(f"invalid label value {value!r}: {'; '.join(problems)}")
 
     def update_object(target: SelectedObject, options: argparse.Namespace) -> Result | None:
         obj = target.fetch()

@@ -108,8 +108,8 @@ DIFFERENCES = (
         refuses,
     ),
     Difference(
-        "an empty `-l`, `-f` or name is refused, not ignored",
-        r"^rollout .*-l ''|^events --for=pod/( |$)| -f ''",
+        "an empty `-l`, path or name is refused, not ignored",
+        r"^rollout .*-l ''|^events --for=pod/( |$)| -f (''|nameless)|--from-file=( |$)",
         refuses,
     ),
     Difference("`get --watch` takes one type or one name", r"^get cm a b (-w|--watch-only)", refuses),

@@ -150,10 +150,9 @@ def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, b
     user, password = options.docker_username, options.docker_password
     if not user or not password:
         raise CommandError("create secret docker-registry needs --docker-username and --docker-password", code=2)
-    entry = {"username": user, "password": password, "auth": b64encode(f"{user}:{password}".encode()).decode()}
-    if options.docker_email:
-        entry["email"] = options.docker_email
-    document = json.dumps({"auths": {options.docker_server: entry}})
+    email = {"email": options.docker_email} if options.docker_email else {}
+    entry = {"username": user, "password": password, **email, "auth": b64encode(f"{user}:{password}".encode()).decode()}
+    document = json.dumps({"auths": {options.docker_server: entry}}, separators=(",", ":"))
     return "kubernetes.io/dockerconfigjson", {".dockerconfigjson": document.encode()}
 
 
