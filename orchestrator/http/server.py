@@ -141,10 +141,10 @@ class ProtocolDetector(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._undetected.discard(self)
-        self._deadline.cancel()
+        self._deadline.close()
 
     def _switch_protocol(self, *, http2: bool) -> asyncio.Protocol:
-        self._deadline.cancel()
+        self._deadline.close()
         peer = self.transport.get_extra_info("peername")
         protocol = self._server.create_protocol(peer[0] if peer else "", http2=http2)
         self.transport.set_protocol(protocol)

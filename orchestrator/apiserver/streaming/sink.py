@@ -105,6 +105,8 @@ class KubeletSession:
             self._session.tell_nowait(Hangup())
         if self._sink is not None:
             await self._actor.context.stop_child(self._sink)
+        while not self.frames.empty():  # The stopped actor keeps the queue until the garbage collector's next pass.
+            self.frames.get_nowait()
 
     @property
     def sink(self) -> Ref[MonitorSession | SessionOutput]:

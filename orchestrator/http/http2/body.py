@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable
+from copy import copy
 from typing import Self
 
 from multidict import CIMultiDict
@@ -80,7 +81,7 @@ class StreamBody:
     async def __anext__(self) -> bytes:
         while not self._chunks:
             if self._error is not None:
-                raise self._error
+                raise copy(self._error)
             if self.ended:
                 raise StopAsyncIteration
             self._waiter = asyncio.get_running_loop().create_future()

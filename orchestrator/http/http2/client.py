@@ -7,6 +7,7 @@ import http.client
 import socket
 import ssl
 from collections.abc import AsyncIterable
+from copy import copy
 from functools import partial
 from typing import ClassVar, Self
 
@@ -125,7 +126,7 @@ class ClientConnection(Http2Connection):
 
         def fail_response() -> None:
             if not response_headers.done() and stream.error is not None:
-                response_headers.set_exception(stream.error)
+                response_headers.set_exception(copy(stream.error))
 
         stream.on_fail = fail_response
         sending = None
@@ -141,6 +142,7 @@ class ClientConnection(Http2Connection):
             raise
         finally:
             del self._pending_responses[stream.number]
+            stream.on_fail = None
 
 
 async def _send_body(stream: Http2Stream, content: Content) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from copy import copy
 from typing import ClassVar, cast
 
 from h2.errors import ErrorCodes
@@ -149,7 +150,7 @@ class Http2Stream:
     def _measure_room(self, size: int) -> int | None:
         """How many of ``size`` bytes fit into the next frame; None if the peer has to read first."""
         if self.error is not None:
-            raise self.error
+            raise copy(self.error)
         if not self.connection.writable:
             return None
         if not size:
@@ -160,7 +161,7 @@ class Http2Stream:
 
     def send_headers(self, headers: Headers, *, end: bool = False) -> None:
         if self.error is not None:
-            raise self.error
+            raise copy(self.error)
         self.connection.frames.send_headers(self.number, headers, end_stream=end)
         self.connection.flush_soon(0)
         if end:
@@ -221,6 +222,7 @@ class Http2Connection(asyncio.Protocol):
 
     def connection_lost(self, exc: Exception | None) -> None:
         self._fail_streams()
+        self.frames.release()
 
     def _fail_streams(self) -> None:
         self.draining = True

@@ -17,6 +17,10 @@ class StreamClosed(ConnectionError):
         super().__init__(f"the stream was closed with code {code}")
         self.code = code
 
+    def __copy__(self) -> StreamClosed:
+        """Streams raise copies: the traceback of the error that they store would form a cycle with them."""
+        return StreamClosed(self.code)
+
     @property
     def is_retryable(self) -> bool:
         """Whether the request is safe to retry, because the server has not processed it."""

@@ -39,6 +39,10 @@ class FrameMachine(H2Connection):
         self._recount_at = min(2 * count + 16, self.local_settings.max_concurrent_streams)
         return count
 
+    def release(self) -> None:
+        """Drop h2's table of bound methods, so that the buffers of a lost connection need no garbage collector."""
+        self._frame_dispatch_table.clear()
+
     def _receive_frame(self, frame: Frame) -> list[Event]:
         self.received_frames += 1
         return super()._receive_frame(frame)

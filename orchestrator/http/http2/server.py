@@ -77,7 +77,7 @@ class ServerConnection(Http2Connection):
     def connection_lost(self, exc: Exception | None) -> None:
         self._connections.discard(self)
         self.server.large_heads.discard(self)
-        self._idle_deadline.cancel()
+        self._idle_deadline.close()
         if self._drain_timer is not None:
             self._drain_timer.cancel()
         super().connection_lost(exc)
@@ -207,10 +207,11 @@ class ServerConnection(Http2Connection):
 
     async def _serve_request(self, exchange: StreamProtocolAdapter, message: RawRequestMessage, has_body: bool) -> None:
         stream, code = exchange.stream, int(ErrorCodes.INTERNAL_ERROR)
+        request = _build_request(exchange, message, has_body)
         try:
             if message.headers.get("Expect", "").lower() == "100-continue":
                 stream.send_headers([(b":status", b"100")])
-            response = await self._handle(request := _build_request(exchange, message, has_body))
+            response = await self._handle(request)
             stream.may_pause_reading = False
             if not response.prepared:
                 if exchange.has_responded:  # The handler has failed in the middle of another response.
@@ -223,6 +224,8 @@ class ServerConnection(Http2Connection):
         except StreamClosed as closed:
             code = closed.code or code
         finally:
+            # A cancelled task keeps its exception, whose traceback refers to the request. aiohttp does the same.
+            request._task = None  # type: ignore[assignment]
             stream.close(code)
 
     def _on_request_done(self, exchange: StreamProtocolAdapter, task: asyncio.Task[None]) -> None:

@@ -45,6 +45,11 @@ class Deadline:
             self._timer.cancel()
             self._timer = None
 
+    def close(self) -> None:
+        """Cancel for good, and drop the callback, so that its owner is freed without the garbage collector."""
+        self.cancel()
+        self._on_expired = _do_nothing
+
     def _start_timer(self, timer_at: float) -> None:
         if self._timer is not None:
             self._timer.cancel()
@@ -59,3 +64,7 @@ class Deadline:
         else:
             self._expires_at = None
             self._on_expired()
+
+
+def _do_nothing() -> None:
+    pass

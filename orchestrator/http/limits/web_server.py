@@ -11,6 +11,7 @@ import logging
 import socket
 import ssl
 from collections.abc import Collection, Coroutine, Sequence
+from contextlib import suppress
 from typing import Any, Protocol, cast
 
 from aiohttp import EMPTY_PAYLOAD, StreamReader, web
@@ -128,6 +129,14 @@ def log_refused_login(request: web.BaseRequest, reason: str) -> None:
     cast(LimitedConnection, request.protocol).server.refusals.add_refusal(request.remote or "", port, reason)
 
 
+def _drop_cancellation(task: asyncio.Task[None]) -> None:
+    """A cancelled task keeps its exception until somebody asks for it. While aiohttp discards the rest of a refused
+    upload, the traceback of that exception refers to the task and the request."""
+    if task.cancelled():
+        with suppress(asyncio.CancelledError):
+            task.result()
+
+
 def _is_server_error(record: logging.LogRecord) -> bool:
     """Whether a log record is about more than a malformed request, with which any client could fill the log."""
     return not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError))
@@ -172,7 +181,10 @@ class LimitedConnection(web.RequestHandler):
     def connection_lost(self, exc: BaseException | None) -> None:
         self._stop_limiting()
         self._report_unblocked()
+        if self._task_handler is not None and not self._body.is_eof():
+            self._task_handler.add_done_callback(_drop_cancellation)
         super().connection_lost(exc)
+        self._body = EMPTY_PAYLOAD  # The body refers to its connection.
 
     def set_parser(self, *args: Any, **options: Any) -> None:
         """Called when the connection switches to another protocol."""
@@ -282,6 +294,6 @@ class LimitedConnection(web.RequestHandler):
 
     def _stop_limiting(self) -> None:
         self._is_switched = True
-        self._read_deadline.cancel()
-        self._write_deadline.cancel()
+        self._read_deadline.close()
+        self._write_deadline.close()
         self.server.large_heads.discard(self)

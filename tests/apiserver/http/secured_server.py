@@ -70,9 +70,9 @@ class SecuredServer(SimpleNamespace):
 
 
 @asynccontextmanager
-async def start_secured_server(config=None, server_options=None, **http_options):
+async def start_secured_server(config=None, server_options=None, *, has_threads=True, **http_options):
     manual_time, clock, config = ManualTime(), LoopClock(), config or ServerConfig()
-    clock.monotonic = clock._loop.time
+    clock.monotonic, clock.is_simulated = clock._loop.time, not has_threads
     epoch = int(time.time()) - clock.monotonic()
     clock.time = lambda: epoch + clock.monotonic()
     signer = TokenSigner(key_pem(new_key()), config.issuer)

@@ -34,9 +34,12 @@ class ManualTime:
         self._now = float(int(loop.time()))
         loop.time = lambda: self._now
 
+    def skip(self, seconds):
+        self._now += seconds
+
     async def advance(self, seconds):
         await settle()
-        self._now += seconds
+        self.skip(seconds)
         await settle()
 
 
