@@ -6,6 +6,7 @@ Directives: ``$patch`` (delete, replace, merge) in a map or a list element, ``$r
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from typing import Any
 
@@ -39,6 +40,8 @@ def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
             raise PatchError(f"unknown patch type: {quote_go_value(directive)} in map: {quote_go_value(patch)}")
     result = _apply_retain_keys(original, patch)
     orders = {key[len(ORDER_PREFIX) :]: value for key, value in patch.items() if key.startswith(ORDER_PREFIX)}
+    for key, order in orders.items():
+        _validate_element_order(patch.get(key, []), order, _get_field_type(type, key))
     for key, value in patch.items():
         if key in (DIRECTIVE, RETAIN_KEYS) or key.startswith(ORDER_PREFIX):
             continue
@@ -49,6 +52,30 @@ def _merge_map(original: Object, patch: Object, type: Shape | None) -> Object:
     for key, order in orders.items():
         _apply_element_order(result, key, order, type)
     return result
+
+
+def _validate_element_order(elements: Any, order: Any, type: Shape | None) -> None:
+    """Raises ``PatchError`` unless ``order`` has the elements of the patch's list in the same order.
+
+    Kubernetes makes the same check. Without it, elements that repeat a merge key would silently replace each other.
+    """
+    if not isinstance(order, list) or not isinstance(elements, list):
+        raise PatchError("invalid patch format of setElementOrder")
+    if not order or not elements or type is None:
+        return
+    read_key = _make_key_reader(type.merge_key) if type.merge_key else _make_hashable
+    remaining = deque(map(read_key, order))
+    for item in elements:
+        directive = item.get(DIRECTIVE) if isinstance(item, dict) else None
+        if directive == "delete":
+            continue
+        while directive is None and remaining and remaining[0] != read_key(item):
+            remaining.popleft()
+        if not remaining:
+            lists = f"{quote_go_value(elements)}\n doesn't match $setElementOrder list:\n{quote_go_value(order)}"
+            raise PatchError(f"The order in patch list:\n{lists}\n")
+        if directive is None:
+            remaining.popleft()
 
 
 def _apply_retain_keys(original: Object, patch: Object) -> Object:
@@ -85,17 +112,17 @@ def _merge_field(result: Object, key: str, value: Any, type: Shape | None, order
             result[key] = {name: item for name, item in value.items() if not name.startswith(_DIRECTIVES)}
         else:
             result[key] = _merge_map(existing, value, field_type)
-    elif isinstance(value, list) and (isinstance(existing, list) or order is not None):
-        result[key] = _merge_list(existing if isinstance(existing, list) else [], value, field_type, order)
+    elif isinstance(value, list) and isinstance(existing, list):
+        result[key] = _merge_list(existing, value, field_type, order)
     else:
         result[key] = _strip_directives(value)
+        if order is not None and field_type is not None and "merge" in field_type.strategies:
+            _apply_element_order(result, key, order, type)
 
 
 def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order: list[Any] | None) -> list[Any]:
     if type is None or "merge" not in type.strategies:
         return [item if not isinstance(item, dict) else _strip_directives(item) for item in patch]
-    if order is not None and not isinstance(order, list):
-        raise PatchError("invalid patch format of setElementOrder")
     if not any(isinstance(item, dict) for item in (*patch, *original)):
         _require_one_scalar_type(original, patch)
         merged = list({_make_hashable(item): item for item in reversed([*original, *patch])}.values())[::-1]
@@ -105,10 +132,13 @@ def _merge_list(original: list[Any], patch: list[Any], type: Shape | None, order
         raise PatchError("cannot merge lists of maps without a merge key")
     replaced, rest, patch = _apply_element_directives(original, patch, key)
     if replaced:
-        return [_strip_directives(item) for item in patch]
+        return _order_elements(_strip_directives(patch), order or patch, [], _make_key_reader(key))
     _require_merge_keys(rest, key, type.items)
     merged = _merge_elements(rest, patch, key, type.items)
-    return _order_elements(merged, patch if order is None else order, original, _make_key_reader(key))
+    if order is None:
+        return _order_elements(merged, patch, original, _make_key_reader(key))
+    # Kubernetes merges in place, so as many new elements as were deleted count as the end of the stored list.
+    return _order_elements(merged, order, merged[: len(original)], _make_key_reader(key))
 
 
 def _require_one_scalar_type(original: list[Any], patch: list[Any]) -> None:

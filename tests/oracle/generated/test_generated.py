@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.oracle.generated import options
+from tests.oracle.generated import directives, options
 from tests.oracle.generated.compare import SAMPLE, compare_responses, find_differences, prepare, read_recording
 from tests.oracle.generated.endurance import send_and_count
 from tests.oracle.generated.episodes import generate_requests
@@ -40,3 +40,9 @@ def test_generated_options_have_the_recorded_effects(tmp_path: Path) -> None:
     with serve_podium(tmp_path) as server:
         outcomes = options.collect_outcomes(server)
     assert list(find_differences(json.loads(options.RECORDING.read_text())["outcomes"], outcomes)) == []
+
+
+def test_generated_directives_have_the_recorded_effects(tmp_path: Path) -> None:
+    with serve_podium(tmp_path) as server:
+        outcomes = directives.collect_outcomes(server)
+    assert list(find_differences(json.loads(directives.RECORDING.read_text())["outcomes"], outcomes)) == []
