@@ -93,8 +93,12 @@ class OutboundClient:
         """Send a request. Redirects are followed only to HTTPS, and only without a body or headers that could leak."""
         import aiohttp
 
+        from orchestrator.http.client_response import LosslessResponse
+
         if self._session is None:
-            self._session = aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar(), timeout=aiohttp.ClientTimeout())
+            self._session = aiohttp.ClientSession(
+                cookie_jar=aiohttp.DummyCookieJar(), timeout=aiohttp.ClientTimeout(), response_class=LosslessResponse
+            )
         all_headers = {"Accept": "application/json", "Content-Type": "application/json", **(headers or {})}
         target = url
         for _ in range(MAX_REDIRECTS + 1):

@@ -3,6 +3,7 @@
 | in reading order | |
 |---|---|
 | ``headers``, ``proxying``, ``grpc`` | what proxies need to forward requests and responses |
+| ``client_response`` | lets aiohttp's clients read a response to its end over uvloop's TLS |
 | ``environment_proxy`` | selects the proxy for outbound requests from ``HTTPS_PROXY`` and ``NO_PROXY`` |
 | ``tunnel`` | connections that have switched to another protocol, such as WebSocket |
 | ``spdy`` | the framing of exec, attach and port-forward |

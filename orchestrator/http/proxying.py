@@ -9,6 +9,7 @@ import aiohttp
 from aiohttp import web
 from multidict import CIMultiDict
 
+from orchestrator.http.client_response import LosslessResponse
 from orchestrator.http.tunnel import splice_connections
 
 AUTO_HEADERS = ("Accept", "Accept-Encoding", "Content-Type", "User-Agent")
@@ -39,6 +40,7 @@ def make_proxy_session(connect_seconds: float, **pool: Any) -> aiohttp.ClientSes
         connector=aiohttp.TCPConnector(**pool),
         cookie_jar=aiohttp.DummyCookieJar(),
         timeout=aiohttp.ClientTimeout(total=None, sock_connect=connect_seconds),
+        response_class=LosslessResponse,
         auto_decompress=False,
         max_line_size=MAX_HEADER_BYTES,
         max_field_size=MAX_HEADER_BYTES,

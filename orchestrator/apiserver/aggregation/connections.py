@@ -82,13 +82,16 @@ async def fetch_as_user(
     import aiohttp
     from yarl import URL
 
+    from orchestrator.http.client_response import LosslessResponse
+
     headers = set_identity_headers(CIMultiDict({"Accept": "application/json"}), identity)
     if body is not None:
         headers["Content-Type"] = "application/merge-patch+json" if method == "PATCH" else "application/json"
     url = URL(format_server_url(address) + path, encoded=True).with_query(query)
     tls = tls_context(server.authorities, server.insecure, proxy)
     options: dict[str, Any] = {"headers": headers, "ssl": tls, "server_hostname": server.host, "data": body}
-    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=RESPONSE_SECONDS)) as session:
+    timeout = aiohttp.ClientTimeout(total=RESPONSE_SECONDS)
+    async with aiohttp.ClientSession(timeout=timeout, response_class=LosslessResponse) as session:
         try:
             return await _send_and_read(session, method, url, options)
         except aiohttp.ClientConnectorCertificateError as error:

@@ -113,8 +113,12 @@ class WebhookClient:
         if self._session is None:
             import aiohttp
 
+            from orchestrator.http.client_response import LosslessResponse
+
             connector = aiohttp.TCPConnector(limit=MAX_CONNECTIONS, keepalive_timeout=IDLE_SECONDS)
-            self._session = aiohttp.ClientSession(connector=connector, cookie_jar=aiohttp.DummyCookieJar())
+            self._session = aiohttp.ClientSession(
+                connector=connector, cookie_jar=aiohttp.DummyCookieJar(), response_class=LosslessResponse
+            )
         return self._session
 
 
