@@ -133,7 +133,7 @@ class StoreClient:
             reply = await self._read_range(replace(request, after=values[-1].key, limit=limit))
             values += reply.values
             more = reply.more
-        return RangeReply(first.revision, values, more, first.count if more else len(values))
+        return replace(first, values=values, more=more, count=first.count if more else len(values))
 
     async def _read_range(self, request: Range) -> RangeReply:
         while True:

@@ -162,12 +162,19 @@ class RangeReply(msgspec.Struct, frozen=True, array_like=True):
     """All keys in the range at that revision, regardless of ``limit``; filtered ones do not count."""
     stamp: tuple[int, int] | None = None
     """The result of ``fingerprint_values`` for the range, if the request set ``Range.stamp_only``."""
+    epoch: int = 0
+    """Changes at random whenever the store may have got another history, in which revisions repeat."""
+
+    def compute_stamp(self) -> tuple[int, int]:
+        """The fingerprint of the range, shifted by the epoch so that it matches no fingerprint of another history."""
+        count, revision = self.stamp or fingerprint_values(self.values)
+        return count, revision + self.epoch
 
 
 def fingerprint_values(values: Sequence[Value]) -> tuple[int, int]:
     """A fingerprint of a range: the number of its values and their highest mod revision.
 
-    Equal stamps mean equal values: a put raises the revision, and deletes alone lower the number.
+    Within an epoch, equal stamps mean equal values: a put raises the revision, and deletes alone lower the number.
     """
     return len(values), max([value.mod_revision for value in values], default=0)
 

@@ -23,7 +23,7 @@ from orchestrator.store.etcd_backend.messages import WatchResponse
 from orchestrator.store.etcd_backend.rollback import RollbackRecord
 from orchestrator.store.etcd_backend.settings import EtcdSettings
 from orchestrator.store.etcd_backend.store import EtcdStore
-from orchestrator.store.protocol import Batch, Change, Get, StoreStatus
+from orchestrator.store.protocol import Batch, Change, Get, Range, StoreStatus
 from tests.store.conformance import error_code
 from tests.store.etcd_stores import read_start_failure, start_store
 from tests.support.degradations import read_causes
@@ -128,6 +128,18 @@ async def test_a_lower_revision_is_a_rollback(etcd):
         etcd.revision = 3
         await asyncio.sleep(60)
         assert (rollback.needs_incarnation, rollback.first_revision) == (True, 2)
+
+
+async def test_equal_ranges_have_different_stamps_after_a_rollback(etcd):
+    etcd.revision = 5
+    async with start_store(URL, rollback=RollbackRecord()) as store:
+        queries = Range("a/"), Range("a/", stamp_only=True)
+        before = {(await store.ask(query)).compute_stamp() for query in queries}
+        etcd.revision = 3
+        await asyncio.sleep(60)
+        after = {(await store.ask(query)).compute_stamp() for query in queries}
+        assert len(before) == len(after) == 1
+        assert before != after
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selec
 from orchestrator.apiserver.storage import COMPACTED_LIST, INEXACT, StoreClient, to_encoded_object
 from orchestrator.client.protocol import Response
 from orchestrator.store.mvcc.fields import fields_match
-from orchestrator.store.protocol import Value, fingerprint_values
+from orchestrator.store.protocol import Value
 
 PAGE_OF_SELECTED = 1000
 """The most keys per store read while a list with a limit searches for objects that match its selectors."""
@@ -108,7 +108,7 @@ async def _list_page(storage: StoreClient, call: Call, selectors: RequestSelecto
     _require_not_older(call, reply.revision)
     items = await selectors.select_objects(reply.values)
     if not reply.more:
-        stamp = stamp_list(call, fingerprint_values(reply.values)) if from_now else None
+        stamp = stamp_list(call, reply.compute_stamp()) if from_now else None
         return Response(200, reply.revision, items=items, stamp=stamp)
     token = encode_continue_token(reply.revision, reply.values[-1].key, call.prefix)
     remaining = None if selectors.indexed or not reply.count else reply.count - len(reply.values)
@@ -120,19 +120,19 @@ async def confirm_unchanged(storage: StoreClient, call: Call, selectors: Request
     if call.options.unless is None:
         return None
     current = await storage.read_range_stamp(call.prefix, selectors.indexed)
-    if stamp_list(call, current.stamp) != call.options.unless:
+    if stamp_list(call, current.compute_stamp()) != call.options.unless:
         return None
     return Response(200, current.revision, items=[], stamp=call.options.unless)
 
 
-def stamp_list(call: Call, stored: tuple[int, int] | None) -> tuple[int, int] | None:
+def stamp_list(call: Call, stored: tuple[int, int]) -> tuple[int, int] | None:
     """The stamp of a list whose stored values have the stamp ``stored``. None if a webhook converts the objects.
 
     Custom objects also change with their definition. At an equal count, both revisions can only have risen, so their
     sum shows a change of either.
     """
     resource = call.resource
-    if stored is None or not isinstance(resource, CustomResource):
+    if not isinstance(resource, CustomResource):
         return stored
     count, revision = stored
     return (count, revision + resource.definition_revision) if resource.webhook is None else None

@@ -27,8 +27,8 @@ from orchestrator.apiserver.reads.list import (
 from orchestrator.apiserver.reads.selection import RequestSelectors, parse_selectors
 from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.versions import get_conversion
-from orchestrator.client.protocol import Response
-from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame, fingerprint_values
+from orchestrator.client.protocol import Options, Response
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Watch, WatchFrame
 
 Spawn = Callable[..., Awaitable[Ref[WatchFrame]]]
 """The type of the server's ``context.spawn``, which starts a child actor."""
@@ -46,15 +46,15 @@ async def start_watch(storage: StoreClient, spawn: Spawn, call: Call) -> Respons
     version = call.options.resource_version
     if version and not is_decimal(version):
         raise errors.bad_request(format_unparsable_version(version))
-    if _starts_with_current_state(call):
+    if starts_with_current_state(call.options):
         return await _watch_with_initial_state(storage, spawn, call, selectors)
     granted = await _start_store_watch(storage, spawn, call, selectors, int(version or 0))
     return Response(200, granted[1], watch=granted[0])
 
 
-def _starts_with_current_state(call: Call) -> bool:
-    requested = call.options.send_initial_events
-    return call.options.resource_version in ("", "0") if requested is None else requested
+def starts_with_current_state(options: Options) -> bool:
+    requested = options.send_initial_events
+    return options.resource_version in ("", "0") if requested is None else requested
 
 
 def validate_watch_options(call: Call) -> None:
@@ -90,7 +90,7 @@ async def _read_initial_state(storage: StoreClient, call: Call, selectors: Reque
         return unchanged
     reply = await storage.range(call.prefix, fields=selectors.indexed)
     items = await selectors.select_objects(reply.values)
-    return Response(200, reply.revision, items=items, stamp=stamp_list(call, fingerprint_values(reply.values)))
+    return Response(200, reply.revision, items=items, stamp=stamp_list(call, reply.compute_stamp()))
 
 
 def _build_object_key(call: Call, selectors: RequestSelectors) -> str:
@@ -136,7 +136,7 @@ def _build_watch_request(
         selectors.indexed if key else selectors.indexed_with_name,
         previous=previous,
         progress=call.options.allow_bookmarks,
-        credit=0 if call.identity.remote and not _starts_with_current_state(call) else DEFAULT_WATCH_CREDIT,
+        credit=0 if call.identity.remote and not starts_with_current_state(call.options) else DEFAULT_WATCH_CREDIT,
         tag=call.tag,
         repeats=not call.identity.remote,  # Over HTTPS, the end of the connection shows the end of the watch.
     )

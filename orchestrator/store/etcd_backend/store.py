@@ -14,6 +14,8 @@ from contextlib import aclosing
 from pathlib import Path
 from typing import Any, TypeVar, assert_never
 
+from msgspec.structs import replace
+
 from actors import Actor, Down, Exit, Refused, Tell
 from orchestrator.health import BackgroundWork, report_missed_events
 from orchestrator.store.etcd_backend.batches import EtcdBatchWriter
@@ -177,6 +179,7 @@ class EtcdStore(Actor):
         self._changes = 0
 
     async def start(self) -> None:
+        self._epoch = self.context.random.getrandbits(62)  # A rollback of etcd restarts this actor.
         await self._client.open()
         self._leases = leases = EtcdLeases(self._client, self._mirror, self._await_read_barrier)
         self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
@@ -425,7 +428,9 @@ class EtcdStore(Actor):
         machine = self._mirror.machine
         if isinstance(query, GetChangesSince):
             return read_changes_since(machine, query)
-        return read_keys(machine, query) if isinstance(query, Get) else read_range(machine, query)
+        if isinstance(query, Get):
+            return read_keys(machine, query)
+        return replace(read_range(machine, query), epoch=self._epoch)
 
     async def _handle_watch(self, watch: Watch) -> WatchReply:
         if not 0 < watch.revision <= self._mirror.machine.revision:
