@@ -272,6 +272,10 @@ class EmbeddedServer(HttpServer):
         self.get_record().add(Cause.QUERY, f"{names} for {request.path}"[:MAX_TEXT_CHARACTERS])
         return super().warn_of_ignored_options(request, names, response)
 
+    def warn_of_empty_policy(self, request: web.BaseRequest, response: Response) -> Response:
+        self.get_record().add(Cause.POLICY, request.path[:MAX_TEXT_CHARACTERS])
+        return super().warn_of_empty_policy(request, response)
+
     def get_sink_factory(self, resource: Resource) -> Callable[[asyncio.Queue[Any]], Actor]:
         links, kind = self._links, resource.plural
         on_events = (lambda: None) if IS_GUEST_REQUEST.get() else (lambda: self.rest(REACTION_SECONDS))

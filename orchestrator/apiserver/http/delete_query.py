@@ -5,6 +5,8 @@ Podium still honours the options that prevent a loss: a dry run, orphaning and p
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from msgspec.structs import replace
 
 from orchestrator.apimachinery.encoded import decode_part
@@ -14,6 +16,7 @@ from orchestrator.apiserver.writes.delete_options import MAX_OPTIONS_BYTES, merg
 from orchestrator.client.protocol import Request, Verb
 
 IGNORED_QUERY_WARNING = "Kubernetes ignores the query of a DELETE that has a body; set these options in the body: "
+EMPTY_POLICY_WARNING = "Kubernetes refuses an empty propagationPolicy; omit the parameter or give it a value"
 BODY_FIELDS = {
     "dry_run": "dryRun",
     "grace_period_seconds": "gracePeriodSeconds",
@@ -21,6 +24,11 @@ BODY_FIELDS = {
     "precondition_uid": "preconditions.uid",
     "precondition_resource_version": "preconditions.resourceVersion",
 }
+
+
+def has_empty_policy(query: Mapping[str, str], *, has_body: bool) -> bool:
+    """Whether Kubernetes would refuse the DELETE. Podium takes the parameter for absent, as its clients expect."""
+    return not has_body and query.get("propagationPolicy") == ""
 
 
 def drop_ignored_options(request: Request) -> tuple[Request, list[str]]:

@@ -23,6 +23,7 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import Object, encode_part
 from orchestrator.apimachinery.quoting import quote
+from orchestrator.apiserver.authorization.rbac import SUPERUSERS
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import ServerRequest
 from orchestrator.apiserver.http.aggregated import forward_if_aggregated
@@ -30,7 +31,12 @@ from orchestrator.apiserver.http.audit import CURRENT
 from orchestrator.apiserver.http.cluster_info import serve_cluster_info
 from orchestrator.apiserver.http.deadline import parse_timeout
 from orchestrator.apiserver.http.definitions import CatalogReplica
-from orchestrator.apiserver.http.delete_query import IGNORED_QUERY_WARNING, drop_ignored_options
+from orchestrator.apiserver.http.delete_query import (
+    EMPTY_POLICY_WARNING,
+    IGNORED_QUERY_WARNING,
+    drop_ignored_options,
+    has_empty_policy,
+)
 from orchestrator.apiserver.http.deprecations import get_deprecation_warning
 from orchestrator.apiserver.http.encoding.bodies import (
     body_to_msgpack,
@@ -103,6 +109,7 @@ from orchestrator.apiserver.http.websocket_streams import is_websocket
 from orchestrator.apiserver.offloading import Offloader
 from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.apiserver.reads.local import LocalReader
+from orchestrator.apiserver.reads.watch import starts_with_current_state
 from orchestrator.apiserver.streaming.routes import STREAMING_ROUTES
 from orchestrator.apiserver.writes.delete_options import UNSAFE_OPTION
 from orchestrator.client.metrics.components import ComponentMetrics
@@ -278,7 +285,9 @@ class HttpServer(Actor):
                 user = "" if exchange.identity is None else exchange.identity.user
                 exchange.begin_sending()
                 self._state.pending_writes.release(request)
-                return await self._slow_readers.send_large_response(request, user, response)
+                return await self._slow_readers.send_large_response(
+                    request, user, response, is_list=exchange.turn is not None
+                )
             return response
         finally:
             exchange.end_turn()
@@ -341,11 +350,14 @@ class HttpServer(Actor):
     ) -> web.StreamResponse:
         request, who, verb = exchange.request, exchange.user, api_request.verb
         ignored_options: Sequence[str] = ()
+        has_body = bool(api_request.body)
         if request.method == "DELETE":
             api_request, ignored_options = drop_ignored_options(api_request)
             if not api_request.body and parse_boolean(request.query.get(UNSAFE_OPTION, "false")):
                 api_request = msgspec.structs.replace(api_request, body=encode_part({UNSAFE_OPTION: True}))
-        if verb in (Verb.LIST, Verb.WATCH):
+        if verb is Verb.LIST or (verb is Verb.WATCH and starts_with_current_state(api_request.options)):
+            exchange.turn = await self._slow_readers.take_list_turn(who.user, exempt=SUPERUSERS in who.groups)
+        elif verb is Verb.WATCH:
             exchange.turn = await self._slow_readers.take_turn(who.user, BUILD_TURN_SECONDS)
         past = None if moment is None else await find_revision(exchange, moment)
         if past is not None:
@@ -374,12 +386,17 @@ class HttpServer(Actor):
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
         if ignored_options:
             response = self.warn_of_ignored_options(request, ", ".join(ignored_options), response)
+        if request.method == "DELETE" and has_empty_policy(request.query, has_body=has_body):
+            response = self.warn_of_empty_policy(request, response)
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if past is None else past.at, entry)
 
     def warn_of_ignored_options(self, request: web.BaseRequest, names: str, response: Response) -> Response:
         return msgspec.structs.replace(response, warnings=(*response.warnings, IGNORED_QUERY_WARNING + names))
+
+    def warn_of_empty_policy(self, request: web.BaseRequest, response: Response) -> Response:
+        return msgspec.structs.replace(response, warnings=(*response.warnings, EMPTY_POLICY_WARNING))
 
     async def call_api_server(self, request: web.BaseRequest, call: ApiRequest, seconds: float) -> Response:
         """Let the API server perform ``call``, the decoded ``request``."""

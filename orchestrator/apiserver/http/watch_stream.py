@@ -26,8 +26,9 @@ from orchestrator.apiserver.http.watching import (
 )
 from orchestrator.apiserver.http.websocket_streams import is_websocket, serve_websocket_watch
 from orchestrator.apiserver.reads.item_slices import ItemCollector
+from orchestrator.apiserver.reads.watch import starts_with_current_state
 from orchestrator.client.client import decode_status
-from orchestrator.client.protocol import ApiRequest, Response
+from orchestrator.client.protocol import ApiRequest, Options, Response
 from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT
 
 WATCH_SECONDS = 1800.0
@@ -75,7 +76,7 @@ async def stream_watch(
                 frames,
                 api,
                 options.allow_bookmarks,
-                bool(options.send_initial_events) and options.allow_bookmarks,
+                _marks_initial_end(exchange, options),
                 options.timeout_seconds or WATCH_SECONDS * (1 + context.random.random()),
                 LoopClock(),  # the client waits in real time, even if the cluster's clock is virtual
                 end_initial_events,
@@ -90,7 +91,7 @@ async def stream_watch(
 
             if is_websocket(request.headers):
                 return await serve_websocket_watch(request, write_events)
-            is_compressed = writer.sends_initial_events and _may_compress(exchange, encoder.view)
+            is_compressed = _may_compress(exchange, options, encoder.view)
             stream = await open_event_stream(request, encoder.view, audit_id, response.flow, gzip=is_compressed)
             gzip_stream = GzipStream(stream) if is_compressed else None
             await write_events(SlicingStream(gzip_stream or stream))
@@ -104,8 +105,15 @@ async def stream_watch(
                 frames.get_nowait()
 
 
-def _may_compress(exchange: Exchange, view: ResponseFormat) -> bool:
-    return view.gzip and "WatchListCompression" in exchange.server.config.features.gates
+def _marks_initial_end(exchange: Exchange, options: Options) -> bool:
+    """With the gate ``WatchList``, ``sendInitialEvents`` is the default of a watch that begins with the objects."""
+    has_default = "WatchList" in exchange.server.config.features.gates and starts_with_current_state(options)
+    return options.allow_bookmarks and (has_default or bool(options.send_initial_events))
+
+
+def _may_compress(exchange: Exchange, options: Options, view: ResponseFormat) -> bool:
+    is_streaming_list = bool(options.send_initial_events) and options.allow_bookmarks
+    return is_streaming_list and view.gzip and "WatchListCompression" in exchange.server.config.features.gates
 
 
 async def open_event_stream(

@@ -199,7 +199,7 @@ class WatchWriter:
     api: Ref[ServerRequest]
     bookmarks: bool
     sends_initial_events: bool
-    """The client requested initial events and expects a bookmark after them."""
+    """Whether a bookmark follows the initial events."""
     timeout_seconds: float
     clock: Any
     on_initial_events_sent: Callable[[], None]

@@ -29,6 +29,11 @@ class StreamBody:
         """Whether the peer has sent the whole body. Unread chunks may remain in the buffer."""
         self.trailers: CIMultiDict[str] | None = None
 
+    @property
+    def is_awaited(self) -> bool:
+        """Whether a reader waits for the next chunk, or is about to take it."""
+        return self._waiter is not None
+
     def feed(self, data: bytes) -> None:
         if self._error is None:
             self._chunks.append(data)

@@ -27,21 +27,14 @@ from orchestrator.http.headers import HOP_BY_HOP
 from orchestrator.http.http2.body import StreamBody
 from orchestrator.http.http2.errors import StreamClosed
 from orchestrator.http.http2.frames import FrameMachine
+from orchestrator.http.limits.progress import ReadProgress, StallTimer, count_unsent_bytes
+from orchestrator.http.limits.table import MAX_STREAMS, MAX_UNFINISHED, MAX_UNREAD, MAX_UNSENT, STREAM_WINDOW
+from orchestrator.http.limits.timeouts import STALL_SECONDS
 
-STREAM_WINDOW = 256 * 1024
-"""The most unread bytes that a peer may send in one stream (its flow control window)."""
 CONNECTION_WINDOW = 1024 * 1024
-MAX_UNREAD = 8 * 1024 * 1024
-"""The peer has to wait once all streams together have this many unread bytes. Below this limit, a slow stream does not
-block the others."""
-MAX_UNSENT = 4 * 1024 * 1024
-"""The connection is aborted when its write buffer exceeds this size. Senders of data pause much earlier, so only
-replies to the peer's frames can fill it."""
-MAX_UNFINISHED = 2 * 1024 * 1024
-"""Maximum number of bytes received without completing a message. The headers of a request may have 1 MB."""
 FLUSH_BYTES = 64 * 1024
-MAX_STREAMS = 1000
 MAX_HEADER_BYTES = 64 * 1024
+"""The maximum size of the headers of a response."""
 
 Headers = Sequence[tuple[bytes, bytes]]
 _FORBIDDEN_HEADERS = frozenset(name.lower() for name in (*HOP_BY_HOP, "Host"))
@@ -54,10 +47,8 @@ class Http2Stream:
         self.connection = connection
         self.number = number
         self.body = StreamBody(self.acknowledge_read, self._wait_for_peer)
-        self.stall_seconds: float | None = None
-        """How long the stream waits for the peer's data or flow control window before it is reset; None: forever."""
-        self.may_pause_reading = False
-        """Whether ``stall_seconds`` applies only to the peer's data."""
+        self.may_pause_sending = self.may_pause_reading = True
+        """Whether the peer may send nothing, or read nothing, for ``STALL_SECONDS`` without a reset."""
         self.on_blocking: Callable[[bool], None] | None = None
         """Called with True when ``send`` has to wait for the peer, and with False when that wait ends."""
         self.error: StreamClosed | None = None
@@ -68,21 +59,25 @@ class Http2Stream:
         self._unacknowledged = 0
         """Bytes that were consumed but not yet returned to the peer's flow control window."""
         self._waiter: asyncio.Future[None] | None = None
-        self._needs_window = False
-        """Whether the blocked ``send`` has data left. The end of a stream needs no flow control window."""
+        self.blocked_bytes = 0
+        """The data that the blocked ``send`` has left. The end of a stream needs no flow control window."""
+        self._sent_until = 0
+        """The connection's ``sent_bytes`` after the last frame of this stream."""
+        self._progress: ReadProgress | None = None
 
     def acknowledge_read(self, size: int) -> None:
         """Record that the reader of ``body`` has consumed ``size`` bytes, for flow control."""
         self._unacknowledged += size
         if self._unacknowledged >= STREAM_WINDOW // 2 and not self.body.ended and self.error is None:
-            self.connection.increase_window(self._unacknowledged, self.number)
+            if self.connection.frames.is_open(self.number):
+                self.connection.increase_window(self._unacknowledged, self.number)
             self._unacknowledged = 0
         self.connection.acknowledge_read(size)
 
     async def _wait_for_peer(self, waiter: asyncio.Future[None]) -> None:
-        if self.stall_seconds is None:
+        if self.may_pause_sending:
             return await waiter
-        timer = asyncio.get_running_loop().call_later(self.stall_seconds, self.abort, ErrorCodes.CANCEL)
+        timer = asyncio.get_running_loop().call_later(STALL_SECONDS, self.abort, ErrorCodes.CANCEL)
         try:
             await waiter
         finally:
@@ -94,16 +89,37 @@ class Http2Stream:
         self.fail(code)
 
     def wake_sender(self) -> None:
-        """Wake a blocked ``send``, so that it checks again whether it can continue.
+        """Wake a blocked ``send`` if it can continue.
 
-        Waking restarts the stall timer, so a sender sleeps on while the peer reads only other streams.
+        A sender that was woken in vain would run before the others when the connection gets room in the same iteration
+        of the event loop. A download, whose window opens all the time, would then starve them.
         """
         if self._waiter is None or self._waiter.done():
             return
-        state = self.connection.frames.streams.get(self.number)
-        is_window_closed = state is not None and state.outbound_flow_control_window <= 0
-        if self.error is not None or not (self._needs_window and is_window_closed):
+        connection = self.connection
+        has_room = connection.writable and (
+            connection.frames.outbound_flow_control_window > 0 or not self.blocked_bytes
+        )
+        if self.error is not None or (has_room and not self._lacks_window()):
             self._waiter.set_result(None)
+
+    def _lacks_window(self) -> bool:
+        state = self.connection.frames.streams.get(self.number)
+        return bool(self.blocked_bytes) and state is not None and state.outbound_flow_control_window <= 0
+
+    def waits_for_connection(self) -> bool:
+        """Whether a blocked ``send`` waits behind other data, and not for the peer to read this stream."""
+        return not self._lacks_window() or self._sent_until > self._count_delivered_bytes()
+
+    def _count_delivered_bytes(self) -> int:
+        return self.connection.sent_bytes - count_unsent_bytes(self.connection.transport)
+
+    def find_progress(self) -> float:
+        """When the peer last read this stream, or the connection that the stream waits for."""
+        progress = self._progress = self._progress or ReadProgress()
+        if self.waits_for_connection():
+            progress.moved_at = max(progress.moved_at, self.connection.progress.observe(self._count_delivered_bytes()))
+        return progress.observe(self._sent_until)
 
     def fail(self, code: int) -> None:
         """Record that the peer has ended the stream early, or that the connection has ended."""
@@ -126,23 +142,29 @@ class Http2Stream:
             chunk, rest = rest[:room], rest[room:]
             last = end and not rest
             frames.send_data(self.number, chunk, end_stream=last)
+            self._sent_until = self.connection.sent_bytes = self.connection.sent_bytes + room
             self.connection.flush_soon(room)
             if last:
                 self.mark_send_complete()
                 return
 
     async def _wait_for_room(self, size: int) -> int:
-        self._needs_window = bool(size)
+        self.blocked_bytes = size
         self.connection.blocked_streams[self] = None
         if (on_blocking := self.on_blocking) is not None:
             on_blocking(True)
+        timer = (
+            None if self.may_pause_reading else StallTimer(self.find_progress, lambda: self.abort(ErrorCodes.CANCEL))
+        )
         try:
             while (room := self._measure_room(size)) is None:
                 self._waiter = asyncio.get_running_loop().create_future()
-                await (self._waiter if self.may_pause_reading else self._wait_for_peer(self._waiter))
+                await self._waiter
             return room
         finally:
             self._waiter = None
+            if timer is not None:
+                timer.cancel()
             del self.connection.blocked_streams[self]
             if on_blocking is not None:
                 on_blocking(False)
@@ -188,12 +210,13 @@ class Http2Connection(asyncio.Protocol):
     """An HTTP/2 connection. ``draining`` is set once either side has sent GOAWAY: no new streams are accepted then."""
 
     client: ClassVar[bool]
+    max_header_bytes: ClassVar[int] = MAX_HEADER_BYTES
 
     def __init__(self) -> None:
         self.frames = FrameMachine(client=self.client)
         values = {
             SettingCodes.INITIAL_WINDOW_SIZE: STREAM_WINDOW,
-            SettingCodes.MAX_HEADER_LIST_SIZE: MAX_HEADER_BYTES,
+            SettingCodes.MAX_HEADER_LIST_SIZE: self.max_header_bytes,
             SettingCodes.MAX_CONCURRENT_STREAMS: MAX_STREAMS,
         }
         if self.client:
@@ -203,6 +226,9 @@ class Http2Connection(asyncio.Protocol):
         self.blocked_streams: dict[Http2Stream, None] = {}
         """The streams that wait to send, in the order in which they take turns."""
         self.writable = True
+        self.sent_bytes = 0
+        """The data of all streams that has been written."""
+        self.progress = ReadProgress()
         self._max_unread: float = MAX_UNREAD
         self.draining = False
         self._unread = 0

@@ -1,4 +1,7 @@
-"""The state machine of h2, with the changes that Podium needs."""
+"""The state machine of h2, with the changes that Podium needs.
+
+h2 ends the connection for almost every error. Here, the errors that RFC 9113 confines to a stream reset that stream.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +9,33 @@ from typing import Any
 
 from h2.config import H2Configuration
 from h2.connection import H2Connection
-from h2.events import ConnectionTerminated, Event
-from hyperframe.frame import Frame, GoAwayFrame
+from h2.errors import ErrorCodes
+from h2.events import ConnectionTerminated, DataReceived, Event, StreamReset
+from h2.exceptions import ProtocolError
+from h2.frame_buffer import FrameBuffer
+from h2.stream import StreamState
+from hyperframe.frame import DataFrame, Frame, GoAwayFrame, HeadersFrame, PriorityFrame, WindowUpdateFrame
 
 from orchestrator.http.http2.header_coding import LiteralEncoder, TupleDecoder
+
+WINDOW_UPDATE_START = b"\0\0\4\x08"
+WINDOW_UPDATE_BYTES = 13
+"""The frame consists of its length and type, one byte of flags, the stream's number and the increment."""
+
+
+class TolerantFrameBuffer(FrameBuffer):
+    """Passes on a stream's WINDOW_UPDATE of zero, which hyperframe refuses to parse."""
+
+    def __next__(self) -> Frame:
+        try:
+            return super().__next__()
+        except ProtocolError:
+            frame = bytes(self._data[:WINDOW_UPDATE_BYTES])
+            number = int.from_bytes(frame[5:9]) & 0x7FFFFFFF
+            if self._headers_buffer or not number or not frame.startswith(WINDOW_UPDATE_START):
+                raise
+        self._data = self._data[WINDOW_UPDATE_BYTES:]
+        return WindowUpdateFrame(number, window_increment=0)
 
 
 class FrameMachine(H2Connection):
@@ -27,17 +53,27 @@ class FrameMachine(H2Connection):
         )
         super().__init__(config)
         self.encoder, self.decoder = LiteralEncoder(), TupleDecoder()
+        self.incoming_buffer = TolerantFrameBuffer(server=not client)
         self.received_frames = 0
         self._recount_at = 0
 
     @property
     def open_inbound_streams(self) -> int:
-        """An upper bound that is exact at the limit. h2 would scan all open streams for each new stream."""
-        if len(self.streams) < self._recount_at:
-            return len(self.streams)
-        count = super().open_inbound_streams  # This also drops the closed streams.
-        self._recount_at = min(2 * count + 16, self.local_settings.max_concurrent_streams)
-        return count
+        """Always 0, because h2 would end the connection at the limit of streams. The server refuses such a stream.
+
+        h2 drops its closed streams while it counts the open streams. It would do that for each new stream.
+        """
+        if len(self.streams) >= self._recount_at:
+            self._recount_at = 2 * super().open_inbound_streams + 16
+        return 0
+
+    def is_open(self, number: int) -> bool:
+        """Whether frames may be sent on a stream. h2 knows of a reset before its event has been handled."""
+        return number in self.streams and self.streams[number].open
+
+    def can_respond(self, number: int) -> bool:
+        """Whether a stream is open, and no response has begun."""
+        return self.is_open(number) and not self.streams[number].state_machine.headers_sent
 
     def release(self) -> None:
         """Drop h2's table of bound methods, so that the buffers of a lost connection need no garbage collector."""
@@ -45,7 +81,34 @@ class FrameMachine(H2Connection):
 
     def _receive_frame(self, frame: Frame) -> list[Event]:
         self.received_frames += 1
-        return super()._receive_frame(frame)
+        if isinstance(frame, WindowUpdateFrame) and not frame.window_increment and self.is_open(frame.stream_id):
+            return self._fail_stream(frame, ErrorCodes.PROTOCOL_ERROR)
+        try:
+            return super()._receive_frame(frame)
+        except ProtocolError as error:
+            if not self._is_stream_error(frame, error):
+                raise
+            return self._fail_stream(frame, error.error_code)
+
+    def _is_stream_error(self, frame: Frame, error: ProtocolError) -> bool:
+        """Whether the state that all streams share is intact. An error of HPACK has a cause, and h2 closes a stream
+        that gets a frame in the wrong state."""
+        return (
+            isinstance(frame, DataFrame | HeadersFrame | PriorityFrame)
+            and self.is_open(frame.stream_id)
+            and error.__cause__ is None
+            and self.inbound_flow_control_window >= 0
+        )
+
+    def _fail_stream(self, frame: Frame, code: ErrorCodes) -> list[Event]:
+        number = frame.stream_id
+        if not self.config.client_side and self.streams[number].state_machine.state is StreamState.HALF_CLOSED_LOCAL:
+            code = ErrorCodes.NO_ERROR  # The response is complete. curl ends a refused upload before its length.
+        self.reset_stream(number, code)
+        events: list[Event] = [StreamReset(stream_id=number, error_code=code, remote_reset=False)]
+        if isinstance(frame, DataFrame):  # The frame has still used the connection's window.
+            events.append(DataReceived(stream_id=number, data=b"", flow_controlled_length=frame.flow_controlled_length))
+        return events
 
     def _receive_goaway_frame(self, frame: GoAwayFrame) -> tuple[list[Any], list[Event]]:
         """Let accepted streams continue (RFC 9113, section 6.8). h2 would end the connection."""

@@ -6,24 +6,39 @@ import asyncio
 import math
 from collections.abc import Callable
 from functools import partial
+from itertools import chain
 from typing import Any, ClassVar, cast
 
 from aiohttp import EMPTY_PAYLOAD, web
 from aiohttp.http_parser import RawRequestMessage
 from h2.errors import ErrorCodes
-from h2.events import DataReceived, Event, PingAckReceived, RequestReceived
-from h2.settings import SettingCodes
+from h2.events import DataReceived, Event, PingAckReceived, RequestReceived, StreamEnded, StreamReset
 from hyperframe.frame import GoAwayFrame
 
 from actors.log import Log
 from orchestrator.http.grpc import is_grpc
-from orchestrator.http.http2.connection import MAX_STREAMS, STREAM_WINDOW, Http2Connection
+from orchestrator.http.http2.connection import Http2Connection, Http2Stream
 from orchestrator.http.http2.errors import StreamClosed
+from orchestrator.http.http2.lingering import LingeringUploads
 from orchestrator.http.http2.request_head import parse_request_head
 from orchestrator.http.http2.server_stream import Http2ResponseWriter, StreamProtocolAdapter
-from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, RESERVED_STREAMS, AddressUsage
-from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
-from orchestrator.http.limits.web_server import LARGE_HEAD_BYTES, MAX_HEAD_BYTES, MAX_LARGE_HEADS, LimitedWebServer
+from orchestrator.http.http2.usage import AddressUsage
+from orchestrator.http.limits.progress import count_unsent_bytes
+from orchestrator.http.limits.table import (
+    CALLER_STREAMS,
+    CALLER_UNREAD,
+    HEAD_SIZE,
+    LARGE_HEAD_BYTES,
+    LARGE_HEADS,
+    MAX_ADDRESS_STREAMS,
+    MAX_HEAD_BYTES,
+    MAX_STREAMS,
+    MAX_UNFINISHED,
+    STREAM_WINDOW,
+    Limit,
+)
+from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, Deadline
+from orchestrator.http.limits.web_server import LimitedWebServer
 from orchestrator.http.proxying import RequestHandler
 
 MAX_STREAM_ID = 2**31 - 1
@@ -43,6 +58,7 @@ log = Log(name="orchestrator.http2")
 
 class ServerConnection(Http2Connection):
     client: ClassVar[bool] = False
+    max_header_bytes: ClassVar[int] = MAX_HEAD_BYTES
 
     def __init__(
         self,
@@ -55,6 +71,7 @@ class ServerConnection(Http2Connection):
         """The connection adds itself to ``connections`` for as long as it is open. If ``caller`` is None, the server's
         handler identifies each stream."""
         super().__init__()
+        self.frames.decoder.max_header_list_size = MAX_UNFINISHED  # A head must be decoded to be refused alone.
         self.server = server
         self._handle = handle
         self._get_usage = get_usage
@@ -65,6 +82,8 @@ class ServerConnection(Http2Connection):
         self._backlog = b""
         self._connections = connections
         self._tasks: set[asyncio.Task[None]] = set()
+        self._lingering = LingeringUploads()
+        self._unsent_when_idle = math.inf
         self._drain_timer: asyncio.TimerHandle | None = None
         """Set once the client was asked to leave."""
 
@@ -81,6 +100,7 @@ class ServerConnection(Http2Connection):
         if self._drain_timer is not None:
             self._drain_timer.cancel()
         super().connection_lost(exc)
+        self._lingering.end_all(self)
 
     def data_received(self, data: bytes) -> None:
         if self._backlog:
@@ -96,12 +116,10 @@ class ServerConnection(Http2Connection):
                 asyncio.get_running_loop().call_soon(self._receive_backlog)
                 return
             super().data_received(data[start : start + SLICE_BYTES])
-        large_heads = self.server.large_heads
         if self._unfinished <= LARGE_HEAD_BYTES:
-            large_heads.discard(self)
-        elif self in large_heads or len(large_heads) < MAX_LARGE_HEADS:
-            large_heads.add(self)
-        else:
+            self.server.large_heads.discard(self)
+        elif not self.server.admit_large_head(self):  # Skipping a header block would corrupt the state of HPACK.
+            self.refuse_new_streams()
             self.transport.abort()
 
     def _receive_backlog(self) -> None:
@@ -116,7 +134,6 @@ class ServerConnection(Http2Connection):
             self._has_user = True
             self._max_unread = math.inf  # Bodies that wait for their turns must not block the bodies that are read.
             self.acknowledge_read(0)
-            self.frames.update_settings({SettingCodes.MAX_HEADER_LIST_SIZE: MAX_HEAD_BYTES})
         if user != self._caller:
             self._usage.unread_bytes -= self._unread
             self._caller, self._usage = user, self._get_usage(user)
@@ -132,17 +149,52 @@ class ServerConnection(Http2Connection):
             case DataReceived() if event.stream_id in self.streams:
                 self._usage.unread_bytes += event.flow_controlled_length
                 super().handle_event(event)
-                is_reserved = self._caller is None and self._unread <= STREAM_WINDOW
-                if self._usage.unread_bytes > MAX_ADDRESS_UNREAD_BYTES and not is_reserved:
-                    self.streams[event.stream_id].abort(ErrorCodes.ENHANCE_YOUR_CALM)
+                self._limit_unread_data(self.streams[event.stream_id])
+            case DataReceived() if event.stream_id in self._lingering:
+                super().handle_event(event)
+                self._lingering.grant_window(self, event.stream_id, event.flow_controlled_length)
+            case StreamEnded() | StreamReset() if event.stream_id in self._lingering:
+                self._lingering.end(self, event.stream_id)
             case _:
                 super().handle_event(event)
+
+    def _limit_unread_data(self, stream: Http2Stream) -> None:
+        is_reserved = self._caller is None and self._unread <= STREAM_WINDOW
+        if self._usage.has_too_many_bytes() and not is_reserved and not stream.body.is_awaited:
+            self._refuse(stream, CALLER_UNREAD)
+
+    def _refuse(self, stream: Http2Stream, limit: Limit, *, has_text: bool = True) -> None:
+        """Answer with the status of ``limit`` in place of the handler, or reset the stream if a response has begun."""
+        if not self.frames.can_respond(stream.number):
+            stream.abort(ErrorCodes.ENHANCE_YOUR_CALM)
+            return
+        has_text &= self.frames.local_flow_control_window(stream.number) >= len(limit.message)
+        headers = [(b":status", str(limit.http2).encode()), (b"content-type", b"text/plain")]
+        stream.send_headers([*headers, (b"retry-after", b"1")] if limit.http2 == 429 else headers)
+        self.frames.send_data(stream.number, limit.message if has_text else b"", end_stream=True)
+        self._discard_upload(stream)
+        stream.fail(ErrorCodes.NO_ERROR)
+        stream.close(ErrorCodes.NO_ERROR)
+
+    def _discard_upload(self, stream: Http2Stream) -> None:
+        """Call it when the response is complete. A stream that has failed is closed without a reset."""
+        if self.frames.is_open(stream.number) and stream.error is None:
+            stream.fail(ErrorCodes.NO_ERROR)
+            self._lingering.add(self, stream.number, self._usage)
 
     def acknowledge_read(self, size: int) -> None:
         self._usage.unread_bytes -= size
         super().acknowledge_read(size)
 
+    def close_if_drained(self) -> None:
+        if not self._lingering:
+            super().close_if_drained()
+
     def _close_idle_connection(self) -> None:
+        if 0 < (unsent := count_unsent_bytes(self.transport)) < self._unsent_when_idle:  # The link may be slow.
+            self._unsent_when_idle = unsent
+            self._idle_deadline.set(IDLE_SECONDS)
+            return
         self.refuse_new_streams()
         self.transport.abort()
 
@@ -173,31 +225,49 @@ class ServerConnection(Http2Connection):
         if self._tasks:
             await asyncio.wait(self._tasks, timeout=seconds)
         self.refuse_new_streams()
+        self._lingering.end_all(self)
         if self.streams:
             self.transport.abort()
 
     def _has_room(self) -> bool:
-        if self.draining or len(self._tasks) >= MAX_TASKS:
+        """Whether the newest stream may stay. The client repeats a refused stream, possibly on another connection."""
+        if self.draining or len(self._tasks) >= MAX_TASKS or len(self.streams) + len(self._lingering) > MAX_STREAMS:
             return False
-        is_reserved = self._caller is None and len(self._tasks) < RESERVED_STREAMS
-        return self._has_user or is_reserved or self._usage.streams < MAX_ADDRESS_STREAMS
+        return self._caller is not None or self._usage.admits_unidentified_stream(len(self._tasks))
+
+    def _find_exceeded_limit(self, exchange: StreamProtocolAdapter, head_bytes: int) -> Limit | None:
+        if head_bytes > MAX_HEAD_BYTES:
+            return HEAD_SIZE
+        if self._has_user:  # The handler counts the stream for its own user.
+            return None
+        if self._caller is not None and self._usage.streams >= MAX_ADDRESS_STREAMS:
+            return CALLER_STREAMS
+        if head_bytes <= LARGE_HEAD_BYTES:
+            return None
+        self.server.large_heads.discard(self)  # The request takes over from the connection that has received it.
+        return None if self.server.admit_large_head(exchange) else LARGE_HEADS
 
     def _start_request(self, event: RequestReceived) -> None:
         stream = self.open_stream(event.stream_id)
         if not self._has_room():
             stream.close(ErrorCodes.REFUSED_STREAM)
-            return
-        message = parse_request_head(event.headers)
-        if message is None:
+        elif (message := parse_request_head(event.headers)) is None:
             stream.close(ErrorCodes.PROTOCOL_ERROR)
-            return
-        stream.may_pause_reading = not self.server.cuts_stalled_readers
-        if stream.may_pause_reading or not is_grpc(message.headers):  # A routed gRPC stream may be silent for hours.
-            stream.stall_seconds = STALL_SECONDS
+        else:
+            exchange = StreamProtocolAdapter(stream, self, self._initial_usage)
+            limit = self._find_exceeded_limit(exchange, sum(map(len, chain.from_iterable(event.headers))))
+            if limit is None:
+                self._start_handler(exchange, message, has_body=event.stream_ended is None)
+                return
+            self._refuse(stream, limit, has_text=message.method != "HEAD")
+        stream.body.detach()
+
+    def _start_handler(self, exchange: StreamProtocolAdapter, message: RawRequestMessage, *, has_body: bool) -> None:
+        stream, is_router = exchange.stream, self.server.cuts_stalled_readers
+        stream.may_pause_sending = is_router and is_grpc(message.headers)  # A gRPC stream may be silent for hours.
+        stream.may_pause_reading = stream.may_pause_sending or not is_router
         self._idle_deadline.suspend()
-        exchange = StreamProtocolAdapter(stream, self, self._initial_usage)
         exchange.usage.streams += 1
-        has_body = event.stream_ended is None
         task = asyncio.get_running_loop().create_task(
             self._serve_request(exchange, message, has_body), name="http2-request"
         )
@@ -212,7 +282,7 @@ class ServerConnection(Http2Connection):
             if message.headers.get("Expect", "").lower() == "100-continue":
                 stream.send_headers([(b":status", b"100")])
             response = await self._handle(request)
-            stream.may_pause_reading = False
+            stream.may_pause_reading = stream.may_pause_sending
             if not response.prepared:
                 if exchange.has_responded:  # The handler has failed in the middle of another response.
                     return
@@ -220,7 +290,8 @@ class ServerConnection(Http2Connection):
                 exchange.is_last |= response.keep_alive is False
                 await response.prepare(request)
             await response.write_eof()
-            code = ErrorCodes.NO_ERROR
+            code, stream.on_fail = ErrorCodes.NO_ERROR, None
+            self._discard_upload(stream)
         except StreamClosed as closed:
             code = closed.code or code
         finally:
@@ -235,9 +306,11 @@ class ServerConnection(Http2Connection):
             self.refuse_new_streams()
         stream = exchange.stream
         stream.on_fail = stream.on_blocking = None
+        self.server.large_heads.discard(exchange)
         stream.body.take_buffered()  # A task that was cancelled before it started has not closed its stream.
         stream.body.detach()
         if not self._tasks and not self.transport.is_closing():
+            self._unsent_when_idle = math.inf
             self._idle_deadline.set(IDLE_SECONDS)
         error = None if task.cancelled() else task.exception()
         if error is not None:

@@ -10,7 +10,7 @@ from h2.errors import ErrorCodes
 from multidict import CIMultiDict
 
 from orchestrator.http.http2.connection import Http2Stream, encode_headers
-from orchestrator.http.http2.usage import MAX_ADDRESS_STREAMS, AddressUsage
+from orchestrator.http.http2.usage import AddressUsage
 from orchestrator.http.limits.web_server import LimitedWebServer
 
 
@@ -53,21 +53,25 @@ class StreamProtocolAdapter:
     def identify(self, user: str, *, exempt: bool) -> bool:
         """Count the stream for ``user``. Returns False if the user has too many streams and is not ``exempt``."""
         self.caller = user
+        self.server.large_heads.discard(self)
         self.usage.streams -= 1
         self.usage = self.owner.identify(user)
         self.usage.streams += 1
-        return exempt or self.usage.streams <= MAX_ADDRESS_STREAMS
+        return exempt or not self.usage.has_too_many_streams()
 
     def report_blocking(self, is_blocked: bool) -> None:
         if (observer := self.server.blocking_observer) is None:
             return
         if is_blocked:
-            observer.add_blocked(self, cast(asyncio.Transport, self))
+            observer.add_blocked(self, cast(asyncio.Transport, self), self.stream.find_progress)
         else:
             observer.remove_blocked(self)
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        """Adds ``response_bytes``, and ``unconfirmed_bytes``: the sent data that the client may not have read."""
+        """Adds ``response_bytes``; ``unconfirmed_bytes``, the sent data that the client may not have read; and
+        ``queued_write_bytes``, the size of a write that only waits for the connection."""
+        if name == "queued_write_bytes":
+            return self.stream.blocked_bytes if self.stream.waits_for_connection() else default
         if name == "response_bytes" and self.response_bytes is not None:
             return self.response_bytes
         if name == "unconfirmed_bytes" and (state := self.connection.frames.streams.get(self.stream.number)):

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-MAX_ADDRESS_STREAMS = 4_096
-"""The most concurrent requests of one caller, as many as it may have HTTP/1.1 connections."""
-MAX_ADDRESS_UNREAD_BYTES = 64 * 1024 * 1024
-"""The most bytes of one caller's request bodies that may wait for their handlers."""
-RESERVED_STREAMS = 16
-"""Connections whose user is unknown share the limits of one caller. Each may still open this many streams and fill the
-window of one stream, so that clients without credentials cannot lock out a user."""
+from orchestrator.http.limits.table import MAX_ADDRESS_STREAMS, MAX_ADDRESS_UNREAD_BYTES, RESERVED_STREAMS
 
 
 @dataclass
 class AddressUsage:
     streams: int = 0
     unread_bytes: int = 0
+
+    def has_too_many_streams(self) -> bool:
+        return self.streams > MAX_ADDRESS_STREAMS
+
+    def has_too_many_bytes(self) -> bool:
+        return self.unread_bytes > MAX_ADDRESS_UNREAD_BYTES
+
+    def admits_unidentified_stream(self, connection_streams: int) -> bool:
+        """Whether a connection without a known caller may open another stream."""
+        return connection_streams < RESERVED_STREAMS or self.streams < MAX_ADDRESS_STREAMS

@@ -8,10 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import socket
 import ssl
 from collections.abc import Collection, Coroutine, Sequence
 from contextlib import suppress
+from http import HTTPStatus
 from typing import Any, Protocol, cast
 
 from aiohttp import EMPTY_PAYLOAD, StreamReader, web
@@ -20,19 +22,21 @@ from aiohttp.http import HttpProcessingError, RawRequestMessage
 
 from orchestrator.http.limits.connections import AcceptedSocket, ConnectionTable
 from orchestrator.http.limits.listener import Listener
+from orchestrator.http.limits.progress import FindProgress, ReadProgress, StallTimer, count_unsent_bytes
 from orchestrator.http.limits.refusal_log import RefusalLog
+from orchestrator.http.limits.table import (
+    HEAD_SIZE,
+    LARGE_HEAD_BYTES,
+    LARGE_HEADS,
+    LINGER_SECONDS,
+    MAX_HEAD_BYTES,
+    MAX_HEADER_BYTES,
+    MAX_LARGE_HEADS,
+    Refusal,
+)
 from orchestrator.http.limits.timeouts import HEAD_SECONDS, IDLE_SECONDS, STALL_SECONDS, Deadline
 from orchestrator.http.proxying import RequestHandler
 from orchestrator.http.tunnel import BUFFER_BYTES
-
-MAX_HEAD_BYTES = 1024 * 1024
-"""The most bytes of a request line and its headers that are buffered (Go's default). The command of an exec is in the
-request line."""
-MAX_HEADER_BYTES = 64 * 1024
-"""The maximum size of one header's value. A token with many groups has several kilobytes."""
-LARGE_HEAD_BYTES = 64 * 1024
-MAX_LARGE_HEADS = 32
-"""The most connections of one server that may buffer more than ``LARGE_HEAD_BYTES`` of a head at the same time."""
 
 
 class Sender(Protocol):
@@ -44,7 +48,7 @@ class Sender(Protocol):
 class BlockingObserver(Protocol):
     """Learns when a connection has to wait for its client to read, and when that wait or the connection ends."""
 
-    def add_blocked(self, connection: Sender, transport: asyncio.Transport) -> None: ...
+    def add_blocked(self, connection: Sender, transport: asyncio.Transport, find_progress: FindProgress) -> None: ...
 
     def remove_blocked(self, connection: Sender) -> None: ...
 
@@ -62,12 +66,19 @@ class LimitedWebServer(web.Server):
         self.cuts_stalled_readers = cuts_stalled_readers
         self.connection_table = ConnectionTable()
         self.refusals = RefusalLog()
-        self.large_heads: set[asyncio.Protocol] = set()
+        self.large_heads: set[object] = set()
+        """The connections and streams that hold a head above ``LARGE_HEAD_BYTES``."""
         self.blocking_observer: BlockingObserver | None = None
         self._listeners: list[Listener] = []
 
     def __call__(self) -> Any:
         return LimitedConnection(self)
+
+    def admit_large_head(self, holder: object) -> bool:
+        """Add ``holder`` to ``large_heads`` if there is room."""
+        if len(self.large_heads) < MAX_LARGE_HEADS:
+            self.large_heads.add(holder)
+        return holder in self.large_heads
 
     def listen(self, sockets: Sequence[socket.socket], tls: ssl.SSLContext | None = None) -> Listener:
         """Serve on bound sockets, which the server then owns. Raises ``OSError`` if a port is in use."""
@@ -156,13 +167,15 @@ class LimitedConnection(web.RequestHandler):
             logger=_log,
             access_log=None,  # type: ignore[arg-type]  # aiohttp documents None but does not declare it.
             auto_decompress=False,
+            lingering_time=LINGER_SECONDS,
             read_bufsize=BUFFER_BYTES,
             max_line_size=MAX_HEAD_BYTES,
             max_field_size=MAX_HEADER_BYTES,
         )
         self.server = server
         self._read_deadline = Deadline(self._expire_read)
-        self._write_deadline = Deadline(self._abort)
+        self._progress = ReadProgress()
+        self._stall_timer: StallTimer | None = None
         self._body: StreamReader = EMPTY_PAYLOAD
         self._head_bytes = 0
         """The bytes that were received for requests whose handlers have not started."""
@@ -214,14 +227,23 @@ class LimitedConnection(web.RequestHandler):
     def pause_writing(self) -> None:
         super().pause_writing()
         if self.server.blocking_observer and self._accepted and self.transport:
-            self.server.blocking_observer.add_blocked(self._accepted, self.transport)
+            self.server.blocking_observer.add_blocked(self._accepted, self.transport, self._find_progress)
         if (self.server.cuts_stalled_readers or self._has_handler_returned) and not self._is_switched:
-            self._write_deadline.set(STALL_SECONDS)
+            self._stall_timer = StallTimer(self._find_progress, self._abort)
 
     def resume_writing(self) -> None:
         super().resume_writing()
-        self._write_deadline.suspend()
+        self._progress.mark_moved()
+        self._stop_stall_timer()
         self._report_unblocked()
+
+    def _find_progress(self) -> float:
+        return self._progress.observe(-count_unsent_bytes(self.transport)) if self.transport else -math.inf
+
+    def _stop_stall_timer(self) -> None:
+        if self._stall_timer is not None:
+            self._stall_timer.cancel()
+            self._stall_timer = None
 
     def _report_unblocked(self) -> None:
         if self.server.blocking_observer and self._accepted:
@@ -253,14 +275,10 @@ class LimitedConnection(web.RequestHandler):
             self._is_idle = False
             self._read_deadline.set(HEAD_SECONDS)
         self._head_bytes += size
-        large_heads = self.server.large_heads
         if self._head_bytes > MAX_HEAD_BYTES:
-            self._refuse(b"431 Request Header Fields Too Large", f"the request head exceeds {MAX_HEAD_BYTES} bytes")
-        elif self._head_bytes > LARGE_HEAD_BYTES and self not in large_heads:
-            if len(large_heads) < MAX_LARGE_HEADS:
-                large_heads.add(self)
-            else:
-                self._refuse(b"429 Too Many Requests", "too many large request heads are being received")
+            self._refuse(HEAD_SIZE.http1, HEAD_SIZE.message)
+        elif self._head_bytes > LARGE_HEAD_BYTES and not self.server.admit_large_head(self):
+            self._refuse(LARGE_HEADS.http1, LARGE_HEADS.message)
 
     def _expire_read(self) -> None:
         if self.transport is None:
@@ -270,7 +288,7 @@ class LimitedConnection(web.RequestHandler):
         elif self._is_idle:
             self.force_close()
         elif not self._is_serving:
-            self._refuse(b"408 Request Timeout", f"the request head did not arrive within {HEAD_SECONDS:.0f} s")
+            self._refuse(408, f"the request head did not arrive within {HEAD_SECONDS:.0f} s\n".encode())
         elif self._body.is_eof():
             return
         elif not self.transport.is_reading():  # The handler is slow, not the client.
@@ -278,14 +296,11 @@ class LimitedConnection(web.RequestHandler):
         else:
             self._abort()
 
-    def _refuse(self, status: bytes, reason: str) -> None:
-        if self._is_serving or self.transport is None:  # Another response may be half written.
-            self._abort()
-            return
-        text = f"{reason}\n".encode()
-        self.transport.write(
-            b"HTTP/1.1 %s\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s" % (status, len(text), text)
-        )
+    def _refuse(self, status: Refusal | None, text: bytes) -> None:
+        if isinstance(status, int) and self.transport and not self._is_serving:  # A response may be half written.
+            retry = "Retry-After: 1\r\n" if status == HTTPStatus.TOO_MANY_REQUESTS else ""
+            head = f"HTTP/1.1 {status} {HTTPStatus(status).phrase}\r\n{retry}Connection: close\r\n"
+            self.transport.write(b"%bContent-Length: %d\r\n\r\n%b" % (head.encode(), len(text), text))
         self._abort()
 
     def _abort(self) -> None:
@@ -295,5 +310,5 @@ class LimitedConnection(web.RequestHandler):
     def _stop_limiting(self) -> None:
         self._is_switched = True
         self._read_deadline.close()
-        self._write_deadline.close()
+        self._stop_stall_timer()
         self.server.large_heads.discard(self)

@@ -32,6 +32,7 @@ class Cause(StrEnum):
     FAULT = "fault"
     PROGRAM = "program"
     QUERY = "query"
+    POLICY = "policy"
     HANDLER = "handler"
     VOLUME = "volume"
 
@@ -47,6 +48,7 @@ LINES = {
     Cause.FAULT: "{}. Inject a fault before the action that it must hit, and check its patterns.",
     Cause.PROGRAM: "a program beside the test ended by itself: {}. See its output with `pytest -rP`.",
     Cause.QUERY: "Kubernetes ignores the query of a DELETE that has a body: {}. Set the options in the body.",
+    Cause.POLICY: "Kubernetes refuses the empty propagationPolicy of a DELETE: {}. Omit the parameter.",
     Cause.HANDLER: "the operator had an exception that no fault explains: {}. See the traceback with `pytest -rP`.",
     Cause.VOLUME: "a pod started without {}. On Kubernetes, the pod would wait for the driver.",
 }

@@ -6,7 +6,7 @@ import aiohttp
 import pytest
 
 from orchestrator import Cluster
-from orchestrator.apiserver.http.delete_query import IGNORED_QUERY_WARNING
+from orchestrator.apiserver.http.delete_query import EMPTY_POLICY_WARNING, IGNORED_QUERY_WARNING
 from orchestrator.client.kubeconfig import parse_kubeconfig
 from orchestrator.client.kubeconfig.connector import create_connector
 from orchestrator.embedding.verbs import get_runtime
@@ -57,3 +57,24 @@ async def test_an_ignored_query_fails_a_strict_run():
             for body, fails in ((None, False), ({"dryRun": ["All"]}, False), ({}, True)):
                 await fetch(session, f"{PODS}?dryRun=All", "DELETE", json=body)
                 assert get_runtime(cluster).record.take_findings().fails_strict_run() == fails
+
+
+@pytest.mark.parametrize("path", ["/a", ""])
+@pytest.mark.parametrize(("body", "warning"), [(None, f'299 - "{EMPTY_POLICY_WARNING}"'), ({}, None)])
+async def test_an_empty_policy_deletes_and_warns_where_kubernetes_refuses(path, body, warning):
+    async with start_http_server() as (session, api):
+        await api.create("pods", pod("a", nodeName="node"))
+        async with session.delete(f"{PODS}{path}?propagationPolicy=", json=body) as response:
+            assert (response.status, response.headers.get("Warning")) == (200, warning)
+        assert "deletionTimestamp" in (await api.get("pods", "a"))["metadata"]
+
+
+@pytest.mark.slow
+async def test_an_empty_policy_fails_a_strict_run():
+    async with Cluster(nodes=0, serve=True) as cluster:
+        access = parse_kubeconfig(json.loads(cluster.kubeconfig()), "kubeconfig")
+        async with aiohttp.ClientSession(access.server, connector=create_connector(access)) as session:
+            await fetch(session, f"{PODS}?propagationPolicy=", "DELETE")
+        findings = get_runtime(cluster).record.take_findings()
+        assert findings.fails_strict_run()
+        assert "empty propagationPolicy" in "".join(findings.format_lines())

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 
 from aiohttp import web
 from h2.connection import H2Connection
-from h2.events import StreamReset
+from h2.events import ResponseReceived, StreamReset
 
 from orchestrator.http.limits.listener import bind_sockets
 from orchestrator.http.server import DualProtocolServer
@@ -15,6 +15,8 @@ from tests.http.limits.clients import ManualTime, RawClients, run_until
 async def handle_request(request):
     if request.path == "/wait":
         await asyncio.Event().wait()
+    if request.path == "/refuse":
+        return web.Response(status=403)
     if request.path == "/endless":
         response = web.StreamResponse()
         await response.prepare(request)
@@ -42,12 +44,13 @@ async def start_server(table=None):
 class Http2Caller:
     def __init__(self, client):
         self.client, self.frames, self.resets = client, H2Connection(), []
+        self.statuses = {}
         self.frames.initiate_connection()
 
-    def open_stream(self, path, content_type="text/plain", *, end=False):
+    def open_stream(self, path, content_type="text/plain", *, end=False, headers=()):
         number = self.frames.get_next_available_stream_id()
-        headers = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": content_type}
-        self.frames.send_headers(number, list(headers.items()), end_stream=end)
+        fields = {":method": "POST", ":scheme": "http", ":authority": "a", ":path": path, "content-type": content_type}
+        self.frames.send_headers(number, [*fields.items(), *headers], end_stream=end)
         return number
 
     async def exchange_frames(self):
@@ -59,4 +62,6 @@ class Http2Caller:
         events = self.frames.receive_data(bytes(self.client.read()))
         self.client.received.clear()
         self.resets += [event.error_code for event in events if isinstance(event, StreamReset)]
+        responses = (event for event in events if isinstance(event, ResponseReceived))
+        self.statuses |= {event.stream_id: int(event.headers[0][1]) for event in responses}
         return self.resets

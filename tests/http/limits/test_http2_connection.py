@@ -3,11 +3,11 @@
 from types import SimpleNamespace
 
 import pytest
+from h2.errors import ErrorCodes
 from h2.settings import SettingCodes
 
 from orchestrator.http.http2.connection import (
     CONNECTION_WINDOW,
-    MAX_HEADER_BYTES,
     MAX_STREAMS,
     MAX_UNFINISHED,
     MAX_UNREAD,
@@ -55,18 +55,8 @@ async def test_a_connection_has_a_limit_of_streams():
         assert not caller.client.is_closed
         ignore_setting(caller, SettingCodes.MAX_CONCURRENT_STREAMS, MAX_STREAMS + 1)
         caller.open_stream("/wait", end=True)
-        await caller.exchange_frames()
-        assert caller.client.is_closed
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("size", "is_closed"), [(MAX_HEADER_BYTES - 1000, False), (MAX_HEADER_BYTES, True)])
-async def test_the_headers_of_a_request_are_limited(size, is_closed):
-    async with start_server() as (_, _, clients):
-        caller = await connect_caller(clients)
-        caller.open_stream("/wait", "a" * size, end=True)
-        assert await caller.exchange_frames() == []
-        assert caller.client.is_closed == is_closed
+        assert await caller.exchange_frames() == [ErrorCodes.REFUSED_STREAM]
+        assert not caller.client.is_closed
 
 
 @pytest.mark.slow

@@ -204,8 +204,8 @@ async def test_the_connections_of_an_address_share_a_limit_of_streams():
             for _ in range(min(MAX_STREAMS, MAX_ADDRESS_STREAMS - start)):
                 caller.open_stream("/wait", end=True)
             assert await caller.exchange_frames() == []
-        caller.open_stream("/wait", end=True)
-        assert await caller.exchange_frames() == [ErrorCodes.REFUSED_STREAM]
+        refused = caller.open_stream("/wait", end=True)
+        assert (await caller.exchange_frames(), caller.statuses) == ([], {refused: 429})
 
 
 async def test_the_connections_of_an_address_share_a_limit_of_unread_bytes():
@@ -217,7 +217,9 @@ async def test_the_connections_of_an_address_share_a_limit_of_unread_bytes():
         caller.frames.send_data(stream, bytes(1000))
         assert await caller.exchange_frames() == []
         caller.frames.send_data(stream, b"x")
-        assert await caller.exchange_frames() == [ErrorCodes.ENHANCE_YOUR_CALM]
+        assert (await caller.exchange_frames(), caller.statuses) == ([], {stream: 429})
+        caller.frames.end_stream(stream)
+        await caller.exchange_frames()
         assert usage == AddressUsage(0, other_connections_bytes)
 
 

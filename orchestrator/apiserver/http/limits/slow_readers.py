@@ -1,7 +1,8 @@
-"""Disconnects clients that leave responses or watch events unread, so that the server can release the memory.
+"""Limits the memory that responses and watch events hold while they wait for their clients.
 
-A connection is stalled if it is still blocked after ``CHECK_SECONDS``. Clients that keep reading are never affected. A
-client whose watch was cut continues from the last event that it received. Each HTTP/2 stream counts as a connection.
+A blocked connection or HTTP/2 stream is *slow* while its client makes progress, and otherwise *stalled* after
+``CHECK_SECONDS``. Both count toward the budgets. Stalled readers beyond a budget are disconnected; a client whose watch
+was cut continues from the last event that it received. Slow readers continue, and new lists wait for them.
 
 Until a stall is detected, each large response holds a copy of its objects. Lists, starting watches and large watch
 events of one user therefore take turns, and a turn lasts until the data is sent or the client counts as stalled.
@@ -11,7 +12,7 @@ Watches whose clients lag take turns in a queue of their own, so that they do no
 from __future__ import annotations
 
 import asyncio
-import sys
+import math
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,20 +23,27 @@ from aiohttp import web
 
 from orchestrator.apimachinery import errors
 from orchestrator.apiserver.http.limits.turns import WAIT_SECONDS, TimedTurn, TurnQueue
+from orchestrator.http.limits.progress import SIOCOUTQ, FindProgress, count_kernel_bytes
 from orchestrator.http.limits.timeouts import STALL_SECONDS
 from orchestrator.http.limits.web_server import Sender
 
 WRITE_BYTES = 256 * 1024
 """The size of one write of a large response or of watch events."""
 CHECK_SECONDS = 0.5
+PROGRESS_SECONDS = 5.0
+"""How long a reader counts as slow after its last progress. TCP and HTTP/2 open their windows in large steps."""
 MAX_USER_UNREAD_BYTES = 64 * 1024 * 1024
 """The most bytes that the stalled responses of one user may hold. A user's only stalled response may be larger."""
 MAX_UNREAD_BYTES = 256 * 1024 * 1024
 """The most bytes that the stalled responses of all users may hold."""
+MAX_SLOW_BYTES = 512 * 1024 * 1024
+"""The most bytes that wait for slow readers outside lists. Watches and logs grow without any new request."""
 CONNECTION_BYTES = 128 * 1024
 """The memory of a connection without its unsent data: the state and the buffers of TLS, the request and its tasks."""
 RELAY_BYTES = 2 * 1024 * 1024
 """The estimate for the data that waits behind a log, an exec, a port-forward or a proxied response."""
+RELAY_WRITES = 64
+"""A relay that only waits for its HTTP/2 connection may be quiet. Its estimate is this many writes like the current."""
 MAX_USER_TURNS = 8
 LAG_BYTES = 64 * 1024
 """A client lags if the kernel holds more than this for the client, until the client reads again."""
@@ -72,7 +80,10 @@ class MonitoredStream:
         request: web.BaseRequest,
         user: str,
         count_bytes: Callable[[], int],
+        *,
+        is_list: bool = False,
     ) -> None:
+        self.is_list = is_list
         self._monitor = monitor
         self._stream = stream
         self._transport = request.transport
@@ -105,6 +116,7 @@ class MonitoredStream:
 @dataclass(slots=True)
 class BlockedConnection:
     transport: asyncio.Transport
+    find_progress: FindProgress
     since: float | None = None
     """The time of the first check that saw the connection."""
 
@@ -120,6 +132,31 @@ class SlowReaderMonitor:
         self._blocked: dict[Sender, BlockedConnection] = {}
         """Oldest first."""
         self._timer: asyncio.TimerHandle | None = None
+        self._slow_transports: dict[Sender, asyncio.Transport] = {}
+        """The slow readers of the last check."""
+        self._full_users: set[str | None] = set()
+        self._is_full = False
+        """Whether slow readers had filled the budget of all users at the last check."""
+        self._checked = asyncio.Event()
+
+    async def take_list_turn(self, user: str, *, exempt: bool) -> TimedTurn:
+        """Wait until the budgets have room for another list, and then for a turn. Raises TooManyRequests.
+
+        A user who is ``exempt`` does not wait for the readers of other users.
+        """
+        give_up_at = self._loop.time() + WAIT_SECONDS
+        while True:
+            if self._has_room(user, exempt):
+                turn = await self.take_turn(user, BUILD_TURN_SECONDS)
+                if self._has_room(user, exempt):
+                    return turn
+                turn.release()  # The user's watches need turns too.
+            if self._loop.time() >= give_up_at:
+                raise errors.too_many_requests("too many large responses are being read, please try again later")
+            await self._checked.wait()
+
+    def _has_room(self, user: str, exempt: bool) -> bool:
+        return user not in self._full_users and (exempt or not self._is_full)
 
     async def take_turn(self, user: str, seconds: float) -> TimedTurn:
         """Wait until ``user`` may build another large response. Raises TooManyRequests."""
@@ -140,8 +177,10 @@ class SlowReaderMonitor:
             seconds = min(2 * seconds, SEND_TURN_SECONDS)
         return await self.take_turn(user, SEND_TURN_SECONDS)
 
-    def add_blocked(self, connection: Sender, transport: asyncio.Transport) -> None:
-        self._blocked[connection] = BlockedConnection(transport)
+    def add_blocked(
+        self, connection: Sender, transport: asyncio.Transport, find_progress: FindProgress = lambda: -math.inf
+    ) -> None:
+        self._blocked[connection] = BlockedConnection(transport, find_progress)
         if self._timer is None:
             self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections)
 
@@ -149,7 +188,7 @@ class SlowReaderMonitor:
         self._blocked.pop(connection, None)
 
     async def send_large_response(
-        self, request: web.BaseRequest, user: str, response: web.Response
+        self, request: web.BaseRequest, user: str, response: web.Response, *, is_list: bool
     ) -> web.StreamResponse:
         """Send ``response`` in slices, so that the progress of the client is visible."""
         body = response.body
@@ -157,32 +196,59 @@ class SlowReaderMonitor:
         sliced = web.StreamResponse(status=response.status, headers=response.headers)
         sliced.content_length = len(body)
         await sliced.prepare(request)
-        stream = MonitoredStream(self, sliced, request, user, lambda: len(body))
+        stream = MonitoredStream(self, sliced, request, user, lambda: len(body), is_list=is_list)
         for start in range(0, len(body), WRITE_BYTES):
             await stream.write(body[start : start + WRITE_BYTES])
         return sliced
 
     def _check_connections(self) -> None:
+        is_busy = self._blocked or self._slow_transports
         # The next check is scheduled first, so that an exception does not end the checks.
-        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if self._blocked else None
-        now, stalled_bytes = self._loop.time(), {}
+        self._timer = self._loop.call_later(CHECK_SECONDS, self._check_connections) if is_busy else None
+        now, slow_bytes, stalled_bytes = self._loop.time(), {}, {}
         for connection, blocked in list(self._blocked.items()):
-            stream = self.writing_streams.get(blocked.transport)
-            if blocked.since is None:
-                blocked.since = now
-            elif stream is not None and now - blocked.since >= STALL_SECONDS:  # A pager may pause a log for longer.
-                self._disconnect(connection)
-            else:
-                waiting_bytes = (
-                    blocked.transport.get_extra_info("response_bytes", RELAY_BYTES)
-                    if stream is None
-                    else stream.count_unread_bytes()
-                )
-                stalled_bytes[connection] = CONNECTION_BYTES + blocked.transport.get_write_buffer_size() + waiting_bytes
-        self._enforce_budgets(stalled_bytes)
+            is_new, moved_at = blocked.since is None, blocked.find_progress()
+            since = blocked.since = now if blocked.since is None else blocked.since
+            if now - moved_at <= PROGRESS_SECONDS:
+                slow_bytes[connection] = self._count_waiting_bytes(blocked.transport, may_be_quiet=True)
+            elif blocked.transport in self.writing_streams and now - max(since, moved_at) >= STALL_SECONDS:
+                self._disconnect(connection)  # A pager may pause a log for longer.
+            elif not is_new:
+                size = self._count_waiting_bytes(blocked.transport, may_be_quiet=now - since <= PROGRESS_SECONDS)
+                stalled_bytes[connection] = CONNECTION_BYTES + size
+        self._limit_growing_readers(slow_bytes)
+        self._add_resumed_readers(slow_bytes)
+        self._update_room(slow_bytes, self._enforce_budgets(stalled_bytes))
 
-    def _enforce_budgets(self, stalled_bytes: dict[Sender, int]) -> None:
-        """Keep the most recently stalled connections that fit the budgets, and disconnect the others."""
+    def _count_waiting_bytes(self, transport: asyncio.Transport, *, may_be_quiet: bool) -> int:
+        if (stream := self.writing_streams.get(transport)) is not None:
+            size = stream.count_unread_bytes()
+        elif (size := transport.get_extra_info("response_bytes")) is None:
+            write_bytes = transport.get_extra_info("queued_write_bytes", RELAY_BYTES) if may_be_quiet else RELAY_BYTES
+            size = min(RELAY_WRITES * write_bytes, RELAY_BYTES)
+        return size + transport.get_write_buffer_size()
+
+    def _limit_growing_readers(self, slow_bytes: dict[Sender, int]) -> None:
+        """Disconnect the largest slow readers, except those of lists, until the others fit ``MAX_SLOW_BYTES``."""
+        lists = {transport for transport, stream in self.writing_streams.items() if stream.is_list}
+        growing = [connection for connection in slow_bytes if self._blocked[connection].transport not in lists]
+        growing.sort(key=slow_bytes.__getitem__)
+        total_bytes = sum(map(slow_bytes.__getitem__, growing))
+        while total_bytes > MAX_SLOW_BYTES and len(growing) > 1:
+            total_bytes -= slow_bytes.pop(largest := growing.pop())
+            self._disconnect(largest)
+
+    def _add_resumed_readers(self, slow_bytes: dict[Sender, int]) -> None:
+        """Keep counting a slow reader whose write was resumed just before the check, and is about to block again."""
+        previous = self._slow_transports
+        self._slow_transports = {connection: self._blocked[connection].transport for connection in slow_bytes}
+        for connection, transport in previous.items():
+            if connection not in self._blocked and transport in self.writing_streams:
+                self._slow_transports[connection] = transport
+                slow_bytes[connection] = self.writing_streams[transport].count_unread_bytes()
+
+    def _enforce_budgets(self, stalled_bytes: dict[Sender, int]) -> Counter[str | None]:
+        """Keep the most recently stalled connections that fit the budgets. Returns the bytes that each user keeps."""
         user_bytes: Counter[str | None] = Counter()
         total_bytes = 0
         for connection, size in reversed(stalled_bytes.items()):
@@ -193,6 +259,18 @@ class SlowReaderMonitor:
             else:
                 user_bytes[user] += size
                 total_bytes += size
+        return user_bytes
+
+    def _update_room(self, slow_bytes: dict[Sender, int], user_bytes: Counter[str | None]) -> None:
+        """Stalled readers alone keep no list waiting, because they give way to newer responses. A single user, whose
+        response may exceed every budget, does not keep other users waiting."""
+        for connection, size in slow_bytes.items():
+            user_bytes[connection.caller] += size
+        slow_users = {connection.caller for connection in slow_bytes}
+        self._full_users = {user for user in slow_users if user_bytes[user] >= MAX_USER_UNREAD_BYTES}
+        self._is_full = bool(slow_users) and len(user_bytes) > 1 and user_bytes.total() >= MAX_UNREAD_BYTES
+        self._checked.set()
+        self._checked.clear()
 
     def _disconnect(self, connection: Sender) -> None:
         self._blocked.pop(connection).transport.abort()
@@ -202,12 +280,5 @@ def _count_queued_bytes(transport: asyncio.Transport | None) -> int:
     """The bytes that an HTTP/2 stream has in flight, or on Linux the bytes in the send queue of the socket."""
     if transport is None or transport.is_closing():
         return 0
-    if (unconfirmed_bytes := transport.get_extra_info("unconfirmed_bytes")) is not None or sys.platform != "linux":
-        return unconfirmed_bytes or 0
-    try:
-        import fcntl
-        import termios
-    except ImportError:
-        return 0
-    count = fcntl.ioctl(transport.get_extra_info("socket").fileno(), termios.TIOCOUTQ, bytes(4))
-    return int.from_bytes(count, sys.byteorder)
+    unconfirmed_bytes: int | None = transport.get_extra_info("unconfirmed_bytes")
+    return count_kernel_bytes(transport, SIOCOUTQ) if unconfirmed_bytes is None else unconfirmed_bytes

@@ -14,6 +14,7 @@ from h2.settings import SettingCodes
 from orchestrator.http.http2.frames import FrameMachine
 
 READ_BYTES = 64 * 1024
+MAX_ATTEMPTS = 50
 GO_STREAM_WINDOW = 4 << 20
 
 
@@ -28,6 +29,7 @@ class Call:
     upload_limit: float = math.inf
     """The client pauses after this many bytes of the body."""
     is_reading: bool = True
+    attempts: int = 0
     uploaded: int = 0
     status: int | None = None
     response_headers: dict[bytes, bytes] = field(default_factory=dict)
@@ -118,17 +120,13 @@ class Http1Connection:
             self.wire.close()
 
 
-class ClientFrames(FrameMachine):
-    """A class of this module, so that the client's garbage is not taken for the server's."""
-
-
 class Http2Connection:
     """Has the windows of Go's client. ``repeat`` gets the calls that the server has not processed."""
 
     is_reading = True
 
     def __init__(self, port, repeat, window):
-        self.wire, self.frames, self._repeat = Wire(port), ClientFrames(client=True), repeat
+        self.wire, self.frames, self._repeat = Wire(port), FrameMachine(client=True), repeat
         self.calls, self._unacknowledged, self.must_leave = {}, {}, False
         self.frames.initiate_connection()
         self.frames.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: window})
@@ -190,13 +188,15 @@ class Client:
     """Uses a connection for each call over HTTP/1.1, and one connection for all calls over HTTP/2."""
 
     def __init__(self, protocol, port, token):
-        self.protocol, self._port, self._token = protocol, port, token
+        self.protocol, self._port, self.token = protocol, port, token
         self.bytes_per_second, self.latency, self.window = math.inf, 0.0, GO_STREAM_WINDOW
         self.connections = deque()
+        self._closed = []
+        """Keeps the client's objects out of the garbage in which tests look for the server's."""
         self._allowance, self._stepped_at = 0, 0.0
 
     def open(self, path, method="GET", body=b"", headers=None, **options):
-        sent_headers = {"authorization": f"Bearer {self._token}"} if self._token else {}
+        sent_headers = {"authorization": f"Bearer {self.token}"} if self.token else {}
         if body:
             sent_headers |= {"content-type": "application/json", "content-length": str(len(body))}
         call = Call(method, path, sent_headers | (headers or {}), body, **options)
@@ -204,6 +204,8 @@ class Client:
         return call
 
     def _start(self, call):
+        call.attempts += 1
+        assert call.attempts <= MAX_ATTEMPTS, "the server keeps refusing the stream"
         if self.protocol == "http1":
             self.connections.append(Http1Connection(self._port, call))
             return
@@ -226,19 +228,21 @@ class Client:
         else:
             self._allowance = 1 << 40
         self._stepped_at, has_moved = now, False
+        self._closed += [each for each in self.connections if each.wire.is_closed]
         self.connections = deque(each for each in self.connections if not each.wire.is_closed)
-        share = min(READ_BYTES, math.ceil(self._allowance / max(len(self.connections), 1)))
         for connection in list(self.connections):
             connection.send()
-            size = min(share, int(self._allowance)) if connection.is_reading else 0
+            size = min(READ_BYTES, int(self._allowance)) if connection.is_reading else 0
             sent, read = connection.wire.transfer(size, now, self.latency)
             self._allowance -= read
             has_moved |= bool(sent or read)
             for data in connection.wire.take_arrived(now):
                 connection.receive(data)
-        self.connections.rotate()
+            if read:  # The connections take turns at the link.
+                self.connections.remove(connection)
+                self.connections.append(connection)
         return has_moved
 
     def disconnect(self):
-        while self.connections:
-            self.connections.pop().wire.close()
+        for connection in self.connections:
+            connection.wire.close()

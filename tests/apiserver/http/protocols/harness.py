@@ -3,6 +3,7 @@
 import asyncio
 import gc
 import json
+import socket
 from collections import Counter
 from contextlib import asynccontextmanager, contextmanager
 from types import FrameType
@@ -16,8 +17,9 @@ from tests.http.limits.clients import settle
 
 PROTOCOLS = ("http1", "http2")
 TICK_SECONDS = 0.1
-HARMLESS_MODULES = ("header_coding", "limits.connections")
-"""The clients have coders too, and a transport of asyncio keeps its closed socket in a cycle."""
+HARMLESS_MODULE = "orchestrator.http.limits.connections"
+"""A transport of asyncio keeps its closed socket in a cycle."""
+LARGE_BUFFER_BYTES = 30_000
 QUIET_STEPS = 12
 """The steps without traffic, each with two iterations of the event loop, after which time passes."""
 
@@ -25,6 +27,14 @@ QUIET_STEPS = 12
 class Scene:
     def __init__(self, server, protocol):
         self.server, self._protocol, self.clients = server, protocol, []
+
+    async def __aenter__(self):
+        return self
+
+    async def __aexit__(self, *exit):
+        for client in self.clients:
+            client.disconnect()
+        await settle()
 
     async def add_user(self, name, role="cluster-admin"):
         """The client of a new user. The server has identified its connection."""
@@ -66,15 +76,16 @@ class Scene:
 
 
 @asynccontextmanager
-async def start_scene(protocol):
-    async with start_secured_server(has_threads=False) as server:
-        scene = Scene(server, protocol)
-        try:
+async def start_scene(protocol, send_buffer=None):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if send_buffer is not None:
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, send_buffer)
+        async with (
+            start_secured_server(has_threads=False, listener=listener) as server,
+            Scene(server, protocol) as scene,
+        ):
             yield scene
-        finally:
-            for client in scene.clients:
-                client.disconnect()
-            await settle()
 
 
 def encode_config_map(name, size):
@@ -99,6 +110,8 @@ def count_leftovers():
     gc.set_debug(gc.DEBUG_SAVEALL)
     try:
         gc.collect()
+        buffers = (obj for obj in gc.get_referents(*gc.garbage) if type(obj) in (bytes, bytearray, str))
+        leftovers["large buffer"] = sum(len(buffer) >= LARGE_BUFFER_BYTES for buffer in buffers)
         return leftovers + Counter(filter(None, map(_name_server_object, gc.garbage)))
     finally:
         gc.set_debug(0)
@@ -109,5 +122,5 @@ def _name_server_object(obj):
     if type(obj) is FrameType:
         return obj.f_code.co_qualname if "/orchestrator/" in obj.f_code.co_filename else None
     module = str(type(obj).__module__)
-    is_of_server = module.startswith(("orchestrator.http", "aiohttp")) and not module.endswith(HARMLESS_MODULES)
+    is_of_server = module.startswith(("orchestrator.http", "aiohttp")) and module != HARMLESS_MODULE
     return type(obj).__name__ if is_of_server else None
