@@ -42,6 +42,7 @@ SIMULATIONS = {
         Simulation("scheduler", "tests.scheduler.cycle_simulation", 1000, 5000),
         Simulation("preemption", "tests.scheduler.preemption_simulation", 1000, 5000),
         Simulation("caches", "tests.apiserver.cache_simulation", 10, 100, timeout_seconds=300),
+        Simulation("connections", "tests.apiserver.http.protocols.simulation", 50, 500, timeout_seconds=300),
         Simulation("why", "tests.diagnostics.generated.simulation", 20, 100, timeout_seconds=600),
         Simulation("operations", "tests.operations.simulation", 5, 5, timeout_seconds=3600, needs_root=True),
     )
