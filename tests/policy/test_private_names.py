@@ -28,6 +28,8 @@ USES = {
     "orchestrator/embedding/blocked_loop.py": "_current_frames",
     # aiohttp's queue: pipelined bodies count towards the limit of heads. tests/http/limits/test_web_server.py.
     "orchestrator/http/limits/web_server.py": "_messages",
+    # A lost connection waits for the garbage collector, and an empty window update ends the connection.
+    "orchestrator/http/http2/frames.py": "_frame_dispatch_table _headers_buffer",
     # The loop runs a fixed number of iterations before each jump of time: see below.
     "orchestrator/embedding/virtual_time/clock.py": "_ready",
     "orchestrator/embedding/virtual_time/ready_callbacks.py": "_ready _run _run_once",

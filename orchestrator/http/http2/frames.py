@@ -77,7 +77,7 @@ class FrameMachine(H2Connection):
 
     def release(self) -> None:
         """Drop h2's table of bound methods, so that the buffers of a lost connection need no garbage collector."""
-        self._frame_dispatch_table.clear()
+        getattr(self, "_frame_dispatch_table", {}).clear()
 
     def _receive_frame(self, frame: Frame) -> list[Event]:
         self.received_frames += 1

@@ -131,6 +131,9 @@ class LimitedWebServer(web.Server):
     ) -> web.BaseRequest:
         assert isinstance(connection, LimitedConnection)
         connection.begin_request(body)
+        if not body.is_eof():
+            task.remove_done_callback(_drop_cancellation)  # The task serves all requests of the connection.
+            task.add_done_callback(_drop_cancellation)
         return web.BaseRequest(message, body, connection, writer, task, task.get_loop())
 
 
@@ -194,8 +197,6 @@ class LimitedConnection(web.RequestHandler):
     def connection_lost(self, exc: BaseException | None) -> None:
         self._stop_limiting()
         self._report_unblocked()
-        if self._task_handler is not None and not self._body.is_eof():
-            self._task_handler.add_done_callback(_drop_cancellation)
         super().connection_lost(exc)
         self._body = EMPTY_PAYLOAD  # The body refers to its connection.
 
