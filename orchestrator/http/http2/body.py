@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable
+from copy import copy
 from typing import Self
 
 from multidict import CIMultiDict
@@ -27,6 +28,11 @@ class StreamBody:
         self.ended = False
         """Whether the peer has sent the whole body. Unread chunks may remain in the buffer."""
         self.trailers: CIMultiDict[str] | None = None
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether a reader waits for the next chunk, or is about to take it."""
+        return self._waiter is not None
 
     def feed(self, data: bytes) -> None:
         if self._error is None:
@@ -80,7 +86,7 @@ class StreamBody:
     async def __anext__(self) -> bytes:
         while not self._chunks:
             if self._error is not None:
-                raise self._error
+                raise copy(self._error)
             if self.ended:
                 raise StopAsyncIteration
             self._waiter = asyncio.get_running_loop().create_future()
