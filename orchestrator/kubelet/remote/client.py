@@ -19,6 +19,7 @@ from actors import Refused
 from actors.remoting.reloading import ReloadingContext
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.joining import KUBELET_AUTHORITY_ANNOTATION
+from orchestrator.http.client_response import LosslessResponse
 from orchestrator.pki.client_context import create_client_context
 from orchestrator.pki.loading import load_certificate_and_key
 
@@ -105,7 +106,8 @@ class KubeletClient:
             timeout = aiohttp.ClientTimeout(total=REQUEST_SECONDS, sock_connect=CONNECT_SECONDS)
             tls = ReloadingContext(lambda: _make_tls_context(endpoint.authority, *self._make_pair()))
             connector = aiohttp.TCPConnector(ssl=tls, limit=0)
-            self._session, self._endpoint = aiohttp.ClientSession(connector=connector, timeout=timeout), endpoint
+            self._session = aiohttp.ClientSession(connector=connector, timeout=timeout, response_class=LosslessResponse)
+            self._endpoint = endpoint
         return self._session, endpoint
 
 
