@@ -40,9 +40,8 @@ def run_in_process(site, words):
 
 def run_program(program, site, words):
     environment = {**os.environ, **build_environment(site)}
-    result = subprocess.run(
-        [program, *words], cwd=site.work, env=environment, input="", capture_output=True, text=True, timeout=RUN_SECONDS
-    )
+    command = ["timeout", str(RUN_SECONDS), program, *words]  # A hang is an outcome too: the exit code 124.
+    result = subprocess.run(command, cwd=site.work, env=environment, input="", capture_output=True, text=True)
     return result.returncode, result.stdout, result.stderr
 
 
