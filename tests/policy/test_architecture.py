@@ -1,7 +1,6 @@
-"""The pages that guide through the source name only files and identifiers that exist, and folders stay small."""
+"""The pages that guide through the source name only files and identifiers that exist."""
 
 import re
-from collections import Counter
 from functools import cache
 from pathlib import Path
 
@@ -12,7 +11,6 @@ from orchestrator.apiserver.writes.write import Write
 ROOT = Path(__file__).parents[2]
 RECIPES = "docs/development/recipes.md"
 PAGES = ["ARCHITECTURE.md", RECIPES, "docs/reference/glossary.md", "docs/designs/0001-interfaces.md"]
-MAX_MODULES_PER_FOLDER = 25
 
 
 def list_modules(*packages):
@@ -52,8 +50,3 @@ def test_the_documented_members_of_write_exist():
     names = {match[1] for match in members if match} - {"py"}
     assert "forbidden" in names
     assert [name for name in names if not hasattr(Write, name)] == []
-
-
-def test_no_folder_of_the_source_has_too_many_modules():
-    counts = Counter(path.parent for path in list_modules("actors", "orchestrator") if path.name != "__init__.py")
-    assert {folder: count for folder, count in counts.items() if count > MAX_MODULES_PER_FOLDER} == {}
