@@ -10,7 +10,7 @@ PYTEST = $(BIN)/python -m pytest -q $(if $(JUNIT),--junitxml="$(JUNIT)")
 UNIT_TESTS = $(PYTEST) -p tests.support.medium -p tests.support.quick
 
 .DEFAULT_GOAL := help
-.PHONY: up down test check format test-medium test-slow test-e2e test-examples test-compatibility test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference medium-list docs docs-serve ui lock wheels image install install-dev clean help
+.PHONY: up down test check precheck format test-medium test-slow test-e2e test-examples test-compatibility test-engines test-vm test-full release-check coverage mutants bench-kubernetes conformance conformance-gateway test-operators test-charts test-envtest test-kr8s test-kubespawner oracle oracle-versions oracle-compare oracle-sequences oracle-validation oracle-access differential differential-compare kubernetes cri reference medium-list docs docs-serve ui lock wheels image install install-dev clean help
 
 ##@ Everyday
 
@@ -30,6 +30,10 @@ check: $(DEV) ## check format, lint, types and import rules
 	@$(BIN)/ruff check .
 	@$(BIN)/lint-imports
 	@$(BIN)/mypy
+
+precheck: $(DEV) ## before a push: checks, counts, unit tests, and slow tests of the packages changed SINCE=commit
+	@$(BIN)/python -m tools.runner ci check counts unit unit-medium $(ARGS)
+	@$(BIN)/python -m tests.support.changed $(SINCE)
 
 format: $(DEV) ## format the code
 	@$(BIN)/ruff format .
@@ -61,7 +65,7 @@ test-vm: $(DEV) ## test systemd, cgroup v2 and a reboot in a virtual machine; ne
 test-full: $(DEV) ## run what CI leaves out; resumes after an interruption; ARGS=--list or names of steps
 	@$(BIN)/python -m tools.runner full $(ARGS)
 
-release-check: ## run the gate of a release on a disposable machine; resumes after an interruption; E2E=directory of e2e.test
+release-check: ## run the steps that a release still has to pass, on a disposable machine; ARGS=--list; E2E=directory of e2e.test
 	@E2E="$(E2E)" PYTHON="$(PYTHON)" bash .ci/run --release $(ARGS)
 
 oracle-access: $(DEV) ## compare who may do what with a recorded kube-apiserver; KUBE_APISERVER=path ETCD=path records it instead
@@ -114,13 +118,9 @@ test-charts: $(DEV)
 test-envtest: install
 	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/envtest/run.sh $(ARGS)
 
-# Run the tests of kr8s, whose source is in the directory SOURCE; needs kubectl
-test-kr8s: install
-	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/kr8s/run.sh "$(SOURCE)" $(ARGS)
-
-# Run the tests of KubeSpawner, whose source is in the directory SOURCE
-test-kubespawner: install
-	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/kubespawner/run.sh "$(SOURCE)" $(ARGS)
+# Run the tests of kr8s (needs kubectl) or KubeSpawner, whose source is in the directory SOURCE
+test-kr8s test-kubespawner: test-%: install
+	@PATH="$(CURDIR)/$(BIN):$$PATH" tests/clients/$*/run.sh "$(SOURCE)" $(ARGS)
 
 # Record the answers of a real kube-apiserver: KUBE_APISERVER=path ETCD=path
 oracle: $(DEV)

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from tests.simulations.catalog import Simulation
 from tests.simulations.workers import run_seeds
-from tools.runner.state import hash_working_tree
+from tools.runner.inputs import hash_files
 
 PROGRESS_SECONDS = 30
 LONG_RUN_SEEDS = 500
@@ -24,7 +24,7 @@ LONG_RUN_SEEDS = 500
 
 def locate_progress(root: Path, simulation: Simulation, seeds: range) -> Path:
     """Return the file for the progress of a run. Its name changes with the seeds, the working tree and Python."""
-    key = hashlib.sha256(f"{seeds} {hash_working_tree(root)} {sys.version}".encode()).hexdigest()[:16]
+    key = hashlib.sha256(f"{seeds} {hash_files(root)} {sys.version}".encode()).hexdigest()[:16]
     return root / ".cache" / "simulations" / f"{simulation.name}-{key}.json"
 
 

@@ -15,6 +15,7 @@ make up
 make down
 
 make install-dev
+make precheck ARGS=--list SINCE=HEAD
 make test-slow ARGS=tests/simulations
 make test-e2e ARGS=tests/cli/test_service.py
 make test-full ARGS=simulate-remoting

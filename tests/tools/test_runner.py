@@ -1,7 +1,10 @@
 """The runner's verdict, lanes and resumption, tested with small tables in a temporary repository."""
 
 import fcntl
+import json
+import os
 import re
+import shutil
 import signal
 import subprocess
 from dataclasses import replace
@@ -21,12 +24,13 @@ PYTEST = 'PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 python -m pytest -q -p pytest_timeout
 def run(tmp_path, monkeypatch, capsys):
     """A function that runs steps, and returns the exit status and the output."""
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("CI", "true")
     subprocess.run(["git", "init", "-q"], check=True)
     Path(".gitignore").write_text(".cache\n*.out\n")
     handlers = {number: signal.getsignal(number) for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)}
 
-    def run_steps(*steps, arguments=()):
-        return main(steps, [steps[0].suite, *arguments]), capsys.readouterr().out
+    def run_steps(*steps, suite=None, arguments=()):
+        return main(steps, [suite or steps[0].suite, *arguments]), capsys.readouterr().out
 
     yield run_steps
     for number, handler in handlers.items():
@@ -50,17 +54,42 @@ def test_a_failing_step_fails_the_run_and_its_log_is_printed(run):
     assert output.endswith("\n1 passed, 1 failed\n")
 
 
-def test_a_failing_gate_keeps_the_other_steps_from_running(run):
-    status, output = run(counting_step("long"), Step("lint", "full", "false", is_gate=True))
+def test_a_failing_gate_interrupts_the_running_steps_and_starts_no_others(run):
+    steps = counting_step("long", "sleep 6000"), counting_step("next")
+    status, output = run(
+        *steps, Step("lint", "full", "until [ -e runs.out ]; do sleep 0.01; done; false", is_gate=True)
+    )
     assert status == 1
-    assert re.search(r"long +not run .*lint failed", output)
-    assert not Path("runs.out").exists()
+    assert re.search(r"\nlong +not run .*lint failed\nnext +not run .*lint failed", output)
+    assert read_runs() == ["long"]
 
 
 def test_the_shards_together_run_each_step_once(run):
     for shard in ("1/2", "2/2"):
         run(*map(counting_step, "abc"), arguments=["--restart", "--shard", shard])
     assert read_runs() == ["a", "c", "b"]
+
+
+def test_the_longest_steps_start_first_and_the_shards_are_balanced(run):
+    Path(".ci").mkdir()
+    Path(".ci/durations.json").write_text('{"a": 10, "b": 100, "c": 200, "d": 90}')
+    run(*map(counting_step, "yabcdx"))
+    assert read_runs() == list("yxcbda")
+    run(*map(counting_step, "abcd"), arguments=["--restart", "--shard", "2/2"])
+    assert read_runs()[6:] == list("bda")
+
+
+def test_the_durations_are_updated_from_the_passes_and_are_no_input(run):
+    Path(".ci").mkdir()
+    Path(".ci/durations.json").write_text('{"a.1": 9000, "failing": 7, "removed": 8}')
+    steps = counting_step("a.1"), counting_step("failing", "false")
+    run(*steps)
+    assert run(*steps, arguments=["--update-durations"])[0] == 0
+    durations = json.loads(Path(".ci/durations.json").read_text())
+    assert 0 < durations.pop("a.1") < 9000
+    assert durations == {"failing": 7}
+    run(*steps)
+    assert read_runs() == ["a.1", "failing", "failing"]
 
 
 def test_a_hanging_step_fails_and_its_process_group_is_killed(run):
@@ -104,6 +133,7 @@ def test_a_step_that_did_not_run_fails_the_run(run, command, reason):
 
 
 def commit_file(name):
+    Path(name).parent.mkdir(exist_ok=True)
     Path(name).write_text("text")
     subprocess.run(["git", "add", "."], check=True)
     subprocess.run(
@@ -112,20 +142,80 @@ def commit_file(name):
     return subprocess.check_output(["git", "rev-parse", "HEAD"], text=True).strip()
 
 
-def test_the_release_check_repeats_only_the_checks_of_prose_after_a_change_of_prose(run):
+@pytest.mark.parametrize(
+    ("edited", "repeated"),
+    [
+        ("tests/test_a.py", ["a"]),
+        ("docs/page.md", ["manual"]),
+        ("tests/helper.py", ["a", "b", "manual"]),
+        ("product.py", ["a", "b", "manual"]),
+        ("requirements.lock", ["a", "b", "manual"]),
+    ],
+)
+def test_the_release_check_runs_only_the_steps_whose_inputs_have_no_pass(run, edited, repeated):
     steps = [
-        replace(counting_step("docs"), suite="release", checks_prose=True),
-        replace(counting_step("unit"), suite="ci"),
-        replace(counting_step("upgrade"), blocks_release=True),
-        counting_step("search"),
+        replace(counting_step("a"), suite="ci", tests=("tests/test_a.py",), reads_prose=False),
+        replace(counting_step("b"), suite="ci", tests=("tests/test_b.py",), reads_prose=False),
+        replace(counting_step("manual"), tests=(), blocks_release=True),
+        counting_step("search", "false"),
     ]
-    for name in ("first.py", "README.md", "second.py"):
-        commit = commit_file(name)
-        status, output = run(*steps)
-        assert status == 0
-        assert f"Commit {commit} has passed the release check" in output
-    assert read_runs() == ["unit", "docs", "upgrade", "docs", "unit", "docs", "upgrade"]
-    assert "release check" not in run(*steps, arguments=["unit"])[1]
+    commit_file("first.py")
+    assert run(*steps, suite="ci")[0] == 0
+    assert re.findall(r"(\w+) +missing", run(*steps, suite="release", arguments=["--list"])[1]) == ["manual"]
+    assert run(*steps, suite="release")[0] == 0
+    assert read_runs() == ["a", "b", "manual"]
+    commit = commit_file(edited)
+    status, output = run(*steps, suite="release")
+    assert status == 0
+    assert f"Commit {commit} has passed the release check" in output
+    assert read_runs()[3:] == repeated
+    assert "release check" not in run(*steps, suite="release", arguments=["a"])[1]
+
+
+def test_only_a_pass_in_ci_counts_for_a_release(run, monkeypatch):
+    commit_file("source.py")
+    step = replace(counting_step("a", 'echo "$CI" >> runs.out'), suite="ci")
+    for suite in ("ci", "ci", "release", "release"):
+        monkeypatch.setenv("CI", "false")
+        assert run(step, suite=suite)[0] == 0
+    assert read_runs() == ["a", "false", "a", "true"]
+
+
+def test_another_command_or_selection_of_tests_has_its_own_result(run, monkeypatch):
+    run(counting_step("a"))
+    run(counting_step("a", "true other"))
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-k few")
+    run(counting_step("a"))
+    assert len(read_runs()) == 3
+
+
+def test_the_results_can_be_copied_to_another_checkout(run, tmp_path_factory, monkeypatch):
+    commit_file("source.py")
+    run(counting_step("a"))
+    clone = tmp_path_factory.mktemp("clone")
+    subprocess.run(["git", "clone", "--quiet", ".", clone], check=True)
+    shutil.copytree(".cache/steps/results", clone / ".cache/steps/results")
+    monkeypatch.chdir(clone)
+    assert run(counting_step("a"))[0] == 0
+    assert not Path("runs.out").exists()
+
+
+def test_a_group_of_files_resumes_with_the_files_that_did_not_pass(run, monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parents[2]))
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setenv("PYTHONDONTWRITEBYTECODE", "1")
+    for name, check in (("a", "pass"), ("b", "assert os.path.exists('fixed.out')"), ("c", "pytest.skip('no tool')")):
+        Path(f"test_{name}.py").write_text(
+            f"import os, pytest\ndef test(): os.system('echo {name} >>runs.out'); {check}"
+        )
+    step = Step("group", "full", "python -m tests.support.resume '' test_b.py test_a.py")
+    assert run(step)[0] == 1
+    Path("fixed.out").touch()
+    assert re.search(r"group +passed +\d+ +2\n", run(step)[1])
+    assert read_runs() == ["b", "a", "b"]
+    assert run(step, arguments=["--restart"])[0] == 0
+    assert read_runs()[3:] == ["b", "a"]
+    assert re.search(r"not run .* skipped in test_c.py", run(replace(step, command=f"{step.command} test_c.py"))[1])
 
 
 def test_the_release_check_runs_four_of_its_own_steps_at_a_time(run):
@@ -174,7 +264,7 @@ def test_concurrent_runs_keep_the_results_of_each_other(run):
     program = "from tools.runner.command import Step, main; main([Step('inner', 'full', 'true')], ['full'])"
     outer = counting_step("outer", f'PYTHONPATH={Path(__file__).parents[2]} python -c "{program}"')
     assert run(outer)[0] == 0
-    assert run(outer, counting_step("inner"))[0] == 0
+    assert "0 steps to run, 2 passed earlier" in run(outer, Step("inner", "full", "true"))[1]
     assert read_runs() == ["outer"]
 
 
@@ -203,3 +293,11 @@ def test_two_steps_run_side_by_side(run):
 def test_serial_steps_never_overlap(run):
     steps = [Step(name, "ci", "flock --nonblock lock.out sleep 0.1", serial=True) for name in "abc"]
     assert run(*steps)[0] == 0
+
+
+def test_a_background_step_runs_beside_two_other_steps_with_a_lower_priority(run):
+    meet = 'echo >> runs.out; until [ "$(wc -l < runs.out)" = 3 ]; do sleep 0.01; done; nice'
+    steps = [Step(name, "ci", meet, timeout_seconds=30, background=name == "c") for name in "abc"]
+    assert run(*steps)[0] == 0
+    niceness = [int(Path(f".cache/steps/ci/{name}.log").read_text()) for name in "ac"]
+    assert niceness == [os.nice(0), min(os.nice(0) + 7, 19)]

@@ -4,7 +4,10 @@ import fnmatch
 import re
 from pathlib import Path
 
-from tools.runner.table import RELEASE_TESTS, STEPS, Part, find_nightly_files, split_tests
+import pytest
+
+from tools.runner.inputs import is_input
+from tools.runner.table import NIGHTLY, READS_PROSE, STEPS, split_tests
 
 ROOT = Path(__file__).parents[2]
 COMMANDS = "\n".join(step.command for step in STEPS)
@@ -14,17 +17,15 @@ def test_step_names_are_unique():
     assert len({step.name for step in STEPS}) == len(STEPS)
 
 
-def test_every_path_module_and_planted_bug_exists():
+def test_every_path_and_module_exists():
     paths = re.findall(r"\b(?:tests|tools|examples)/[\w/.-]+", COMMANDS)
     paths += [module.replace(".", "/") for module in re.findall(r"\btests\.[\w.]+", COMMANDS)]
-    for suite, patches in re.findall(r"(\w+) --only (.*)", COMMANDS):
-        paths += [f"tests/{suite}/mutants/{patch}.patch" for patch in patches.split()]
     assert [path for path in paths if not (ROOT / path).exists() and not (ROOT / f"{path}.py").exists()] == []
 
 
 def test_a_test_belongs_to_the_part_with_the_most_specific_path():
-    parts = Part("a", "ci", "a"), Part("b", "full", "a/test_b.py"), Part("other", "ci", ".")
-    assert [step.command for step in split_tests("slow", "pytest", *parts)] == [
+    steps = split_tests("slow", "pytest", a="a", b="a/test_b.py", other=".")
+    assert [step.command for step in steps.values()] == [
         "pytest tests/a --ignore=tests/a/test_b.py",
         "pytest tests/a/test_b.py",
         "pytest tests --ignore=tests/a --ignore=tests/a/test_b.py",
@@ -33,12 +34,43 @@ def test_a_test_belongs_to_the_part_with_the_most_specific_path():
 
 def test_new_test_files_run_in_ci():
     catch_all_steps = {step.name for step in STEPS if step.suite == "ci" and " tests --ignore" in step.command}
-    assert catch_all_steps == {"slow-other", "e2e-other"}
+    assert catch_all_steps == {"slow-other", "e2e-packages"}
+
+
+def find_helpers(pattern):
+    helpers = (path for path in (ROOT / "tests").rglob("*.py") if not path.match("test_*.py"))
+    return {str(path.relative_to(ROOT / "tests")) for path in helpers if re.search(pattern, path.read_text())}
 
 
 def test_only_test_modules_use_the_nightly_mark():
     """The table would not find a test that imports its mark."""
-    assert {path.name.startswith("test_") for path in find_nightly_files()} == {True}
+    assert find_helpers(r"mark\.nightly") == set()
+
+
+def test_the_table_knows_each_helper_that_reads_prose():
+    """``READS_PROSE`` must match the import of such a helper."""
+    only_naming_prose = {"compatibility/changes.py", "conformance/__main__.py"}
+    assert find_helpers(READS_PROSE) - only_naming_prose == {"docs/pages.py", "e2e/documented_commands.py"}
+
+
+def test_each_group_of_nightly_files_is_a_step():
+    assert all(step.tests for step in NIGHTLY.values())
+    assert {step.name for step in NIGHTLY.values()} <= {step.name for step in STEPS}
+
+
+ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.14", "compatibility-public", "slow-manual", "e2e-manual"}
+
+
+@pytest.mark.parametrize(
+    ("edited", "repeated"),
+    [
+        ("docs/guides/actors.md", ALWAYS),
+        ("tests/store/test_etcd.py", {*ALWAYS, "slow-store", "slow-other", "e2e-packages"}),
+        ("orchestrator/controllers/__init__.py", {step.name for step in STEPS if step.suite == "ci"}),
+    ],
+)
+def test_an_edit_repeats_the_steps_that_read_the_file(edited, repeated):
+    assert {step.name for step in STEPS if step.suite == "ci" and is_input(edited, step)} == repeated
 
 
 def test_a_suite_runs_every_listed_make_target():
@@ -53,5 +85,5 @@ def test_a_suite_runs_every_listed_make_target():
 
 def test_the_release_check_has_its_nightly_tests_and_draws_no_new_seeds():
     steps = [step for step in STEPS if step.belongs_to("release")]
-    assert {*RELEASE_TESTS, "unit", "lowest-dependencies", "conformance"} <= {step.name for step in steps}
-    assert [step.name for step in steps if "today" in step.command or "newest" in step.command] == []
+    assert {"nightly-upgrades", "compatibility-unchanged", "unit", "conformance"} <= {step.name for step in steps}
+    assert [step.name for step in steps if re.search("today|newest|rev-parse", step.command)] == []

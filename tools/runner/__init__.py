@@ -1,5 +1,5 @@
-"""The runner behind ``.ci/run``, ``make test-full`` and ``make release-check``: ``python -m tools.runner --help``.
+"""The runner of ``make precheck``, ``.ci/run``, ``make release-check`` and ``make test-full``.
 
-In reading order: ``table`` lists all steps, ``step`` defines steps and results, ``execution`` runs steps in parallel,
-``state`` stores results so that a run can be resumed, ``report`` formats them, and ``command`` is the command line.
+In reading order: ``table`` lists all steps, ``step`` defines them, ``execution`` runs them, ``inputs`` hashes what they
+read, ``results`` stores their passes and durations, and ``command`` is the command line.
 """

@@ -1,74 +1,74 @@
-"""The command line of the runner."""
-
-from __future__ import annotations
+"""The command line of the runner, and the table of results that it prints."""
 
 import argparse
+import os
+import shutil
 import signal
-import threading
-import time
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from tools.runner.execution import Executor
-from tools.runner.report import format_row, format_table
-from tools.runner.state import find_clean_commit, hash_working_tree, load_results, update_results
-from tools.runner.step import Result, Step, Suite
+from tools.runner.inputs import find_clean_commit, hash_files, hash_inputs
+from tools.runner.results import RESULTS, divide_steps, load_result, locate_results, store_result, update_durations
+from tools.runner.step import Result, Step
 
-OUTPUT = Path(".cache/steps")
-"""The directory of logs, JUnit reports and stored results, relative to the working tree."""
 RELEASE_LANES = 4
 """The lanes for the steps that a release adds to CI. While one step waits for a cluster, another can use its core."""
 
 
 def main(table: Sequence[Step], arguments: Sequence[str]) -> int:
     """Run steps in the current directory. The exit status is 1 unless all steps passed, and 130 if interrupted."""
-    options = _parse_arguments(table, arguments)
-    if options.names:
-        steps = [step for step in table if any(step in _select_steps(table, name) for name in options.names)]
-    else:
-        steps = [step for step in table if step.belongs_to(options.suite)]
-    if options.shard:
-        number, count = options.shard
-        steps = steps[number - 1 :: count]
-    if options.list:
-        for step in steps:
-            print(f"{step.name:<24} {step.suite:<7} {step.command}")
+    options, steps = _parse_arguments(table, arguments)
+    if options.update_durations:
+        update_durations(table)
         return 0
-    is_release_check = options.suite == "release" and not (options.names or options.shard)
-    commit, start = find_clean_commit(Path.cwd()) if is_release_check else None, time.monotonic()
+    if options.suite == "release":
+        os.environ["CI"] = "true"
+    file_hashes = hash_files(Path.cwd())
+    keys = {step: hash_inputs(step, file_hashes) for step in steps}
+    if options.list:
+        for step, key in keys.items():
+            print(f"{step.name:<24} {'passed' if load_result(step, key) else 'missing':<8} {step.command}")
+        return 0
+    is_release_check = options.suite == "release" and not options.names and options.shard == (1, 1)
+    commit = find_clean_commit(Path.cwd()) if is_release_check else None
     if is_release_check and commit is None:
         print("The release check runs on a commit. Commit or remove the changes that `git status` lists.")
         return 1
-    executor = Executor(Path.cwd(), OUTPUT.resolve() / options.suite, threading.Event())
+    executor = Executor(Path.cwd(), RESULTS.parent.resolve() / options.suite)
     for signal_number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
-        signal.signal(signal_number, lambda *_: executor.interrupted.set())
-    results = _run_pending_steps(executor, table, steps, options.suite, restart=options.restart)
-    failed_steps = [step for step in steps if results[step.name].outcome == "failed"]
-    for step in failed_steps:
+        signal.signal(signal_number, lambda *_: executor.stop("interrupted"))
+    results = _run_missing_steps(executor, keys, options)
+    for step in (step for step in steps if results[step.name].outcome == "failed"):
         print(f"\n== {step.name} failed: {step.command}\n{executor.log_path(step).read_text(errors='replace')}")
-    print(f"\n{format_table(results)}")
+    print(f"\n{_format_table(results)}")
     if any(result.outcome != "passed" for result in results.values()):
-        return 130 if executor.interrupted.is_set() else 1
+        return 130 if executor.stop_reason == "interrupted" else 1
     if is_release_check:
         if find_clean_commit(executor.root) != commit:
             print("The working tree has changed during the run, so the release check has not passed.")
             return 1
-        print(f"Commit {commit} has passed the release check. This run took {(time.monotonic() - start) / 60:.0f} min.")
+        print(f"Commit {commit} has passed the release check.")
     return 0
 
 
-def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> argparse.Namespace:
+def _parse_arguments(table: Sequence[Step], arguments: Sequence[str]) -> tuple[argparse.Namespace, list[Step]]:
+    """Return the options, and the selected steps in the order in which they start."""
     parser = argparse.ArgumentParser(prog="python -m tools.runner", description="Run a suite of steps on two cores.")
-    parser.add_argument("suite", choices=["ci", "full", "release"])
+    parser.add_argument("suite", choices=["ci", "release", "full"])
     parser.add_argument("names", nargs="*", help="run only these steps, of any suite; `slow` selects all `slow-*`")
-    parser.add_argument("--list", action="store_true", help="print the steps without running them")
-    parser.add_argument("--restart", action="store_true", help="also run the steps that passed on this working tree")
-    parser.add_argument("--shard", type=_parse_shard, metavar="N/COUNT", help="run one machine's share of the steps")
+    parser.add_argument("--list", action="store_true", help="print the steps, and whether their inputs have passed")
+    parser.add_argument("--restart", action="store_true", help="also run the steps whose inputs have passed")
+    parser.add_argument("--shard", type=_parse_shard, default=(1, 1), metavar="N/COUNT", help="run one machine's share")
+    parser.add_argument("--update-durations", action="store_true", help="write the latest passes' durations to .ci/")
     options = parser.parse_intermixed_args(arguments)
-    for name in options.names:
-        if not _select_steps(table, name):
-            parser.error(f"no step is named {name!r}; --list prints the steps")
-    return options
+    named = {name: _select_steps(table, name) for name in options.names}
+    for name in (name for name in named if not named[name]):
+        parser.error(f"no step is named {name!r}; --list prints the steps")
+    selected = set().union(*named.values()) or {step for step in table if step.belongs_to(options.suite)}
+    number, count = options.shard
+    return options, divide_steps([step for step in table if step in selected], count)[number - 1]
 
 
 def _parse_shard(text: str) -> tuple[int, int]:
@@ -83,33 +83,43 @@ def _select_steps(table: Sequence[Step], name: str) -> list[Step]:
     return [step for step in table if step.name == name] or [step for step in table if step.name.startswith(f"{name}-")]
 
 
-def _run_pending_steps(
-    executor: Executor, table: Sequence[Step], steps: Sequence[Step], suite: Suite, *, restart: bool
-) -> dict[str, Result]:
-    """Run the steps that have not yet passed on this working tree, and return a result for every step."""
+def _run_missing_steps(executor: Executor, keys: dict[Step, str], options: argparse.Namespace) -> dict[str, Result]:
+    """Run the steps whose inputs, hashed in ``keys``, have no pass. Return a result for every step."""
+    results = {step: result for step in keys if not options.restart and (result := load_result(step, keys[step]))}
+    progress = {step: locate_results(step, keys[step])[0].with_suffix("") for step in keys if step not in results}
     executor.output.mkdir(parents=True, exist_ok=True)
-    state_path, hashes = executor.output / "state.json", hash_working_tree(executor.root)
-    results = load_results(state_path, hashes, table)
-    pending = [step for step in steps if restart or step.name not in results]
-    unfinished = {step.name: Result("not run", reason="interrupted") for step in pending}
-    results.update(unfinished)
-    update_results(state_path, hashes, table, unfinished)
-    print(f"Logs are in {executor.output}")
-    print(f"{len(pending)} steps to run, {len(steps) - len(pending)} passed earlier", flush=True)
+    print(f"Logs are in {executor.output}\n{len(progress)} steps to run, {len(results)} passed earlier", flush=True)
 
-    def record_result(step: Step, result: Result) -> None:
-        results[step.name] = result
-        if hash_working_tree(executor.root) == hashes:  # Otherwise the step may have tested other files.
-            update_results(state_path, hashes, table, {step.name: result})
-        print(format_row(step.name, result), flush=True)
+    def run_step(step: Step) -> None:
+        if options.restart:
+            shutil.rmtree(progress[step], ignore_errors=True)
+        results[step] = result = executor.run_step(step, progress[step].resolve())
+        is_current = hash_inputs(step, hash_files(executor.root)) == keys[step]  # Otherwise it tested other files.
+        if is_current:
+            store_result(step, keys[step], result)
+        if result.outcome == "passed" or not is_current:
+            shutil.rmtree(progress[step], ignore_errors=True)
+        print(f"{_format_row(step.name, result)}\n", end="", flush=True)
+        if step.is_gate and result.outcome != "passed":
+            executor.stop(f"{step.name} failed")
 
-    gates, others = [step for step in pending if step.is_gate], [step for step in pending if not step.is_gate]
-    executor.run_steps(gates, record_result)
-    if failed_gates := ", ".join(step.name for step in gates if results[step.name].outcome != "passed"):
-        results.update({step.name: Result("not run", reason=f"{failed_gates} failed") for step in others})
-    elif suite == "release":
-        executor.run_steps([step for step in others if step.suite == "ci"], record_result)
-        executor.run_steps([step for step in others if step.suite != "ci"], record_result, RELEASE_LANES)
-    else:
-        executor.run_steps(others, record_result)
-    return {step.name: results[step.name] for step in steps}
+    later = [step for step in progress if options.suite == "release" and step.suite != "ci" and not step.is_gate]
+    executor.run_lanes([step for step in progress if step not in later], run_step)
+    executor.run_lanes(later, run_step, RELEASE_LANES)
+    return {step.name: results.get(step) or Result("not run", reason=executor.stop_reason) for step in keys}
+
+
+def _format_row(name: str, result: Result) -> str:
+    test_count = result.test_count or ""
+    return f"{name:<24} {result.outcome:<8} {result.seconds:>7.0f} {test_count:>6}  {result.reason}".rstrip()
+
+
+def _format_table(results: Mapping[str, Result]) -> str:
+    """Format a row for each step and for each reason to skip tests, followed by the totals of the steps."""
+    lines = [f"{'step':<24} {'result':<8} {'seconds':>7} {'tests':>6}  reason"]
+    for name, result in results.items():
+        lines.append(_format_row(name, result))
+        lines += [f"{'':<24} {'skipped':<16} {count:>6}  {reason}" for reason, count in sorted(result.skips.items())]
+    totals = Counter(result.outcome for result in results.values())
+    lines += ["", f"{totals['passed']} passed, {totals['failed'] + totals['not run']} failed"]
+    return "\n".join(lines)

@@ -1,6 +1,4 @@
-"""Runs steps in parallel lanes, by default one for each of two cores."""
-
-from __future__ import annotations
+"""Runs steps in parallel lanes: one for each of two cores, and one for the time in which these lanes wait."""
 
 import os
 import signal
@@ -21,54 +19,60 @@ from tools.runner.step import TIMEOUT_SECONDS, Outcome, Result, Step
 CANNOT_RUN_STATUS = 77
 MAKE_VARIABLES = ("ARGS", "MAKEFLAGS", "MAKELEVEL", "MAKEOVERRIDES")
 """These variables would pass the arguments of ``make test-full`` on to a step that calls make."""
+LOWER_PRIORITY = "{ renice $(($(nice) + 7)) -p $$; echo 7 >/proc/$$/autogroup; } >/dev/null 2>&1"
+"""Linux may divide the CPU between sessions first, and each step is a session."""
 POLL_SECONDS = 0.05
 GRACE_SECONDS = 60.0
 """The longest time between SIGINT and SIGKILL. pytest uses this time to stop its clusters and containers."""
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(slots=True)
 class Executor:
-    """Runs steps in the directory ``root`` until ``interrupted`` is set. Logs and JUnit reports go to ``output``."""
+    """Runs steps in the directory ``root`` until it is stopped. Logs and JUnit reports go to ``output``."""
 
     root: Path
     output: Path
-    interrupted: threading.Event
+    stop_reason: str = ""
 
-    def run_steps(self, steps: Sequence[Step], on_result: Callable[[Step, Result], None], lanes: int = 2) -> None:
-        """Run the serial steps in the first lane, and the other steps in whichever lane is free."""
-        serial = deque(step for step in steps if step.serial)
-        parallel = deque(step for step in steps if not step.serial)
+    def stop(self, reason: str) -> None:
+        """Interrupt the running steps, and start no others."""
+        self.stop_reason = self.stop_reason or reason
+
+    def run_lanes(self, steps: Sequence[Step], run: Callable[[Step], None], lanes: int = 2) -> None:
+        """Only the first lane takes serial steps. A further lane takes only background steps, which yield the CPU."""
+        ordered = sorted(steps, key=lambda step: not step.is_gate)
+        serial = deque(step for step in ordered if step.serial)
+        parallel = deque(step for step in ordered if not (step.serial or step.background))
+        background = deque(step for step in ordered if step.background)
         lock = threading.Lock()
 
-        def run_lane(*queues: deque[Step]) -> None:
-            while not self.interrupted.is_set():
+        def run_lane(queues: Sequence[deque[Step]]) -> None:
+            while not self.stop_reason:
                 with lock:
                     step = next((queue.popleft() for queue in queues if queue), None)
                 if step is None:
                     return
-                result = self._run_step(step)
-                with lock:
-                    on_result(step, result)
+                run(step)
 
-        with ThreadPoolExecutor(lanes) as pool:
-            first_lane = pool.submit(run_lane, serial, parallel)
-            for lane in [first_lane, *(pool.submit(run_lane, parallel) for _ in range(lanes - 1))]:
-                lane.result()
+        with ThreadPoolExecutor(lanes + 1) as pool:
+            others = [(parallel, background)] * (lanes - 1)
+            list(pool.map(run_lane, [(serial, parallel, background), *others, (background,)]))
 
     def log_path(self, step: Step) -> Path:
         return self.output / f"{step.name}.log"
 
-    def _run_step(self, step: Step) -> Result:
+    def run_step(self, step: Step, progress: Path) -> Result:
         junit = self.output / f"{step.name}.xml"
         junit.unlink(missing_ok=True)
         path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
         inherited = {name: value for name, value in os.environ.items() if name not in MAKE_VARIABLES}
+        variables = {"PATH": path, "JUNIT": str(junit), "PROGRESS": str(progress), "PYTHONUNBUFFERED": "1"}
         start = time.monotonic()
         with self.log_path(step).open("wb") as log:
             process = subprocess.Popen(
-                ["bash", "-c", step.command],
+                ["bash", "-c", f"{LOWER_PRIORITY}; {step.command}" if step.background else step.command],
                 cwd=self.root,
-                env={**inherited, "PATH": path, "JUNIT": str(junit), "PYTHONUNBUFFERED": "1"},
+                env=inherited | variables,
                 stdin=subprocess.DEVNULL,
                 stdout=log,
                 stderr=subprocess.STDOUT,
@@ -91,8 +95,9 @@ class Executor:
         while (status := process.poll()) is None:
             if time.monotonic() > deadline:
                 return "failed", f"timed out after {timeout_seconds:g} s"
-            if self.interrupted.wait(POLL_SECONDS):
-                return "not run", "interrupted"
+            if self.stop_reason:
+                return "not run", self.stop_reason
+            time.sleep(POLL_SECONDS)
         if status == 0:
             return "passed", ""
         if status == CANNOT_RUN_STATUS:

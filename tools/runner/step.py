@@ -1,14 +1,12 @@
 """A step is one command with a timeout. Running a step yields a result."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Literal
 
-Suite = Literal["ci", "full", "release"]
+Suite = Literal["ci", "release", "full"]
 Outcome = Literal["passed", "failed", "not run"]
 
-TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 2700, "full": 7200, "release": 7200}
+TIMEOUT_SECONDS: dict[Suite, float] = {"ci": 2700, "release": 7200, "full": 7200}
 """The default timeout of a step: at least twice the duration of the longest step of the suite."""
 
 
@@ -17,6 +15,7 @@ class Step:
     """A shell command that passes if it exits with status 0 before its timeout.
 
     The command finds the runner's ``python`` first on the PATH, and may write a JUnit report to the file ``$JUNIT``.
+    The folder ``$PROGRESS``, if the command creates it, stays for the next attempt with the same inputs.
     Exit status 77 means that the step cannot run on this machine; the last line of the output is the reason.
     A step whose tests are all skipped has not run either. A run passes only if every step has passed.
     """
@@ -28,11 +27,15 @@ class Step:
     """Serial steps run one after another: they change the machine's network or Docker, or cannot share the machine."""
     timeout_seconds: float | None = None
     is_gate: bool = False
-    """Gates run first. If a gate fails, the other steps do not run."""
+    """Gates start first. The failure of a gate ends the run."""
+    background: bool = False
+    """Whether the step only computes, so that it can run with a low priority while other steps wait."""
     blocks_release: bool = False
     """Whether this step of the suite ``full`` also belongs to the suite ``release``, as all steps of ``ci`` do."""
-    checks_prose: bool = False
-    """Whether the step runs again after a change that affects only the documentation."""
+    tests: tuple[str, ...] = ("tests",)
+    """The folders and files with the test modules that are inputs of the step."""
+    reads_prose: bool = True
+    """Whether the manual and the other Markdown files are inputs of the step."""
 
     def belongs_to(self, suite: Suite) -> bool:
         return self.suite == suite or (suite == "release" and (self.suite == "ci" or self.blocks_release))
