@@ -18,7 +18,6 @@ from tests.compatibility.selection import (
     DEFAULT_SELECTIONS,
     EXAMPLE_OPTIONS,
     IN_CI,
-    RACING_TESTS,
     REPOSITORY_TESTS,
     SELECTIONS,
     Selection,
@@ -85,8 +84,7 @@ def run_selection(tree, selection, changes, timeout_seconds):
     command += ["-p", "release_recorder", f"--outcomes={results}", f"--timeout={timeout_seconds}"]
     command += ["-W", "default::DeprecationWarning"]  # A program still works if it uses a name that now warns.
     command += ["-m", selection.marks, f"--code={tree.code}"]
-    excluded = (*REPOSITORY_TESTS, *RACING_TESTS.get(changes.release[:8], ()))
-    command += [f"--deselect={path}" if "::" in path else f"--ignore={path}" for path in excluded]
+    command += [f"--deselect={path}" if "::" in path else f"--ignore={path}" for path in REPOSITORY_TESTS]
     if is_within(selection.paths[0], "examples"):
         shutil.copy(timeouts.__file__, tree.root / "release_timeouts.py")
         command += ["-p", "release_timeouts", *EXAMPLE_OPTIONS]
@@ -96,13 +94,14 @@ def run_selection(tree, selection, changes, timeout_seconds):
         finally:
             process.wait()  # After Ctrl-C, pytest needs the tree while it stops its clusters.
     outcomes = json.loads(results.read_text())
-    for module in (test_id for test_id, outcome in outcomes.items() if outcome == "not importable"):
-        print(f"Not tested, because it no longer imports: {module}")
     counts = ", ".join(f"{count} {outcome}" for outcome, count in Counter(outcomes.values()).items())
     print(f"{' '.join(selection.paths)}: {counts}", flush=True)
-    if process.returncode not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED):
+    # A release's tests are divided by whether they have changed, and one of the two parts can be empty.
+    may_be_empty = "unchanged" in selection.marks and "deselected" in outcomes.values()
+    is_empty = may_be_empty and process.returncode == pytest.ExitCode.NO_TESTS_COLLECTED
+    if process.returncode not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) and not is_empty:
         return [f"pytest ended with status {process.returncode}: {' '.join(selection.paths)}"]
-    return list_problems(outcomes, changes.entries, selection.paths, must_import=selection.must_import)
+    return list_problems(outcomes, changes.entries, selection.paths, may_be_empty=is_empty)
 
 
 def main(arguments=None):

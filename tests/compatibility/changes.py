@@ -48,11 +48,11 @@ def is_excused_by(test_id, entry):
     return entry in (test_id, test_id.partition("[")[0])
 
 
-def list_problems(outcomes, entries, paths, *, must_import):
+def list_problems(outcomes, entries, paths, *, may_be_empty=False):
     """List the failures without an entry, and the entries within ``paths`` without a failure."""
     problems = []
     for test_id, outcome in outcomes.items():
-        has_failed = outcome == "failed" or (outcome == "not importable" and must_import)
+        has_failed = outcome in ("failed", "not importable")
         if outcome == "not run" or (has_failed and not any(is_excused_by(test_id, entry) for entry in entries)):
             problems.append(f"{outcome}: {test_id}")
     for entry in entries:
@@ -60,6 +60,6 @@ def list_problems(outcomes, entries, paths, *, must_import):
         related = {outcomes[each] for each in outcomes if is_excused_by(each, entry) or is_within(entry, each)}
         if related <= {"passed"} and any(is_within(entry, path) for path in paths):
             problems.append(f"stale entry, which {'passes' if related else 'matches no failure'}: {entry}")
-    if not {"passed", "failed"} & set(outcomes.values()):
+    if not may_be_empty and not {"passed", "failed"} & set(outcomes.values()):
         problems.append(f"no test has run: {' '.join(paths)}")
     return problems

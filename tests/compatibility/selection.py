@@ -27,26 +27,20 @@ REPOSITORY_TESTS = (
     "tests/docs/test_reference.py",
 )
 """These never run, because they compare the source with lists, patches and pages that must change with the source."""
-RACING_TESTS = {
-    "f8f20230": (
-        "tests/testing/envtest/test_servers.py::test_environments_are_independent",
-        "examples/embedding/test_day.py::test_a_backup_runs_every_hour",  # fails in the last minute of each hour
-    )
-}
-"""By release, the tests that sometimes fail with that release's own code too. Only their corrected form runs."""
 
 
 @dataclass(frozen=True)
 class Selection:
-    """One run of pytest. Without ``must_import``, a module that no longer imports is only reported."""
+    """One run of pytest."""
 
     paths: tuple[str, ...]
     marks: str
-    must_import: bool = True
 
 
 SELECTIONS = {
-    "examples": Selection(("examples",), IN_CI),
+    # CI runs the current form of each unchanged test anyway. The gate of a release also runs the released form.
+    "examples": Selection(("examples",), f"{IN_CI} and not unchanged"),
+    "unchanged-examples": Selection(("examples",), f"{IN_CI} and unchanged"),
     "manual": Selection(
         (
             "tests/docs",
@@ -56,9 +50,8 @@ SELECTIONS = {
         ),
         IN_CI,
     ),
-    # CI runs the current form of each unchanged slow test anyway. The gate of a release also runs the released form.
     "public": Selection(PUBLIC_TESTS, f"{WITHOUT_TOOLS} and not unchanged"),
-    "unchanged": Selection(PUBLIC_TESTS, f"{WITHOUT_TOOLS} and unchanged"),
-    "unit": Selection(("tests",), f"{WITHOUT_TOOLS} and not slow", must_import=False),
+    "unchanged": Selection(PUBLIC_TESTS, f"{WITHOUT_TOOLS} and slow and unchanged"),
+    "unit": Selection(("tests",), f"{WITHOUT_TOOLS} and not slow"),
 }
 DEFAULT_SELECTIONS = ("examples", "manual", "public")

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.compatibility.changes import CHANGES_FILE, list_problems, parse_changes
-from tests.compatibility.recorder import find_unchanged_tests
+from tests.compatibility.recorder import are_helpers_kept, find_unchanged_tests
 from tests.compatibility.tree import rewrite_imports
 from tests.e2e.releases import CURRENT_TREE, RELEASES
 
@@ -42,12 +42,11 @@ def test_an_inadmissible_entry_is_refused(text, error):
     ],
 )
 def test_failures_and_entries_must_match(outcomes, entry, problems):
-    assert list_problems({"a/n::g": "passed", **outcomes}, [entry], ["a"], must_import=True) == problems
+    assert list_problems({"a/n::g": "passed", **outcomes}, [entry], ["a"]) == problems
 
 
 def test_a_run_without_any_test_fails():
-    outcomes = {"a/m": "not importable", "a/n::f": "skipped"}
-    assert list_problems(outcomes, [], ["a"], must_import=False) == ["no test has run: a"]
+    assert list_problems({"a/n::f": "skipped"}, [], ["a"]) == ["no test has run: a"]
 
 
 @pytest.mark.parametrize(
@@ -77,3 +76,33 @@ def test_a_test_changes_with_its_body_its_marks_and_its_helpers(tmp_path, old, n
     (tmp_path / "new").write_text(source.replace(old, new))
     assert find_unchanged_tests(tmp_path / "old", tmp_path / "new") == unchanged
     assert find_unchanged_tests(tmp_path / "old", tmp_path / "deleted") == set()
+
+
+RELEASED_FILES = {
+    "tests/conftest.py": 'pytest_plugins = ["tests.plugin"]',
+    "tests/plugin.py": "LIMIT = 1",
+    "tests/a/test_a.py": "from tests.b.direct import build",
+    "tests/a/cases.txt": "1",
+    "tests/b/direct.py": "from tests.b import indirect\ndef build(): pass",
+    "tests/b/indirect.py": "LIMIT = 1",
+    "tests/b/unused.py": "LIMIT = 1",
+}
+
+
+@pytest.mark.parametrize(
+    ("file", "content", "is_kept"),
+    [
+        ("tests/b/unused.py", "LIMIT = 2", True),
+        ("tests/b/indirect.py", "LIMIT = 1\nADDED = 2", True),
+        ("tests/b/indirect.py", "LIMIT = 2", False),
+        ("tests/plugin.py", "LIMIT = 2", False),
+        ("tests/conftest.py", "", False),
+        ("tests/a/cases.txt", "2", False),
+    ],
+)
+def test_a_test_changes_with_its_imported_helpers_its_plugins_and_its_data(tmp_path, file, content, is_kept):
+    for tree, files in (("old", RELEASED_FILES), ("new", RELEASED_FILES | {file: content})):
+        for name, text in files.items():
+            (tmp_path / tree / name).parent.mkdir(parents=True, exist_ok=True)
+            (tmp_path / tree / name).write_text(text)
+    assert are_helpers_kept(tmp_path / "old", tmp_path / "new", "tests/a/test_a.py") == is_kept

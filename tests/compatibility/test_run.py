@@ -70,6 +70,12 @@ def test_a_run_that_ends_without_a_report_fails(tree):
     assert run_selection(tree, Selection(("test_exit.py",), ""), Changes("old"), 60)
 
 
+def test_a_selection_of_changed_tests_may_be_empty(tree):
+    (tree.root / "test_new.py").write_text("def test_pass(): pass")
+    assert run_selection(tree, Selection(("test_new.py",), "unchanged"), Changes("old"), 60) == []
+    assert run_selection(tree, Selection(("test_new.py",), "slow"), Changes("old"), 60)
+
+
 def test_an_unused_move_is_refused(tree):
     with pytest.raises(ValueError, match="no test of the release imports"):
         tree.follow_moves({"actors.never_imported": "actors.other"})
