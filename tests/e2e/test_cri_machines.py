@@ -1,4 +1,4 @@
-"""Machines with containerd form one pod network: ``make test-full ARGS=e2e-cri-machines``."""
+"""Machines with containerd form one pod network: ``pytest -m nightly FILE``."""
 
 import json
 import sys

@@ -1,6 +1,6 @@
 """What a user sees when Docker, a container or the machine fails.
 
-``make test-full ARGS=e2e-docker-faults`` runs these tests, as root.
+``pytest -m nightly FILE`` runs these tests, as root.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Each call to a container engine or to the kernel fails in turn, and the story still reaches its goal.
 
-``failed_calls/`` has the stories. ``make test-full ARGS=e2e-failed-calls`` runs all their faults, as root.
+``failed_calls/`` has the stories. ``pytest -m nightly FILE`` runs all their faults, as root.
 """
 
 import subprocess

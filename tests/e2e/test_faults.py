@@ -1,6 +1,6 @@
 """What a user sees when the machine of a node fails.
 
-``make test-full ARGS=e2e-faults`` runs these tests, as root with containerd.
+``pytest -m nightly FILE`` runs these tests, as root with containerd.
 """
 
 from __future__ import annotations

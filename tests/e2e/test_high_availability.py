@@ -1,6 +1,6 @@
 """A control plane on three machines, built with the printed commands alone. A fourth machine has joined as a node.
 
-``make test-full ARGS=e2e-high-availability`` runs it, on the built-in store and on an etcd.
+``pytest -m nightly FILE`` runs it, on the built-in store and on an etcd.
 """
 
 import contextlib

@@ -1,6 +1,6 @@
 """Machines in two networks: all pods talk, a policy holds, one machine is lost, returns and is deleted.
 
-``make test-full ARGS=e2e-machines`` runs it.
+``pytest -m nightly FILE`` runs it.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """A cluster loses no request while another one on the same machine starts and stops, again and again.
 
-``make test-full ARGS=e2e-neighbours`` does that twenty times.
+``pytest -m nightly FILE`` does that twenty times.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Each thing that a node depends on is frozen, killed or cut off. ``podium status`` names the failure, and afterwards
 the node works without a restart.
 
-``outages/table.py`` has the table. ``make test-full ARGS=e2e-outages`` runs it, as root.
+``outages/table.py`` has the table. ``pytest -m nightly FILE`` runs it, as root.
 """
 
 import shutil

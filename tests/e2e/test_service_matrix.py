@@ -1,7 +1,7 @@
 """Every kind of client reaches every kind of Service on three machines, with the source address of kube-proxy.
 
 The first two machines share a network, so they have direct routes. The third is behind a router and uses the tunnel.
-The second has joined as a node, and the third as a member. ``make test-full ARGS=e2e-service-matrix`` runs it.
+The second has joined as a node, and the third as a member. ``pytest -m nightly FILE`` runs it.
 """
 
 from __future__ import annotations

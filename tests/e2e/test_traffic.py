@@ -1,6 +1,6 @@
 """No request to a Service or an Ingress fails while their pods are updated, deleted and drained.
 
-``make test-full ARGS=e2e-traffic`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
+``pytest -m nightly FILE`` runs it. The pods have a readiness probe, and sleep before they are stopped, as
 ``docs/guides/expose-services.md`` advises.
 """
 
