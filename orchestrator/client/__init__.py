@@ -8,7 +8,7 @@ In reading order:
 
 - ``target`` (the address of an object, and its URL path)
 - ``protocol`` (requests and responses), ``errors``, ``kinds``, ``requests`` and ``splice`` (a request for each verb)
-- ``transport`` (the interface), ``mailbox`` and ``https`` (its two implementations)
+- ``transport`` (the interface), ``mailbox`` and ``https`` (its two implementations), ``watch_timeouts``
 - ``kubeconfig/`` (finds the credentials), ``credentials`` (TLS context and headers), also used by the command line
 - ``client`` (typed verbs), ``coalescer`` (sends the requests of one turn of the event loop together)
 - ``view`` (one object), ``cache``, ``subscription``, ``messages``, ``reflector`` (list and watch), ``informer``

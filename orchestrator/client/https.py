@@ -26,7 +26,7 @@ from orchestrator.client.errors import KubeconfigError, TransportError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.connector import create_connector
 from orchestrator.client.protocol import ClientRequest, Options, Request, Response, Target, Verb
-from orchestrator.http.watch_timeouts import STREAM_ENDED, WATCH_SLACK_SECONDS
+from orchestrator.client.watch_timeouts import STREAM_ENDED, WATCH_SLACK_SECONDS
 from orchestrator.store.protocol import Changes, Event, Refusal, Value, WatchEnded, WatchFrame
 
 REQUEST_SECONDS = 60.0

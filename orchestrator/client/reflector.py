@@ -27,8 +27,8 @@ from orchestrator.client.client import Client, Listing
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import Kind
 from orchestrator.client.transport import Subscription
+from orchestrator.client.watch_timeouts import STREAM_ENDED, WATCH_SECONDS
 from orchestrator.health import BackgroundWork, report_missed_events
-from orchestrator.http.watch_timeouts import STREAM_ENDED, WATCH_SECONDS
 from orchestrator.keepalive import get_keep_alives
 from orchestrator.store.protocol import Changes, Event, Refusal, WatchEnded, WatchFrame
 

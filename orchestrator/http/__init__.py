@@ -9,7 +9,6 @@
 | ``limits/`` | the limits of all servers on connections, request heads and slow clients |
 | ``server``, ``http2/`` | a server for HTTP/1.1 and HTTP/2 on the same port; HTTP/2 itself |
 | ``http1_server``, ``http1_client`` | a minimal HTTP/1.1 server and client on httptools |
-| ``watch_timeouts`` | how a client of HTTP/1.1 notices that a watch is dead |
 | ``grpc_client`` | a minimal gRPC client for the etcd backend |
 
 The proxies are in the API server (``proxy`` subresources, aggregated APIs) and in the routers of Ingresses and

@@ -20,7 +20,7 @@ from orchestrator.client.credentials import create_tls_context, list_identity_he
 from orchestrator.client.errors import KubeconfigError
 from orchestrator.client.kubeconfig import ClusterAccess
 from orchestrator.client.kubeconfig.proxy import build_proxy_arguments
-from orchestrator.http.watch_timeouts import WATCH_SECONDS, WATCH_SLACK_SECONDS
+from orchestrator.client.watch_timeouts import WATCH_SECONDS, WATCH_SLACK_SECONDS
 
 Object = dict[str, Any]
 Query = Mapping[str, str | int | bool | None]

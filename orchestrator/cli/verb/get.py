@@ -17,7 +17,7 @@ from orchestrator.cli.remote.connection import TABLE, ApiError
 from orchestrator.cli.remote.session import PAGE_SIZE, CommandSession
 from orchestrator.cli.show import output, rows
 from orchestrator.cli.show.rows import TableLayout
-from orchestrator.http.watch_timeouts import WATCH_SECONDS
+from orchestrator.client.watch_timeouts import WATCH_SECONDS
 from orchestrator.terminal.table import compute_column_widths, format_row
 
 Object = dict[str, Any]
