@@ -12,7 +12,7 @@ In reading order:
 - ``admission``, ``node_fit``, ``support`` (whether the node can run a pod), ``refusals/``, ``behaviour_checks``
 - ``pods/`` (observe, plan, execute), ``status/`` (the status of pods), ``probes/``, ``static/`` (pods from files)
 - ``runtime/`` (runs the containers), ``container_config/``, ``images/``, ``volumes/``, ``csi/``, ``devices/``,
-  ``dra/``, ``disks/``, ``desired_volumes``, ``logs/`` (for log collectors)
+  ``dra/``, ``disks/``, ``logs/`` (for log collectors)
 - ``node/`` (the Node and Lease objects), ``housekeeping`` (periodic work), ``eviction/``, ``garbage/``,
   ``metrics/``
 - ``node_requests`` (from the API server), ``streaming/`` (logs, exec, attach, port-forward), ``remote/`` (kubelets of

@@ -8,7 +8,6 @@ from actors import Context
 from actors.log import Log
 from orchestrator.client.boundary import log_contained_exception
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.desired_volumes import select_desired_volumes
 from orchestrator.kubelet.eviction.disk_limits import check_storage_limits
 from orchestrator.kubelet.eviction.evictor import Evictor
 from orchestrator.kubelet.eviction.pressure import EVICTED, GRACE_SECONDS
@@ -21,6 +20,7 @@ from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Runtime
 from orchestrator.kubelet.status.phase import is_terminal
+from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.volume_manager import LocalVolumeManager, VolumeManager
 
 IMAGES_SECONDS = 60.0

@@ -13,7 +13,6 @@ import msgspec
 from actors import Clock
 from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.kubelet.container_config.sandbox import explain_unreachable_ports
-from orchestrator.kubelet.desired_volumes import list_volume_names, select_desired_volumes, select_volumes
 from orchestrator.kubelet.garbage.cleanup import remove_ended_pod
 from orchestrator.kubelet.images.provider import ImageProvider
 from orchestrator.kubelet.node_fit import build_rejection
@@ -71,6 +70,7 @@ from orchestrator.kubelet.runtime.runtime import (
 )
 from orchestrator.kubelet.status.pod_status import HostInfo, build_pod_status
 from orchestrator.kubelet.support import unenforced_fields, unsupported_fields
+from orchestrator.kubelet.volumes.desired_state import list_volume_names, select_desired_volumes, select_volumes
 from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, VolumeManager
 from orchestrator.occurrences import log_occurrence
 

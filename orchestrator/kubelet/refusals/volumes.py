@@ -9,13 +9,13 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.node_terms import matches_terms
 from orchestrator.apimachinery.quantity import Quantity
 from orchestrator.kubelet.container_config.paths import MAX_NAME_BYTES, has_long_name
-from orchestrator.kubelet.desired_volumes import select_desired_volumes
 from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.pods.state import PodState
 from orchestrator.kubelet.refusals.earlier_runs import has_pod_run
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.status.phase import is_terminal
 from orchestrator.kubelet.support import CONTAINER_GROUPS
+from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.sources import VolumeSources, claim_name
 from orchestrator.kubelet.volumes.trust_bundles import collect_trust_anchors
 from orchestrator.kubelet.volumes.volume_manager import build_mount_error

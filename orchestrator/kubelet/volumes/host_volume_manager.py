@@ -11,7 +11,6 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.nodes.usage import VolumeUsage
 from orchestrator.client.nodes.volumes import ManageVolumeDirectory, VolumeDirectory
 from orchestrator.kubelet.container_config.builder import ConfigBuilder
-from orchestrator.kubelet.desired_volumes import select_desired_volumes
 from orchestrator.kubelet.images.credentials import logins_for_image, read_pull_secret
 from orchestrator.kubelet.images.node_credentials import docker_config_path, node_logins
 from orchestrator.kubelet.pods.pod import Pod
@@ -24,6 +23,7 @@ from orchestrator.kubelet.runtime.runtime import (
     Sandbox,
     SandboxConfig,
 )
+from orchestrator.kubelet.volumes.desired_state import select_desired_volumes
 from orchestrator.kubelet.volumes.limits import check_size_limits, measure_disk_usage
 from orchestrator.kubelet.volumes.removal import VOLUME_REMOVAL
 from orchestrator.kubelet.volumes.sources import VolumeSources
