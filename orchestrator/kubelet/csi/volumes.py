@@ -36,7 +36,6 @@ from orchestrator.kubelet.csi.driver import (
     CsiDriver,
 )
 from orchestrator.kubelet.csi.drivers import CsiDriverRegistry
-from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.ledger import MountLedger, MountRecord
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volume_spec import (
@@ -54,6 +53,7 @@ from orchestrator.kubelet.runtime.errors import PodRejection, RuntimeFailure
 from orchestrator.kubelet.runtime.process.proc_stats import disk_usage
 from orchestrator.kubelet.state_file import load_state, save_state
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.expansion import VolumeExpander
 from orchestrator.kubelet.volumes.mount_timeout import check_mount_responds, run_with_timeout
 from orchestrator.kubelet.volumes.ownership import apply_fs_group, has_fs_group
 from orchestrator.kubelet.volumes.sources import VolumeSources

@@ -15,7 +15,6 @@ from weakref import WeakValueDictionary
 from orchestrator.api.volumes import has_provisioned_directory
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.health import BackgroundWork
-from orchestrator.kubelet.csi.expansion import GrowFileSystem, VolumeExpander
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.disks.file_systems import format_and_mount, grow_file_system, run_checked
 from orchestrator.kubelet.mountinfo import is_mounted, mount_points_below, read_mounts
@@ -23,6 +22,7 @@ from orchestrator.kubelet.pods.pod import Pod
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.settings import PathMapping
 from orchestrator.kubelet.volumes.access import VolumeAccess
+from orchestrator.kubelet.volumes.expansion import GrowFileSystem, VolumeExpander
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.mount_timeout import run_with_timeout
 from orchestrator.kubelet.volumes.ownership import apply_fs_group, has_fs_group

@@ -9,6 +9,6 @@ In reading order:
 - ``access`` (the users and groups of a pod), ``ownership`` (the group and modes of files)
 - ``memory`` and ``limits`` (``emptyDir``), ``secret`` (Secrets and tokens in memory), ``image``, ``claimed``
   (PersistentVolumes), ``local`` (the directories of the built-in provisioner's volumes)
-- ``desired_state`` (the volumes that containers use)
+- ``desired_state`` (the volumes that containers use), ``expansion`` (larger claims)
 - ``mounts`` (CSI, NFS and disks), ``nfs``, ``mount_timeout``, ``mapped_paths`` (the setting ``hostPaths``)
 """

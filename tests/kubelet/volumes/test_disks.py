@@ -7,11 +7,11 @@ import subprocess
 import pytest
 
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS
-from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.disks.volumes import LocalDisks
 from orchestrator.kubelet.mountinfo import mount_points_below, read_mounts
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.kubelet.volumes.expansion import VolumeExpander
 from orchestrator.kubelet.volumes.memory import unmount_all_below
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from tests.kubelet.pod_builders import container, manifest, view

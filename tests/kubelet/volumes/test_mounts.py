@@ -4,12 +4,12 @@ import pytest
 
 from orchestrator.client.kinds import PERSISTENTVOLUMECLAIMS
 from orchestrator.kubelet import mountinfo
-from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.disks.volumes import LocalDisks
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.kubelet.runtime.runtime import Relabel
 from orchestrator.kubelet.volumes import memory, nfs
+from orchestrator.kubelet.volumes.expansion import VolumeExpander
 from orchestrator.kubelet.volumes.mounts import VolumeMounter
 from tests.kubelet.volumes.harness import CLAIM
 from tests.support.degradations import read_causes, run_in_actor

@@ -31,7 +31,6 @@ from orchestrator.cluster.nodes.stopping import PodStopOptions, remove_pods_of_n
 from orchestrator.cluster.owner_labels import HOST_PATHS_DIRECTORY, compute_owner_hash
 from orchestrator.kubelet.container_config.builder import ConfigBuilder, IsolatePod
 from orchestrator.kubelet.container_config.strictness import StrictnessPolicy
-from orchestrator.kubelet.csi.expansion import VolumeExpander
 from orchestrator.kubelet.csi.root import KubeletRoot
 from orchestrator.kubelet.csi.volumes import CsiVolumes
 from orchestrator.kubelet.devices.plugins import DevicePlugins
@@ -49,6 +48,7 @@ from orchestrator.kubelet.runtime.cri.address import is_installed
 from orchestrator.kubelet.runtime.process.firewall import allow_services, disallow_services
 from orchestrator.kubelet.runtime.process.proc_stats import read_machine_info
 from orchestrator.kubelet.runtime.runtime import Runtime
+from orchestrator.kubelet.volumes.expansion import VolumeExpander
 from orchestrator.kubelet.volumes.host_path import HostPathProvider, PathCreator, Substitutes
 from orchestrator.kubelet.volumes.host_volume_manager import HostVolumeManager
 from orchestrator.kubelet.volumes.image import ImageVolumes
