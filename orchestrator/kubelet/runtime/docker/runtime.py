@@ -38,7 +38,6 @@ from orchestrator.kubelet.runtime.docker.image_users import ImageUserCache
 from orchestrator.kubelet.runtime.docker.inspect_cache import InspectCache
 from orchestrator.kubelet.runtime.docker.localhost import SocketPools, fetch_sockets
 from orchestrator.kubelet.runtime.docker.logs.reader import fetch_cri_lines, read_log
-from orchestrator.kubelet.runtime.docker.logs.termination_message import create_message_file, read_termination_message
 from orchestrator.kubelet.runtime.docker.mirrors import Mirrors
 from orchestrator.kubelet.runtime.docker.network.resolv_conf import add_resolv_conf_mount, write_resolv_conf
 from orchestrator.kubelet.runtime.docker.network.sandbox_program import SANDBOX_IMAGE
@@ -47,6 +46,7 @@ from orchestrator.kubelet.runtime.docker.resources import cpu_and_memory_setting
 from orchestrator.kubelet.runtime.docker.session import EXEC_START_ERROR, open_attach, open_exec
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_NAME, POD_NAMESPACE, POD_UID
 from orchestrator.kubelet.runtime.docker.support import SUPPORT, build_support, supports_cdi
+from orchestrator.kubelet.runtime.docker.termination_message import create_message_file, read_termination_message
 from orchestrator.kubelet.runtime.docker.tool import create_path, is_local_container_process, remove_tree, set_owners
 from orchestrator.kubelet.runtime.docker.unpacking import unpack_image
 from orchestrator.kubelet.runtime.docker.watcher import EngineWatcher

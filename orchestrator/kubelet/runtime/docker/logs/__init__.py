@@ -1,5 +1,4 @@
 """Reads the logs of containers from a Docker engine.
 
 In reading order: ``entries`` (pure: parses the stream), ``position`` (pure: where to resume), ``reader``.
-``termination_message`` reads the file in which a container explains its end.
 """
