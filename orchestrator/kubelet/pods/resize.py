@@ -354,9 +354,6 @@ def pod_level_status(spec: PodSpec, resize: ResizeState | None) -> Object:
 
 def sum_allocated_requests(spec: PodSpec, resize: ResizeState | None) -> Object:
     """The status field ``allocatedResources`` of a pod without pod-level resources."""
-    if resize is None and len(spec.containers) == 1 and not (spec.init_containers or spec.overhead):
-        resources = spec.containers[0].resources
-        return (resources.requests or {}) if resources else {}
     allocated = spec_resources(spec) if resize is None else resize.allocated
 
     def describe(containers: Iterable[Container]) -> list[Object]:
