@@ -295,9 +295,11 @@ def test_serial_steps_never_overlap(run):
     assert run(*steps)[0] == 0
 
 
-def test_a_background_step_runs_beside_two_other_steps_with_a_lower_priority(run):
-    meet = 'echo >> runs.out; until [ "$(wc -l < runs.out)" = 3 ]; do sleep 0.01; done; nice'
-    steps = [Step(name, "ci", meet, timeout_seconds=30, background=name == "c") for name in "abc"]
+def test_an_isolated_step_and_a_background_step_with_a_lower_priority_run_beside_two_others(run):
+    meet = 'echo >> runs.out; until [ "$(wc -l < runs.out)" = 4 ]; do sleep 0.01; done; nice'
+    steps = [
+        Step(name, "ci", meet, timeout_seconds=30, background=name == "c", isolated=name == "d") for name in "abcd"
+    ]
     assert run(*steps)[0] == 0
     niceness = [int(Path(f".cache/steps/ci/{name}.log").read_text()) for name in "ac"]
     assert niceness == [os.nice(0), min(os.nice(0) + 7, 19)]

@@ -1,4 +1,4 @@
-"""Runs steps in parallel lanes: one for each of two cores, and one for the time in which these lanes wait."""
+"""Runs steps in parallel lanes: one for each of two cores, and two that use the time in which those lanes wait."""
 
 import os
 import signal
@@ -39,10 +39,11 @@ class Executor:
         self.stop_reason = self.stop_reason or reason
 
     def run_lanes(self, steps: Sequence[Step], run: Callable[[Step], None], lanes: int = 2) -> None:
-        """Only the first lane takes serial steps. A further lane takes only background steps, which yield the CPU."""
+        """Only the first lane takes serial steps. Isolated and background steps have a further lane each."""
         ordered = sorted(steps, key=lambda step: not step.is_gate)
         serial = deque(step for step in ordered if step.serial)
-        parallel = deque(step for step in ordered if not (step.serial or step.background))
+        parallel = deque(step for step in ordered if not (step.serial or step.isolated or step.background))
+        isolated = deque(step for step in ordered if step.isolated)
         background = deque(step for step in ordered if step.background)
         lock = threading.Lock()
 
@@ -54,9 +55,9 @@ class Executor:
                     return
                 run(step)
 
-        with ThreadPoolExecutor(lanes + 1) as pool:
+        with ThreadPoolExecutor(lanes + 2) as pool:
             others = [(parallel, background)] * (lanes - 1)
-            list(pool.map(run_lane, [(serial, parallel, background), *others, (background,)]))
+            list(pool.map(run_lane, [(serial, parallel, background), *others, (isolated,), (background,)]))
 
     def log_path(self, step: Step) -> Path:
         return self.output / f"{step.name}.log"

@@ -25,6 +25,8 @@ class Step:
     command: str
     serial: bool = False
     """Serial steps run one after another: they change the machine's network or Docker, or cannot share the machine."""
+    isolated: bool = False
+    """Isolated steps have their own network and Docker. They mostly wait, and run one after another."""
     timeout_seconds: float | None = None
     is_gate: bool = False
     """Gates start first. The failure of a gate ends the run."""

@@ -44,8 +44,7 @@ PROSE_READERS = find_test_modules(READS_PROSE)
 
 
 def isolate(step: Step) -> Step:
-    """Give a step a network and a Docker engine of its own, so that it need not be serial."""
-    return replace(step, command=f"python -m tests.support.isolate {step.command}")
+    return replace(step, command=f"python -m tests.support.isolate {step.command}", isolated=True)
 
 
 def split_tests(prefix: str, command: str, **parts: str) -> dict[str, Step]:
