@@ -12,6 +12,7 @@ from tests.differential.play import describe_observation
 from tests.differential.podium import play_on_podium
 from tests.differential.recording import Recording
 from tests.differential.state import State
+from tests.support.known_differences import read_entries
 
 KNOWN = Path(__file__).with_name("known.txt")
 MAX_VALUE_CHARACTERS = 200
@@ -33,7 +34,7 @@ class Comparison:
 
 @cache
 def read_known_patterns() -> list[str]:
-    return [line for line in KNOWN.read_text().splitlines() if line and not line.startswith("#")]
+    return read_entries(KNOWN)
 
 
 def list_differences(expected: object, actual: object, path: str = "") -> Iterator[str]:

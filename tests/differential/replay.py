@@ -1,4 +1,7 @@
-"""Replays recordings on Podium and prints the differences that ``known.txt`` does not list."""
+"""Replays recordings on Podium and prints the differences that ``known.txt`` does not list.
+
+Without arguments, it replays all recordings, and also fails on a stale entry of that list.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +12,9 @@ from pathlib import Path
 
 from actors.testing.loop import run
 from orchestrator.testing.swarm.exploring import prepare_process
-from tests.differential.differences import compare_recording
+from tests.differential.differences import KNOWN, compare_recording
 from tests.differential.recording import RECORDINGS, read_recordings
+from tests.support.known_differences import report_stale_entries
 
 
 def main() -> int:
@@ -37,7 +41,8 @@ def main() -> int:
     for pattern, count in known.most_common():
         print(f"known difference in {count} scenarios: {pattern}")
     print(f"{agreeing} scenarios agree ({identical} without known differences), {differing} have unlisted differences")
-    return 1 if differing or not agreeing else 0
+    is_complete = not differing and options == parser.parse_args([])
+    return 1 if differing or not agreeing or (is_complete and report_stale_entries(KNOWN, known)) else 0
 
 
 if __name__ == "__main__":

@@ -8,10 +8,9 @@ from typing import Any
 from tests.oracle.cases import HERE
 from tests.oracle.podium import collect_responses
 from tests.oracle.versions import VARIANTS, load_known_differences, load_variant
+from tests.support.known_differences import read_entries
 
-KNOWN_DIFFERENCES = {
-    line for line in (HERE / "known.txt").read_text().splitlines() if line and not line.startswith("#")
-}
+KNOWN_DIFFERENCES = set(read_entries(HERE / "known.txt"))
 """Cases whose responses are known to differ. A case that no longer differs fails until its line is removed from the
 file."""
 
@@ -29,11 +28,17 @@ def expected_response(response: dict[str, Any]) -> dict[str, Any]:
 
 
 def find_unlisted_differences(version, groups, directory):
-    """Podium's response and the recorded one, for each case that differs and that no file lists."""
-    changed, known = load_variant(version)["changed"], KNOWN_DIFFERENCES | load_known_differences(version)
+    """Podium's response and the recorded one, for each case that differs and that no file lists.
+
+    The result also has the cases that ``known_versions.txt`` lists for this version although they agree.
+    """
+    changed, known = load_variant(version)["changed"], load_known_differences(version)
     differences = {}
     for group, responses in collect_responses(directory, VARIANTS[version], groups).items():
         for name, recorded in (load_recorded(group) | changed[group]).items():
-            if f"{group}: {name}" not in known and responses[name] != expected_response(recorded):
-                differences[f"{group}: {name}"] = responses[name], recorded
+            case, agrees = f"{group}: {name}", responses[name] == expected_response(recorded)
+            if agrees and case in known:
+                differences[case] = "agrees now: remove it from known_versions.txt"
+            elif not agrees and case not in known | KNOWN_DIFFERENCES:
+                differences[case] = responses[name], recorded
     return differences

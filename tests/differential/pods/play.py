@@ -18,6 +18,7 @@ from tests.differential.pods.observation import drop_probes_of_ended_containers,
 from tests.differential.pods.real_node import RealNode
 from tests.differential.pods.scenario import MISSING_PROGRAM, Object, Recording, Scenario, Step
 from tests.differential.pods.simulated_node import SimulatedNode
+from tests.support.known_differences import read_entries
 
 KNOWN = Path(__file__).with_name("known.txt")
 ENDS_COMPARISON = "(?#last)"
@@ -49,7 +50,7 @@ class Comparison:
 
 @cache
 def read_known_patterns() -> list[str]:
-    return [line for line in KNOWN.read_text().splitlines() if line and not line.startswith("#")]
+    return read_entries(KNOWN)
 
 
 def can_replay(scenario: Scenario, runtime: str) -> bool:

@@ -7,9 +7,10 @@ import pytest
 from actors.testing.loop import run
 from tests.differential.pods.__main__ import replay_on_daemon, replay_simulated
 from tests.differential.pods.fixtures import daemon  # noqa: F401
-from tests.differential.pods.play import can_replay, compare_observations
+from tests.differential.pods.play import KNOWN, can_replay, compare_observations
 from tests.differential.pods.scenario import RECORDINGS, read_recordings
 from tests.e2e.conftest import containerd, newest_kubectl, runtime  # noqa: F401
+from tests.support.known_differences import list_stale_entries
 
 SAMPLE = {"docker": range(6), "cri": range(6, 12), "process": range(12, 18)}
 UNEXPLAINED = {124, 192, 286}
@@ -33,6 +34,16 @@ def test_simulated_pods_have_the_statuses_and_events_of_real_pods(first):
 
 
 @pytest.mark.nightly
+@pytest.mark.slow
+def test_each_known_difference_of_simulated_pods_occurs():
+    matched = set()
+    for recording in select_recordings("simulated", range(300)):
+        if list_stale_entries(KNOWN, matched):
+            matched |= run(replay_simulated(recording)).known
+    assert list_stale_entries(KNOWN, matched) == []
+
+
+@pytest.mark.nightly
 @pytest.mark.e2e
 @pytest.mark.parametrize("runtime", SAMPLE, indirect=True)
 def test_real_containers_behave_as_with_a_real_kubelet(daemon, tmp_path):  # noqa: F811
@@ -40,6 +51,7 @@ def test_real_containers_behave_as_with_a_real_kubelet(daemon, tmp_path):  # noq
     comparisons = asyncio.run(replay_on_daemon(daemon.kubeconfig, tmp_path, daemon.runtime, recordings, jobs=6))
     assert comparisons
     assert [str(comparison) for comparison in comparisons if comparison.unlisted] == []
+    assert list_stale_entries(KNOWN, set().union(*(each.known for each in comparisons)), daemon.runtime) == []
 
 
 def test_an_extra_event_is_a_difference_unless_the_real_kubelet_dropped_events_of_its_type():

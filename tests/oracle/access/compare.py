@@ -24,6 +24,7 @@ from tests.oracle.access.player import play_row
 from tests.oracle.access.state import Administrator, SampleSet
 from tests.oracle.podium import serve_podium
 from tests.oracle.record import run_kubernetes
+from tests.support.known_differences import report_stale_entries
 
 HERE = Path(__file__).parent
 RECORDING = HERE / "recording.json.xz"
@@ -132,14 +133,15 @@ def replay_on_podium(directory: Path, is_selected: Selection) -> Iterator[Result
             yield from (Result(row.name, name, recorded.get(name, "403"), outcomes[name]) for name in outcomes)
 
 
-def report_results(results: Iterator[Result]) -> int:
-    """Print the unlisted differences and the totals. Returns the number of unlisted differences."""
-    totals, unlisted = Counter(), 0
+def report_results(results: Iterator[Result]) -> tuple[int, set[str]]:
+    """Print the unlisted differences and the totals. Returns the number of the former, and the matched patterns."""
+    totals, unlisted, matched = Counter(), 0, set()
     for result in results:
         if result.podium == result.kubernetes:
             totals[result.verdict] += 1
         elif reason := result.known_reason:
             totals[f"{result.verdict}: {reason}"] += 1
+            matched.update(pattern.pattern for pattern, _ in KNOWN_DIFFERENCES if pattern.fullmatch(str(result)))
         else:
             unlisted += 1
             totals["holes" if result.is_hole else "other unlisted differences"] += 1
@@ -148,7 +150,7 @@ def report_results(results: Iterator[Result]) -> int:
         raise SystemExit("no request was selected")
     for title, count in (("requests", totals.total()), *totals.most_common()):
         print(f"{count:8,} {title}")
-    return unlisted
+    return unlisted, matched
 
 
 def main() -> int:
@@ -162,7 +164,8 @@ def main() -> int:
             record_kubernetes(Path(name), options.apiserver, options.etcd)
             return 0
         results = replay_on_podium(Path(name), lambda row, caller: options.only.search(f"{row.name}: {caller.name}"))
-        return 1 if report_results(results) else 0
+        unlisted, matched = report_results(results)
+    return int((not options.only.pattern and report_stale_entries(HERE / "known.txt", matched)) or unlisted > 0)
 
 
 if __name__ == "__main__":

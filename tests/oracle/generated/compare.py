@@ -23,6 +23,7 @@ from tests.oracle.cases import Case
 from tests.oracle.cases import setup as namespace
 from tests.oracle.generated.episodes import generate_requests, setup
 from tests.oracle.record import ApiServerClient, run_kubernetes
+from tests.support.known_differences import read_entries
 
 Recorded = tuple[Case, dict[str, Any]]
 WAIT_SECONDS = 30
@@ -200,8 +201,7 @@ def _without_items(response: dict[str, Any]) -> dict[str, Any]:
 
 def load_known_differences(path: Path = KNOWN_DIFFERENCES) -> list[re.Pattern[str]]:
     """The differences that remain, as patterns for the name of a request and one line of its differences."""
-    lines = (line.strip() for line in path.read_text().splitlines())
-    return [re.compile(line) for line in lines if line and not line.startswith("#")]
+    return [re.compile(entry) for entry in read_entries(path)]
 
 
 def is_reworded(lines: list[str]) -> bool:

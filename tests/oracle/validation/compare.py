@@ -25,6 +25,7 @@ from tests.oracle.validation.manifests import Sample, Write, load_samples
 from tests.oracle.validation.player import Player
 from tests.oracle.validation.statements import build_apiserver, report_coverage
 from tests.oracle.validation.walk import walk_samples
+from tests.support.known_differences import report_stale_entries
 from tools.kubernetes.source import Source
 
 RECORDING = Path(__file__).parent / "recording.json.xz"
@@ -147,6 +148,7 @@ def main() -> int:
         parser.error(f"no sample matches {options.only}")
     recording = record_release(source, samples, options) if options.record else read_recording()
     counts: Counter[str] = Counter()
+    listed = []
     with (
         tempfile.TemporaryDirectory() as name,
         serve_podium(Path(name), flags={"emulated-version": f"1.{source.minor}"}) as server,
@@ -155,10 +157,15 @@ def main() -> int:
         for sample in samples:
             for verdict, line in compare_sample(server, sample, list_writes(sample, source.minor), recording):
                 counts[verdict] += 1
+                if verdict == "listed":
+                    listed.append(line)
                 if verdict not in AGREEING:
                     print(line)
     print(f"{counts.total()} writes: " + ", ".join(f"{count} {verdict}" for verdict, count in counts.most_common()))
-    return bool(counts.keys() - AGREEING)
+    known = load_known_differences(KNOWN_DIFFERENCES)
+    matched = {pattern.pattern for pattern in known if any(map(pattern.search, listed))}
+    is_complete = not options.only and source.release == DEFAULT_RELEASE
+    return (is_complete and report_stale_entries(KNOWN_DIFFERENCES, matched)) or bool(counts.keys() - AGREEING)
 
 
 if __name__ == "__main__":
