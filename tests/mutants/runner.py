@@ -160,7 +160,8 @@ class _Server:
         for clear_cache in self.switch.cache_clearers:
             clear_cache()
         self.switch.bug, self.switch.reached, self.outcomes = bug, set(), set()
-        self.is_slow_test = bool(item.get_closest_marker("slow"))
+        has_real_pods = "program_site" in getattr(item, "fixturenames", ())  # Only its pods are other processes.
+        self.is_slow_test = bool(item.get_closest_marker("slow")) and not has_real_pods
         cpu_start, wall_start = _read_cpu_seconds(), time.monotonic()
         item.ihook.pytest_runtest_protocol(item=item, nextitem=item.parent)
         item._report_sections.clear()

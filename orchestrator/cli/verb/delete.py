@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import time
 from typing import Any
 
 from orchestrator.cli.errors import CommandError
@@ -64,9 +63,8 @@ def run(options: argparse.Namespace) -> int:
             select_objects(session, options, options.what), options, delete_object, ResultPrinter(options)
         ):
             report_no_match(session)
-        deadline = time.monotonic() + (options.timeout or WEEK_SECONDS)
         for target, uid in deleted if options.wait == "true" and options.dry_run == "none" else ():
-            if not wait_for_deletion(target, uid, deadline):
+            if not wait_for_deletion(target, uid, options.timeout or WEEK_SECONDS):
                 raise CommandError(f"{target.title} still exists after {options.timeout:.0f} s; it may have finalizers")
     return session.exit_code
 
@@ -90,11 +88,11 @@ def build_delete_options(options: argparse.Namespace) -> Object:
     return body
 
 
-def wait_for_deletion(target: SelectedObject, uid: str, deadline: float) -> bool:
+def wait_for_deletion(target: SelectedObject, uid: str, seconds: float) -> bool:
     """Whether the object has gone or been replaced in time. A user who may not watch the object does not wait."""
     with show_progress(f"waiting until {target.title} is gone"):
         try:
-            return None in target.watch(deadline - time.monotonic(), uid)
+            return None in target.watch(seconds, uid)
         except ApiError as error:
             if error.code not in (403, 404, 405):
                 raise

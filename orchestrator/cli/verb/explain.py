@@ -130,8 +130,9 @@ def format_fields(schemas: Object, schema: Object, indent: int, *, recursive: bo
         lines.append(f"{' ' * indent}{name}\t<{format_type_name(schemas, field)}>{required_marker}")
         child = resolve_element_schema(schemas, field)
         if recursive:
-            if child.get("properties") and id(child) not in seen:
-                child_seen = (*seen, id(child))
+            # ``child`` may be a copy, but its properties are those of the schema that refers to itself.
+            if (properties := child.get("properties")) and id(properties) not in seen:
+                child_seen = (*seen, id(properties))
                 lines += format_fields(schemas, child, indent + 2, recursive=True, seen=child_seen)
             continue
         lines += wrap_paragraph(

@@ -92,7 +92,8 @@ def print_full_objects(session: CommandSession, requested: Sequence[Requested], 
             items = document.get("items") or [] if isinstance(entry, Collection) else [document]
             objects += [(entry.resource, {**type_meta, **item}) for item in items]
     single = len(requested) == 1 and isinstance(requested[0], SelectedObject)
-    if objects or not (single or options.ignore_not_found):
+    has_names = isinstance(requested[0], SelectedObject) if requested else True
+    if objects or not (single or (session.exit_code and not has_names)):  # A failed list must not look empty.
         sort_by_path(objects, options.sort_by, 1)
         for text in output.format_objects(
             objects, options.output, single=single, managed=options.show_managed_fields, headings=not options.no_headers

@@ -37,8 +37,8 @@ def split_targets_and_changes(
         # The first argument selects objects, and the name of a role may contain "=".
         if (equals or argument.endswith("-")) and (targets or has_manifests):
             key = key if equals else key[:-1]
-            if not key or (key in changes and (changes[key] is None) == bool(equals)):
-                raise CommandError(f"{key} is both set and removed" if key else f"{argument!r} has no key", code=2)
+            if not key:
+                raise CommandError(f"{argument!r} has no key", code=2)
             changes[key] = value if equals else None
         elif changes:
             raise CommandError(f"expected key=value or key-, found {argument!r}", code=2)

@@ -21,13 +21,13 @@ from orchestrator.cli.verb.visiting import Result, visit_objects
 
 Object = dict[str, Any]
 CONTAINER_FIELDS = ("containers", "initContainers")
-FIELDS_BY_FLAG = {"--containers": ("env", "resources"), "--limits": ("resources",), "--requests": ("resources",)}
+FIELDS_BY_FLAG = {"--limits": ("resources",), "--requests": ("resources",)}
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("field", choices=tuple(PATCH_BUILDERS), help="what to change")
     add_selection_arguments(parser, "-l --all -f", "image deploy/web web=web:2 · env deploy/web KEY=VALUE OTHER-")
-    parser.add_argument("-c", "--containers", default="*", metavar="NAME", help="env, resources: of these containers")
+    parser.add_argument("-c", "--containers", default="*", metavar="NAME", help="only of these containers")
     parser.add_argument("--limits", default="", metavar="cpu=1,memory=1Gi", help="resources: the new limits")
     parser.add_argument("--requests", default="", metavar="cpu=1,memory=1Gi", help="resources: the new requests")
     add_result_arguments(parser)
@@ -90,11 +90,10 @@ def build_containers_patch(
     for group in CONTAINER_FIELDS:
         for container in template["spec"].get(group) or ():
             names.append(container["name"])
-            if fields := build_patch(container["name"], changes, options):
+            if fnmatchcase(names[-1], options.containers) and (fields := build_patch(names[-1], changes, options)):
                 patch.setdefault(group, []).append({"name": container["name"], **append_variables(container, fields)})
-    unknown = (
-        [name for name in changes if name != "*" and name not in names] if build_patch is build_image_patch else []
-    )
+    named = changes if build_patch is build_image_patch else ()
+    unknown = [name for name in named if name != "*" and not (name in names and fnmatchcase(name, options.containers))]
     if unknown or not patch:
         wanted = ", ".join(unknown) or options.containers
         raise CommandError(f"{title} has no container {wanted}; it has {', '.join(names)}")
@@ -123,8 +122,6 @@ def build_image_patch(name: str, changes: dict[str, str | None], options: argpar
 def build_env_patch(name: str, changes: dict[str, str | None], options: argparse.Namespace) -> Object:
     if not changes:
         raise CommandError("expected KEY=VALUE to set a variable, or KEY- to remove it", code=2)
-    if not fnmatchcase(name, options.containers):
-        return {}
     return {
         "env": [
             {"name": key, "$patch": "delete"} if value is None else {"name": key, "value": value, "valueFrom": None}
@@ -143,7 +140,7 @@ def build_resources_patch(name: str, changes: dict[str, str | None], options: ar
             Quantity.parse(amount)
     except QuantityError as error:
         raise CommandError(f"expected an amount such as 500m or 1Gi, found {amount!r}") from error
-    return {"resources": requirements} if fnmatchcase(name, options.containers) else {}
+    return {"resources": requirements}
 
 
 PATCH_BUILDERS: dict[str, ContainerPatchBuilder] = {

@@ -90,7 +90,13 @@ DIFFERENCES = (
         r"^get .*(--sort-by|-f .* (-l|--selector)).* --ignore-not-found",
         lambda words, kubectl, podium: not kubectl["output"],
     ),
+    Difference("a key may be both set and removed; the last change counts", r" (\w+)(=\w* \1-|- \1=)", accepts_more),
     # Podium refuses more.
+    Difference(
+        "only `rollout restart`, `status` and `history` take a type alone",
+        r"^rollout (undo|pause|resume) \w+( -|$)",
+        refuses,
+    ),
     Difference("`-o wide` is refused before a write, not after it", r"^(?!get).* -o wide", refuses),
     Difference(
         "a client dry run fails if the real command would fail",
@@ -132,6 +138,13 @@ DIFFERENCES = (
         r"^(get -f|apply -f unknown).* '?-o",
         prints_otherwise,
     ),
+    Difference(
+        "`get -o` prints an empty List also with `--ignore-not-found`, but not after a failed list",
+        r"^get .* '?-o",
+        lambda words, kubectl, podium: (
+            prints_otherwise(words, kubectl, podium) and (podium["code"] or not kubectl["output"])
+        ),
+    ),
     Difference("`run --expose` creates the Service first", r"^run .*--expose.* -o name", prints_otherwise),
 )
 
@@ -150,6 +163,9 @@ EXAMPLES = """
     taint nodes node-3 j:PreferNoSchedule
     expose sts/db --name=new
     get deploy,sts --sort-by=.metadata.name --ignore-not-found
+    label cm a k- k=v
+    rollout pause deploy
+    get cm -l app=none --ignore-not-found -o json
     label cm a k=v -o wide
     delete cm missing --dry-run
     set image cronjob/nightly main=new log=new

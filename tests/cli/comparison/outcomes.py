@@ -48,7 +48,7 @@ def run_program(program, site, words):
 def observe(run, site, line):
     """The outcome of a line, and its error messages. The site then has its original state again."""
     words = [word.replace("@/", f"{site.work}/") for word in shlex.split(line)]
-    with site.let_time_pass():
+    with site.around_command():
         code, output, errors = run(site, words)
     # Podium exits with 2 for a malformed line. Only for `diff` do 1 and 2 mean different things in kubectl.
     code = 1 if code == 2 and words[0] != "diff" else code

@@ -1,10 +1,12 @@
 """Clusters on which command lines run one after the other. After each line, a site reports and undoes the changes."""
 
+import gc
 import re
 import shutil
 import threading
+import warnings
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, contextmanager, nullcontext, suppress
+from contextlib import ExitStack, contextmanager, suppress
 
 from podium import Cluster, StatusError
 from tests.cli.comparison import objects
@@ -85,9 +87,6 @@ class Site(ExitStack):
             (self.work / name).parent.mkdir(parents=True, exist_ok=True)
             (self.work / name).write_text(text)
 
-    def let_time_pass(self):
-        return nullcontext()
-
     def take_changes(self):
         if changes := subtract(self.baseline, self.read_state()):
             self.undo(changes)
@@ -110,7 +109,7 @@ class ObjectSite(Site):
         self.reset_nodes()
 
     @contextmanager
-    def let_time_pass(self):
+    def around_command(self):
         """Advance the virtual clock while a command waits, because a controller may repeat a write after a delay."""
         has_ended = threading.Event()
 
@@ -191,6 +190,13 @@ class ProgramSite(Site):
             self.cluster.apply(objects.build("Pod", name, {"app": name, "tier": "x"}, spec=spec))
         for name in ("p", "two"):
             self.cluster.wait(f"pod/{name}")
+
+    @contextmanager
+    def around_command(self):
+        """``exec`` and ``cp`` do not wait for the shutdown of TLS, because their process normally ends at once."""
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+            yield
+            gc.collect()
 
     def read_state(self):
         files = (path for path in self.work.rglob("*") if path.is_file())

@@ -22,7 +22,7 @@ def check_row(site, row):
     lines, *expectations = row.split(" => ")
     expected_code, _, lines = lines.partition(" ")
     try:
-        with site.let_time_pass():
+        with site.around_command():
             results = [run_in_process(site, shlex.split(line)) for line in lines.split(" && ")]
     finally:
         changed = sorted(site.take_changes())

@@ -4,7 +4,9 @@ from tempfile import mkdtemp
 
 import pytest
 
+from orchestrator.cli.verb.containers.daemon_log import LOG_FILES
 from podium import Cluster
+from tests.cli.comparison.outcomes import run_in_process
 from tests.cli.comparison.sites import ObjectSite
 from tests.cli.verb.cases import check_row, parametrize_rows
 
@@ -58,6 +60,13 @@ def history_site(tmp_path_factory):
 1 wait cm -l 'a b' --for=condition=Ready => !nothing matches
 0 cordon -l zone=none => ^No resources found$
 2 cordon => which nodes
+2 rollout undo deploy => which deployments
+2 rollout pause deploy => which deployments
+0 rollout history sts => ^statefulset.apps/db
+0 set image deploy/web '*=new' -c log -o 'jsonpath={..image}' --dry-run => ^web:2 new$
+1 set image deploy/web main=new -c log => has no container main
+1 get secrets -o json --as ann => !items
+0 get cm -l app=none -o json --ignore-not-found => "items": \[\]
 """)
 def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
     check_row(object_site, row)
@@ -95,6 +104,36 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 2 run new --image a --attach --dry-run=client => leave out --dry-run
 2 run new --image a --attach -o name => leave out --dry-run
 2 logs p --data-dir notes => needs --daemon
+2 delete pod p --force --grace-period 30 => leave out --force
+0 delete pod p --force --grace-period 0 => changed: pods/default/p
+2 events --types error => expected Normal or Warning
+2 run new --image a --expose => needs --port
+2 run new --image a --rm => needs -i
+0 run new --image a --env A=1 --image-pull-policy Never --dry-run -o yaml => name: A => Policy: Never => !tty => !stdin
+2 create token default --audience '' => may not be empty
+2 create token default --bound-object-kind Pod => needs --bound-object-kind and
+2 create pdb new --selector a=b => --min-available
+2 create clusterrolebinding new --role a --user ann => takes --clusterrole
+2 create rolebinding new --role a --serviceaccount shop => expected NAMESPACE:NAME
+2 create service clusterip new --tcp 80 --external-name a.example => does not take --external-name
+0 create service nodeport new --tcp 80 --node-port 30080 --dry-run -o yaml => nodePort: 30080
+2 create service nodeport new --node-port 30080 => needs --tcp
+0 create ingress new --class a --rule a/x=web:80 --rule a/y=web:80 --dry-run -o 'jsonpath={..ingressClassName} {..host}'
+    => ^a a$
+2 create ingress new --default-backend web => expected SERVICE:PORT
+2 create secret docker-registry new --docker-username u => needs --docker-username and --docker-password
+0 create secret docker-registry new --docker-username u --docker-password '' --dry-run => created
+0 create secret tls new --cert a.yaml --key a.yaml --type kubernetes.io/tls --dry-run => created
+2 create secret tls new --cert a.yaml --key a.yaml --type Opaque => has the type kubernetes.io/tls
+0 create cm new --from-file folder --dry-run -o 'jsonpath={.data}' => c.yaml => !below
+0 label cm a k- k=v --list --dry-run => ^k=v$
+2 label cm a =v => has no key
+0 auth can-i --list --no-headers => !Resources
+2 taint node-1 k=v => no taint given
+0 taint node-3 k=1:NoSchedule => tainted
+2 wait pod/p --for=condition= => expected condition=NAME
+2 wait pod/p --for=jsonpath= => expected condition=NAME
+2 diff -f a.yaml --at 1s => -f
 """)
 def test_a_flag_has_its_effect_or_is_refused(object_site, row):
     check_row(object_site, row)
@@ -129,6 +168,28 @@ def test_a_flag_has_its_effect_or_is_refused(object_site, row):
     => changed: nodes//node-1 poddisruptionbudgets/default/new
 0 create pdb new --selector app=p --min-available 1 && drain node-1 --force --disable-eviction
     => changed: nodes//node-1 poddisruptionbudgets/default/new pods/default/p
+1 drain node-2 --force => has emptyDir data
+0 drain node-2 --force --delete-emptydir-data => changed: pods/default/q
+1 create role new --verb get,list,patch --resource nodes,pods && drain node-1 --force --as ann => forbidden
+    => changed: roles/default/new
+1 delete cm a --as ann --ignore-not-found => forbidden
+1 patch cm a -p 'metadata: {finalizers: [a/b]}' && delete cm a --timeout 1s => still exists after 1 s
+    => changed: configmaps/default/a
+1 wait pod/p '--for=jsonpath={.metadata.deletionTimestamp}' --timeout 0
+1 annotate cm a k= && wait cm/a '--for=jsonpath={.metadata.annotations.k}' --timeout 0 => changed: configmaps/default/a
+1 label cm a k=v --dry-run && apply -f a.yaml --field-manager other => --force-conflicts takes the fields over
+1 apply -f a.yaml --as ann => forbidden => !--force-conflicts
+0 get cm/a secret/a --no-headers => \Aconfigmap/a .*\nsecret/a
+0 get cm -A -l app=none => ^No resources found$
+0 get cm -l app=b -w --request-timeout 1s => \ANAME .*\nb .*\n\Z
+0 get cm -l app=none -w --request-timeout 1s => !.
+0 describe cronjob/nightly sts/db => ^Name: +db
+0 explain pod.spec.containers => ^  image\t
+0 explain crd.spec.versions.schema -R => openAPIV3Schema
+0 patch svc web -p '{metadata: {labels: {kubernetes.io/cluster-service: "true"}}, spec: {ports: [{port: 443}]}}'
+    --type merge && cluster-info -n default => services/https:web:/proxy => changed: services/default/web
+1 patch sts db -p '{metadata: {labels: {a: b}}}' --dry-run && expose cronjob/nightly --port 80
+1 top nodes missing => !metrics server
 1 wait pod/missing --for=condition=Ready => --for=create waits for its creation
 1 wait pod/p --for=delete --timeout 0 => it still exists
 1 wait deploy/stuck '--for=jsonpath={.status.readyReplicas}=1' --timeout 0 => 0 of 1 pods ready
@@ -187,6 +248,9 @@ def test_a_verb_says_what_it_has_done(object_site, row):
 0 why pod/p => \Apod/p shows no problem => !also matches
 0 why web => this is about deployment/web; the name also matches service/web
 0 why svc/web => forwards port 80 -> 80
+0 create service clusterip new --tcp 80 && why svc/new => Next: => changed: services/default/new
+0 why pod/p --short --json => \A\{"sentence": ""
+1 why a,b => no resource type
 1 why nothing => found no object named 'nothing' in default
 2 why pods => expected one object
 2 why all => expected one object
@@ -239,6 +303,9 @@ def test_a_verb_that_kubectl_lacks_has_its_outcome(object_site, row):
 0 delete cm c && undelete cm/c => ^configmap/c created again$
 0 delete cm c && undelete cm/c --dry-run => created again \(dry run\)$ => changed: configmaps/default/c
 0 delete cm c && undelete cm/c --dry-run=false => created again$
+0 create service clusterip new --clusterip None && delete svc new && undelete svc/new && get svc/new => None
+    => changed: services/default/new
+0 label cm a k=v && history cm/a --revision START => ^kind: ConfigMap => !k: v => changed: configmaps/default/a
 0 delete svc web && undelete svc/web => created again
 1 undelete cm/a => exists
 1 undelete cm/never => is unknown
@@ -253,6 +320,63 @@ def test_a_verb_that_kubectl_lacks_has_its_outcome(object_site, row):
 def test_the_history_of_an_object_is_shown_and_restored(history_site, row):
     start = max(int(obj["metadata"]["resourceVersion"]) for *_, obj in history_site.list_objects())
     check_row(history_site, row.replace("START", str(start)))
+
+
+@parametrize_rows(r"""
+0 logs pod two -c side => ^side 1$
+0 logs two side --tail 1 => \Aside 12\n\Z
+2 logs pod/two side -c main => does not take --container
+2 logs => expected a pod
+2 logs p main extra => expected a pod
+2 logs p --since 1h --since-time 2026-01-02T03:04:05Z => does not take --since-time
+2 logs two --all-containers -c main => does not take --container
+2 logs p --tail -2 => expected -1 or more
+0 logs -l app=p => \Amain 3$
+0 logs -l app=p --tail -1 => \Amain 1$
+0 logs -l app=p --tail 1 --prefix => \A\[pod/p/main\] main 12\n\Z
+2 exec p => no command given
+2 exec p echo a -R b => put -- before a command
+0 exec p -- echo a -R b => ^a -R b$
+3 exec p -- sh -c 'echo out; echo error >&2; exit 3' => \Aout\nerror\n\Z
+0 exec -t p -- sh -c 'test -t 1 || echo pipe' => ^pipe$
+0 exec -f pod.yaml -- echo a => ^a$
+1 exec -f empty.yaml -- echo a
+2 cp a.yaml b.yaml
+2 cp p:a p:b
+2 cp '' p:a
+2 cp p:a ''
+4 run once --image podium/sh --restart Never --rm --attach --command -- sh -c 'echo done; exit 4' => \Adone\n\Z
+0 run again --image podium/sh --restart Always --rm --attach --command -- echo done => \Adone\n\Z
+1 run absent --image podium/sh --restart Never --attach --rm --command -- true && wait pod/absent --for=delete
+    && get pod absent => not found
+""")
+def test_a_verb_reaches_the_program_of_a_container(program_site, row):
+    check_row(program_site, row)
+
+
+@pytest.mark.parametrize(
+    ("editor", "row"),
+    [
+        ("sed -i s/old/new/", "0 edit cm a => ^configmap/a edited$ => changed: configmaps/default/a"),
+        ("true", "0 edit cm a => ^configmap/a not changed$"),
+        ("false", "1 edit cm a => exited with code 1"),
+    ],
+)
+def test_edit_stores_only_a_text_that_the_editor_has_changed(object_site, monkeypatch, editor, row):
+    monkeypatch.setenv("KUBE_EDITOR", editor)
+    check_row(object_site, row)
+
+
+@pytest.mark.parametrize(
+    ("flags", "expected"),
+    [("", "1 2 3"), ("--tail 1", "3"), ("--since-time 2026-01-02T00:00:00Z", "2 3"), ("--since 1s", "")],
+)
+def test_the_log_of_the_daemon_starts_at_the_requested_line(object_site, tmp_path, flags, expected):
+    current, rotated = LOG_FILES[:2]
+    (tmp_path / rotated).write_text("2026-01-01T00:00:00Z 1\n")
+    (tmp_path / current).write_text("2026-01-02T00:00:00Z 2\n2026-01-03T00:00:00Z 3\n")
+    code, output, _ = run_in_process(object_site, ["logs", "--daemon", f"--data-dir={tmp_path}", *flags.split()])
+    assert (code, output.split()[1::2]) == (0, expected.split())
 
 
 @parametrize_rows(r"""

@@ -40,6 +40,8 @@ def run(options: argparse.Namespace) -> int:
     command = [*options.words, *options.after]
     if not command:
         raise CommandError("no command given; usage: podium exec POD -- COMMAND", code=2)
+    if options.recursive and not options.filename:
+        raise CommandError("-R needs -f; put -- before a command with options: podium exec POD -- COMMAND", code=2)
     with CommandSession.from_options(options) as session:
         if has_manifests(options):
             targets = select_all_or_fail(session, options, [] if options.what is None else [options.what])

@@ -21,7 +21,7 @@ PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
 DATA_KEY = re.compile(r"[-.\w]+", re.ASCII)
 """Keys are checked here because the server quotes an invalid key, and a mistyped key can contain a secret value."""
 SECRET_FLAGS = {
-    "generic": "--type --from-literal --from-env-file --from-file",
+    "generic": "--from-literal --from-env-file --from-file",
     "tls": "--cert --key",
     "docker-registry": "--docker-server --docker-username --docker-password --docker-email",
 }
@@ -123,8 +123,8 @@ def add_secret_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--docker-server", default="https://index.docker.io/v1/", help="docker-registry: address of the registry"
     )
-    parser.add_argument("--docker-username", default="", help="docker-registry: the user")
-    parser.add_argument("--docker-password", default="", help="docker-registry: the password")
+    parser.add_argument("--docker-username", help="docker-registry: the user")
+    parser.add_argument("--docker-password", help="docker-registry: the password")
     parser.add_argument("--docker-email", default="", help="docker-registry: the email address")
     parser.set_defaults(has_secret_arguments=True)
 
@@ -135,6 +135,8 @@ def build_secret(options: argparse.Namespace) -> Object:
     foreign = [flag for word, flags in SECRET_FLAGS.items() if word != options.type_word for flag in flags.split()]
     refuse_flags(options, f"create secret {options.type_word}", *foreign)
     kind, values = collect_secret_values(options)
+    if options.type not in ("", kind):
+        raise CommandError(f"create secret {options.type_word} has the type {kind}, not {options.type}", code=2)
     encoded = {key: b64encode(value).decode() for key, value in values.items()}
     manifest = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": options.name}, "type": kind}
     return {**manifest, **({"data": encoded} if encoded else {})}
@@ -148,7 +150,7 @@ def collect_secret_values(options: argparse.Namespace) -> tuple[str, dict[str, b
             raise CommandError("create secret tls needs --cert and --key", code=2)
         return "kubernetes.io/tls", {"tls.crt": read_file(options.cert), "tls.key": read_file(options.key)}
     user, password = options.docker_username, options.docker_password
-    if not user or not password:
+    if user is None or password is None:
         raise CommandError("create secret docker-registry needs --docker-username and --docker-password", code=2)
     email = {"email": options.docker_email} if options.docker_email else {}
     entry = {"username": user, "password": password, **email, "auth": b64encode(f"{user}:{password}".encode()).decode()}

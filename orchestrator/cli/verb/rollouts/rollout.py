@@ -35,7 +35,7 @@ ACTIONS_BY_FLAG = {
 
 def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("action", choices=tuple(ACTIONS), help="what to do")
-    add_selection_arguments(parser, "-l -f", "deploy/web · statefulset db · deploy (all of them)")
+    add_selection_arguments(parser, "-l -f", "deploy/web · statefulset db")
     parser.add_argument(
         "--revision", type=int, default=0, help="history: show this revision in detail · status: fail at any other"
     )
@@ -56,8 +56,9 @@ def run(options: argparse.Namespace) -> int:
             raise CommandError(f"{target.title} has no rollout; only {', '.join(KINDS)} have one")
         return ACTIONS[options.action](target, options)
 
-    # `-l "$UNSET"` must not restart everything.
-    return visit_selection(options, options.what, run_action, bare_type=options.label_selector is None)
+    # `-l "$UNSET"` must not restart everything, and `undo deploy $UNSET` must not roll everything back.
+    bare_type = options.label_selector is None and options.action in ("history", "restart", "status")
+    return visit_selection(options, options.what, run_action, bare_type=bare_type)
 
 
 def watch_rollout_status(target: SelectedObject, options: argparse.Namespace) -> None:
