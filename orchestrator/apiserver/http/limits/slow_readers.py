@@ -263,14 +263,20 @@ class SlowReaderMonitor:
 
     def _update_room(self, slow_bytes: dict[Sender, int], user_bytes: Counter[str | None]) -> None:
         """Stalled readers alone keep no list waiting, because they give way to newer responses. A single user, whose
-        response may exceed every budget, does not keep other users waiting."""
+        response may exceed every budget, does not keep other users waiting, and a user's largest response does not
+        keep that user waiting. Slow relays may last for hours, so only ``MAX_SLOW_BYTES`` limits them."""
+        largest: Counter[str | None] = Counter()
         for connection, size in slow_bytes.items():
-            user_bytes[connection.caller] += size
-        slow_users = {connection.caller for connection in slow_bytes}
-        self._full_users = {user for user in slow_users if user_bytes[user] >= MAX_USER_UNREAD_BYTES}
-        self._is_full = bool(slow_users) and len(user_bytes) > 1 and user_bytes.total() >= MAX_UNREAD_BYTES
+            if not self._is_relay(self._slow_transports[connection]):
+                user_bytes[connection.caller] += size
+                largest[connection.caller] = max(largest[connection.caller], size)
+        self._full_users = {user for user, size in largest.items() if user_bytes[user] - size >= MAX_USER_UNREAD_BYTES}
+        self._is_full = bool(largest) and len(user_bytes) > 1 and user_bytes.total() >= MAX_UNREAD_BYTES
         self._checked.set()
         self._checked.clear()
+
+    def _is_relay(self, transport: asyncio.Transport) -> bool:
+        return transport not in self.writing_streams and transport.get_extra_info("response_bytes") is None
 
     def _disconnect(self, connection: Sender) -> None:
         self._blocked.pop(connection).transport.abort()

@@ -60,7 +60,7 @@ async def test_new_lists_wait_for_slow_lists_and_then_get_429(protocol):
         ann, bob = await scene.add_user("ann"), await scene.add_user("bob")
         await scene.store_megabytes(14)
         ann.bytes_per_second = 1e6
-        slow = [ann.open(CONFIG_MAPS) for _ in range(MAX_USER_UNREAD_BYTES // 14_000_000 + 1)]
+        slow = [ann.open(CONFIG_MAPS) for _ in range(MAX_USER_UNREAD_BYTES // 14_000_000 + 2)]
         await scene.run_until(lambda: all(call.status for call in slow))
         await scene.run(2)
         same_user, small = scene.add_client(ann.token), f"{CONFIG_MAPS}?labelSelector=absent"
@@ -126,6 +126,19 @@ async def test_quiet_logs_continue_beside_a_download_and_keep_no_list_waiting(pr
         assert all(not log.outcome and len(log.received) > size for log, size in zip(logs, sizes, strict=True))
 
 
+@both_protocols
+async def test_busy_logs_that_are_read_slowly_keep_no_list_waiting(protocol):
+    async with start_relay(protocol) as (scene, server):
+        clients = [scene.add_client("") for _ in range(MAX_USER_UNREAD_BYTES // RELAY_BYTES + 8)]
+        for client in clients:
+            client.bytes_per_second = 300_000
+            client.open("/busy")
+        await scene.run(4 * CHECK_SECONDS)
+        turn = asyncio.create_task(server.blocking_observer.take_list_turn("ann", exempt=False))
+        await scene.run_until(turn.done, CHECK_SECONDS / 2)
+        turn.result().release()
+
+
 async def test_the_streams_of_a_connection_that_is_not_read_are_cut_to_the_budget():
     async with start_relay("http2") as (scene, server):
         client, count = scene.add_client(""), MAX_USER_UNREAD_BYTES // RELAY_BYTES
@@ -162,6 +175,20 @@ async def test_the_slow_readers_of_all_users_share_a_budget(missing_bytes, exemp
     await time.advance(CHECK_SECONDS)
     assert turn.done() != waits
     monitor.remove_blocked(connections[0])
+    await time.advance(CHECK_SECONDS)
+    turn.result().release()
+
+
+@pytest.mark.parametrize(("missing_bytes", "waits"), [(1, False), (0, True)])
+async def test_the_largest_slow_response_of_a_user_keeps_no_list_waiting(missing_bytes, waits):
+    time, monitor = ManualTime(), SlowReaderMonitor()
+    sizes = (2 * MAX_USER_UNREAD_BYTES, MAX_USER_UNREAD_BYTES - missing_bytes)
+    connections = [SlowConnection(monitor, "ann", size) for size in sizes]
+    await time.advance(CHECK_SECONDS)
+    turn = asyncio.create_task(monitor.take_list_turn("ann", exempt=False))
+    await time.advance(CHECK_SECONDS)
+    assert turn.done() != waits
+    monitor.remove_blocked(connections[1])
     await time.advance(CHECK_SECONDS)
     turn.result().release()
 
