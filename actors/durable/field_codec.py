@@ -11,6 +11,7 @@ from actors.codec import Codec
 from actors.durable.migrations.plain_data import list_extra_paths, merge_unknown_data
 from actors.durable.read_back import check_read_back, warn_about_type_change
 from actors.durable.snapshot import EncodedFields
+from actors.encoding.records import add_omitted_defaults, store_class_defaults
 from actors.encoding.supplement import unwrap, wrap
 from actors.encoding.typed import TypedCodec
 from actors.errors import Unpackable
@@ -47,7 +48,7 @@ class FieldCodec:
                 warn_about_type_change(self.types[name], default, value)
             setattr(self._actor, name, value)
             body = self._checked[name] = self.types[name].encode_wrapped(value)
-            if list_extra_paths(self._codec, body, stored[name], name):
+            if self._has_new_defaults(name, body, stored[name]):
                 with suppress(ValueError):
                     self._stored[name] = self._prepare_field(name, body)
                     has_new_values = True
@@ -55,6 +56,14 @@ class FieldCodec:
             if body != written.get(name) and self._stored[name] != self._checked.get(name):
                 self._hidden[name] = written.get(name, b""), self._checked.get(name, b"")
         return has_new_values
+
+    def _has_new_defaults(self, name: str, body: bytes, stored: bytes) -> bool:
+        if self.types[name].declared.has_omitted_defaults:
+            body = self._add_omitted_defaults(name, body)
+        supplement, stored_supplement = unwrap(body)[1], unwrap(stored)[1]
+        if supplement and stored_supplement and list_extra_paths(self._codec, supplement, stored_supplement, name):
+            return True  # A model has a new private attribute or excluded field.
+        return bool(list_extra_paths(self._codec, body, stored, name))
 
     def encode(self) -> EncodedFields:
         """Encode the current values, to detect changes or to pass to ``prepare``. Raises ``Unpackable``."""
@@ -94,17 +103,31 @@ class FieldCodec:
     def _prepare_field(self, name: str, body: bytes) -> bytes:
         typed, value = self.types[name], getattr(self._actor, name)
         check_read_back(self._codec, typed, value, *unwrap(body))
-        if self._stored.get(name) == self._checked.get(name):
-            return body
-        return keep_unknown_data(self._codec, typed, value, (self._stored[name], self._checked[name], body))
+        if self._stored.get(name) != self._checked.get(name):
+            body = keep_unknown_data(self._codec, typed, value, (self._stored[name], self._checked[name], body))
+        return self._add_omitted_defaults(name, body) if typed.declared.has_omitted_defaults else body
+
+    def _add_omitted_defaults(self, name: str, body: bytes) -> bytes:
+        typed, value, (plain, supplement) = self.types[name], getattr(self._actor, name), unwrap(body)
+        data = self._codec.decode_value(plain)
+        add_omitted_defaults(value, data)
+        with suppress(ValueError, TypeError):
+            plain = self._codec.encode_raw(data)
+            supplement = typed.update_checksums(plain, supplement)
+            check_read_back(self._codec, typed, value, plain, supplement)
+            return wrap(plain, supplement)
+        return body
 
 
 def decode_named(name: str, typed: TypedCodec, parts: tuple[bytes, bytes]) -> Any:
     """Decode a plain form and its supplement. Raises a ``ValueError`` that names the field or event."""
     try:
-        return typed.decode_stored(*parts)
+        value = typed.decode_stored(*parts)
     except msgspec.MsgspecError as error:
         raise ValueError(f"{name}: {error}") from error
+    if typed.declared.has_class_defaults:
+        store_class_defaults(value)
+    return value
 
 
 def keep_unknown_data(codec: Codec, typed: TypedCodec, value: Any, versions: tuple[bytes, bytes, bytes]) -> bytes:

@@ -3,6 +3,7 @@
 Modules in reading order: ``custom_types`` (registered types and the codec's hooks), ``pydantic_models``,
 ``annotations`` (reads them), ``declared`` (the classes that an annotation permits), ``exact`` (values with their
 classes), ``supplement`` (where exact values are kept in a body), ``unions`` (of models and dataclasses), ``difference``
-(compares a value with its copy), ``typed`` (the codec of one annotation), ``refusals``, ``report`` (statuses and
-statistics that web frameworks can return).
+(compares a value with its copy), ``typed`` (the codec of one annotation), ``relocation`` (moves exact values with
+their data), ``records`` (omitted and undeclared fields), ``refusals``, ``report`` (statuses and statistics that web
+frameworks can return).
 """

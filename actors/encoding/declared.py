@@ -5,15 +5,19 @@ from __future__ import annotations
 import dataclasses
 import types
 import zlib
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import datetime, time
+from enum import Enum
 from functools import cache
+from itertools import islice, permutations
 from typing import Annotated, Any, Literal, Union, get_args, get_origin, is_typeddict
 
 from actors.encoding.annotations import read_type_hints
 from actors.encoding.custom_types import Address, is_pydantic_model, is_record
 
 UNION_TYPES = (Union, types.UnionType)
+MAX_TRIED_RENAMINGS = 720
+"""Enough for any new names of the six classes of one annotation."""
 
 
 class DeclaredClasses:
@@ -31,6 +35,11 @@ class DeclaredClasses:
         """Whether msgspec alone may lose a part of a value that fits the annotation."""
         records = [cls for cls in classes if cls is not annotation and is_record(cls)]
         self.has_subclassed_record = any(sub not in classes for cls in records for sub in iter_subclasses(cls))
+        defaults = [field for cls in classes if dataclasses.is_dataclass(cls) for field in _list_defaults(cls)]
+        self.has_class_defaults = bool(defaults)
+        """Whether a decoded dataclass may read a default from its class."""
+        self.has_omitted_defaults = not all(field.init for field in defaults) or any(map(_omits_defaults, classes))
+        """Whether msgspec omits defaults even of the records that the application has created."""
 
     def __contains__(self, cls: type) -> bool:
         name = format_class_name(cls)
@@ -55,6 +64,14 @@ class DeclaredClasses:
         """Include the subclasses that were defined meanwhile. Of two classes with one name, the annotated one wins."""
         hints = [*iter_hints(self._annotation, with_subclasses=True), *iter_hints(self._annotation)]
         self._by_name = {format_class_name(hint): hint for hint in hints if isinstance(hint, type)}
+
+
+def _list_defaults(cls: Any) -> list[dataclasses.Field[Any]]:
+    return [field for field in dataclasses.fields(cls) if field.default is not dataclasses.MISSING]
+
+
+def _omits_defaults(cls: type) -> bool:
+    return bool(getattr(getattr(cls, "__struct_config__", None), "omit_defaults", False))
 
 
 def describe_redefinition(cls: type, others: Iterable[type]) -> str:
@@ -86,16 +103,45 @@ def compute_field_signatures(cls: type) -> dict[str, int]:
     return {name: zlib.crc32(_describe_type(hint).encode()) for name, hint in _read_field_types(cls).items()}
 
 
-def _describe_type(annotation: Any) -> str:
+def find_renamings(cls: type, field: str, signature: int, old_names: Collection[str]) -> dict[str, type] | None:
+    """The classes that have replaced those with ``old_names``, if only that has changed the signature of a field."""
+    annotation = _read_field_types(cls).get(field)
+    short_names = [name.rpartition(":")[2].rpartition(".")[2] for name in old_names]
+    matches = [
+        dict(zip(old_names, classes, strict=True))
+        for classes in islice(permutations(_list_named_classes(annotation), len(old_names)), MAX_TRIED_RENAMINGS)
+        if zlib.crc32(_describe_type(annotation, dict(zip(classes, short_names, strict=True))).encode()) == signature
+    ]
+    return matches[0] if len(matches) == 1 else None
+
+
+def is_empty_for_any_class(cls: type, field: str, empty: type) -> bool:
+    """Whether a field names a class, and permits None or an ``empty`` collection, whatever that class is called."""
+    annotation = _read_field_types(cls).get(field)
+    members = [get_origin(member) or member for member in list_union_members(annotation)]
+    return empty in members and bool(_list_named_classes(annotation))
+
+
+def _list_named_classes(annotation: Any) -> list[type]:
+    """The models, records and enums that ``annotation`` itself names."""
+    if get_origin(annotation) is not None:
+        return list(dict.fromkeys(cls for argument in get_args(annotation) for cls in _list_named_classes(argument)))
+    is_class = isinstance(annotation, type)
+    is_named = is_class and (is_pydantic_model(annotation) or is_record(annotation) or issubclass(annotation, Enum))
+    return [annotation] if is_named else []
+
+
+def _describe_type(annotation: Any, names: Mapping[type, str] = types.MappingProxyType({})) -> str:
     """A description that depends neither on modules nor on the way in which a union is written."""
     origin, arguments = get_origin(annotation), get_args(annotation)
+    if isinstance(annotation, type) and annotation in names:
+        return names[annotation]
     if origin is None:
         return getattr(annotation, "__name__", None) or repr(annotation)
     if origin is Annotated:
-        return _describe_type(arguments[0])
-    if origin in UNION_TYPES:
-        return "|".join(sorted(map(_describe_type, arguments)))
-    return f"{_describe_type(origin)}[{','.join(map(_describe_type, arguments))}]"
+        return _describe_type(arguments[0], names)
+    parts = [_describe_type(argument, names) for argument in arguments]
+    return "|".join(sorted(parts)) if origin in UNION_TYPES else f"{_describe_type(origin)}[{','.join(parts)}]"
 
 
 def list_union_members(hint: Any) -> list[Any]:

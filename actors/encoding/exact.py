@@ -10,7 +10,7 @@ import ipaddress
 import re
 import sys
 from collections import Counter, OrderedDict, deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from datetime import date, datetime, time, timedelta, timezone, tzinfo
 from decimal import Decimal
 from enum import Enum
@@ -24,7 +24,13 @@ import msgspec
 
 from actors.encoding import custom_types
 from actors.encoding.custom_types import Address, find_registered_base, is_pydantic_model, list_record_fields
-from actors.encoding.declared import DeclaredClasses, compute_field_signatures, format_class_name
+from actors.encoding.declared import (
+    DeclaredClasses,
+    compute_field_signatures,
+    find_renamings,
+    format_class_name,
+    is_empty_for_any_class,
+)
 
 
 class Inexact(ValueError):
@@ -218,6 +224,16 @@ class ExactReader:
 
     def __init__(self, declared: DeclaredClasses) -> None:
         self._declared = declared
+        self._renamed: dict[str, type] = {}  # by the name that the writer used
+
+    def is_unknown_model(self, data: Any) -> bool:
+        """Whether ``data`` is a model whose class has another name here, or does not exist."""
+        return isinstance(data, list) and data[:1] == ["model"] and self._declared.find(data[1]) is None
+
+    def read_renamed(self, cls: type, data: Any, plain: Any) -> Any:
+        """Read an unknown model as the class that its annotation names now. Raises ``Inexact``."""
+        self._renamed[data[1]] = cls
+        return self.read(data, plain)
 
     def read(self, data: Any, plain: Any = msgspec.UNSET) -> Any:
         """``plain`` is the decoded plain form of a value that is not inside a model. Raises ``Inexact``."""
@@ -240,7 +256,7 @@ class ExactReader:
         cls = self._require_class(name)
         if tag == "enum" and issubclass(cls, Enum):
             return cls(self.read(data))
-        if tag == "record" and list_record_fields(cls) is not None and data == compute_field_signatures(cls):
+        if tag == "record" and list_record_fields(cls) is not None and self._has_same_fields(cls, data, attributes):
             return _create_record(cls, {key: self.read(item) for key, item in attributes.items()})
         if tag in ("secret", "json"):
             from actors.encoding.pydantic_models import SECRET_TYPES, find_adapter  # pydantic is optional
@@ -273,18 +289,43 @@ class ExactReader:
         """The values of the fields that have the same type here."""
         signatures, values = compute_field_signatures(cls), {}
         for name, (signature, *exact) in data.fields.items():
-            if signatures.get(name) == signature:
+            if signatures.get(name) == signature or (exact and self._has_renamed_type(cls, name, signature, exact[0])):
                 try:
                     values[name] = self.read(exact[0]) if exact else plain[name]
                 except Inexact:
                     continue
         return values
 
+    def _has_same_fields(self, cls: type, written: dict[str, int], attributes: dict[str, Any]) -> bool:
+        signatures = compute_field_signatures(cls)
+        if signatures == written or signatures.keys() != written.keys():
+            return signatures == written
+        changed = [name for name in written if written[name] != signatures[name]]
+        return all(self._has_renamed_type(cls, name, written[name], attributes.get(name, "")) for name in changed)
+
+    def _has_renamed_type(self, cls: type, field: str, signature: int, exact: Any) -> bool:
+        """Whether the type of a field differs from the writer's only in the names of classes."""
+        if exact is None or (isinstance(exact, list) and len(exact) == 1):
+            return is_empty_for_any_class(cls, field, type(None) if exact is None else FORMS[exact[0]].cls)
+        old_names = [name for name in dict.fromkeys(_iter_class_names(exact)) if self._declared.find(name) is None]
+        renamings = find_renamings(cls, field, signature, old_names) if old_names else None
+        self._renamed |= renamings or {}
+        return renamings is not None
+
     def _require_class(self, name: str) -> Any:
-        cls = self._declared.find(name)
+        cls = self._declared.find(name) or self._renamed.get(name)
         if cls is None:
             raise Inexact(f"the class {name} is not known here")
         return cls
+
+
+def _iter_class_names(exact: Any) -> Iterator[str]:
+    """The models, records and enums in ``exact``, without those in their fields."""
+    if isinstance(exact, list) and exact[0] in ("model", "record", "enum"):
+        yield exact[1]
+    elif isinstance(exact, list) and exact[0] in FORMS:
+        for part in exact[1:]:
+            yield from _iter_class_names(part)
 
 
 def _create_record(cls: Any, attributes: dict[str, Any]) -> Any:

@@ -7,7 +7,7 @@ Python mode, because its JSON mode masks secrets and rejects arbitrary bytes. ``
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from copy import copy
 from datetime import date, datetime
 from functools import cache, cached_property, reduce
@@ -20,8 +20,10 @@ from typing import Any, Union, get_args, get_origin
 import msgspec
 from pydantic import (
     BaseModel,
+    BeforeValidator,
     FutureDate,
     FutureDatetime,
+    PlainValidator,
     PydanticUserError,
     RootModel,
     Secret,
@@ -29,6 +31,7 @@ from pydantic import (
     SecretStr,
     TypeAdapter,
     ValidationError,
+    WrapValidator,
 )
 
 from actors.encoding.supplement import CLASS_KEY, UNSET_KEY
@@ -138,6 +141,25 @@ def has_undeclared_attributes(model: BaseModel) -> bool:
 def converts_input(cls: type[BaseModel]) -> bool:
     """Whether ``cls`` has a validator that can convert the data of another version of the class."""
     return any(validator.info.mode != "after" for validator in cls.__pydantic_decorators__.model_validators.values())
+
+
+def list_unconverted_fields(cls: type[BaseModel]) -> list[str] | None:
+    """The fields whose data reaches pydantic as it is. None if the application converts the data of the whole model."""
+    decorators = cls.__pydantic_decorators__
+    if converts_input(cls) or cls.__pydantic_custom_init__ or decorators.root_validators:
+        return None
+    validators: list[Any] = [*decorators.field_validators.values(), *decorators.validators.values()]
+    converted = {name for validator in validators if validator.info.mode != "after" for name in validator.info.fields}
+    return [
+        name
+        for name, field in cls.__pydantic_fields__.items()
+        if converted.isdisjoint((name, "*")) and not _has_input_validator([field.annotation, *field.metadata])
+    ]
+
+
+def _has_input_validator(hints: Iterable[Any]) -> bool:
+    kinds = (BeforeValidator, PlainValidator, WrapValidator)
+    return any(isinstance(hint, kinds) or _has_input_validator(get_args(hint)) for hint in hints)
 
 
 @cache

@@ -2,7 +2,7 @@
 
 A supplement is a list of *corrections*. Each has the position of a time or a model in the plain form, a checksum of the
 data at that position, and the exact form. If an earlier release or a migration changes the data, the checksum no longer
-matches, and the data is decoded as it is.
+matches, and the data is decoded as it is. ``relocation`` follows the data that a migration only moves.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ import dataclasses
 import zlib
 from collections.abc import Callable, Iterable
 from contextlib import suppress
+from copy import copy
 from datetime import UTC, datetime, time
 from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -28,7 +29,7 @@ from actors.encoding.custom_types import (
 )
 from actors.encoding.declared import DeclaredClasses
 from actors.encoding.difference import Comparison, warn_about_change
-from actors.encoding.exact import ExactReader, ExactWriter, Inexact
+from actors.encoding.exact import ExactReader, ExactWriter, Inexact, ModelData
 from actors.log import warn_once
 
 if TYPE_CHECKING:
@@ -90,8 +91,8 @@ class TypedCodec:
             self._facts = _find_facts(annotation, subject)
         except TypeError:  # The annotation has metadata that is not hashable.
             self._facts = TypeFacts(annotation)
-        self._declared = self._facts.declared
-        self.needs_supplement = self._declared.needs_supplement or self._facts.has_unions
+        self.declared = self._facts.declared
+        self.needs_supplement = self.declared.needs_supplement or self._facts.has_unions
         """Whether values need this codec. Otherwise msgspec alone encodes and decodes them."""
 
     def get_plain_decoder(self) -> Callable[[bytes], Any]:
@@ -109,9 +110,9 @@ class TypedCodec:
         """The plain form and the supplement, which is empty if the plain form loses nothing."""
         named = self._facts.unions.add_class_names(value) if self._facts.has_unions else value
         plain = self._formats.encode(named)
-        if not self._declared.needs_supplement or self._has_only_plain_times(value):
+        if not self.declared.needs_supplement or self._has_only_plain_times(value):
             return plain, b""
-        writer = ExactWriter(self._declared)
+        writer = ExactWriter(self.declared)
         try:
             corrections = self._list_corrections(writer, named, plain)
             supplement = self._formats.encode(corrections) if corrections else b""
@@ -164,7 +165,7 @@ class TypedCodec:
         _collect_lossy_parts(tree, (), parts)
         if not parts:
             return []
-        corrections, plain_parts = [], _find_parts(self._formats.decode_untyped(plain), parts)
+        corrections, plain_parts = [], find_parts(self._formats.decode_untyped(plain), parts)
         for position, part in parts.items():
             data = plain_parts[position]
             try:
@@ -180,7 +181,7 @@ class TypedCodec:
         if not supplement:
             return b""
         corrections = {tuple(position): exact for position, _, exact in self._formats.decode_untyped(supplement)}
-        parts = _find_parts(self._formats.decode_untyped(plain), corrections)
+        parts = find_parts(self._formats.decode_untyped(plain), corrections)
         encode = self._formats.encode
         return encode([(position, zlib.crc32(encode(data)), corrections[position]) for position, data in parts.items()])
 
@@ -193,10 +194,10 @@ class TypedCodec:
 
     def check_sample(self, value: Any, body: bytes) -> None:
         """Check one of the first values. All are checked if a field's class has subclasses, which would be lost."""
-        if not self._declared.has_subclassed_record:
+        if not self.declared.has_subclassed_record:
             self._facts.unchecked_bytes -= max(MIN_CHECKED_BYTES, len(body))
         is_changed = len(body) <= CHECKED_BYTES and not self.check(value, *placement.split_any(body))
-        if is_changed and self._declared.has_subclassed_record:
+        if is_changed and self.declared.has_subclassed_record:
             self._facts.unchecked_bytes -= MIN_CHECKED_BYTES
 
     def check(self, value: Any, plain: bytes, supplement: bytes) -> bool:
@@ -223,13 +224,14 @@ class TypedCodec:
     def decode_parts(self, plain: bytes, supplement: bytes) -> Any:
         """Raises ``msgspec.MsgspecError`` if the plain form does not fit the annotation."""
         if supplement:
-            try:
-                tree = self._apply_corrections(self._formats.decode_untyped(plain), supplement)
-                if self._facts.has_unions:
-                    return self._facts.unions.convert(tree, decode_custom_value)
-                return msgspec.convert(tree, self._annotation, dec_hook=decode_custom_value)
-            except (msgspec.MsgspecError, ValueError, TypeError):
-                pass  # The plain decoder names the cause.
+            renamed = _RenamedModels(self.declared, self.subject)
+            with suppress(Exception):  # The plain decoder names the cause.
+                value = self._convert(self._apply_corrections(plain, supplement, renamed), renamed.decode)
+                if not renamed.unread:
+                    return value
+            if renamed.models:  # The annotation has no model in the place of an unknown one.
+                with suppress(Exception):
+                    return self._convert(self._apply_corrections(plain, supplement, None), decode_custom_value)
         return self.get_plain_decoder()(plain)
 
     def decode_stored(self, plain: bytes, supplement: bytes) -> Any:
@@ -240,27 +242,63 @@ class TypedCodec:
             if not self.needs_supplement:
                 raise
             try:
-                tree = self._formats.decode_untyped(plain)
-                if self._facts.has_unions:
-                    value = self._facts.unions.convert(tree, decode_stored_value)
-                else:
-                    value = msgspec.convert(tree, self._annotation, dec_hook=decode_stored_value)
+                value = self._convert(self._formats.decode_untyped(plain), decode_stored_value)
             except (msgspec.MsgspecError, ValueError, TypeError):
                 raise error from None
         warn_once("a stored value no longer passes validation, and is kept", self.subject, field=self.subject)
         return value
 
-    def _apply_corrections(self, tree: Any, supplement: bytes) -> Any:
+    def _convert(self, tree: Any, hook: Callable[[Any, Any], Any]) -> Any:
+        if self._facts.has_unions:
+            return self._facts.unions.convert(tree, hook)
+        return msgspec.convert(tree, self._annotation, dec_hook=hook)
+
+    def _apply_corrections(self, plain: bytes, supplement: bytes, renamed: _RenamedModels | None) -> Any:
+        tree = self._formats.decode_untyped(plain)
         corrections = {tuple(position): rest for position, *rest in self._formats.decode_untyped(supplement)}
-        reader, replacements = ExactReader(self._declared), {}
-        for position, data in _find_parts(tree, corrections).items():
+        reader, replacements = ExactReader(self.declared), {}
+        for position, data in find_parts(tree, corrections).items():
             checksum, exact = corrections[position]
             if zlib.crc32(self._formats.encode(data)) == checksum:
                 try:
                     replacements[position] = reader.read(exact, data)
                 except Inexact as error:
-                    warn_about_change(self.subject, str(error).partition("\n")[0])
+                    if renamed is not None and reader.is_unknown_model(exact):
+                        replacements[position] = renamed.mark(exact, data)
+                    else:
+                        warn_about_change(self.subject, str(error).partition("\n")[0])
         return _replace_parts(tree, replacements) if replacements else tree
+
+
+class _RenamedModels:
+    """Models whose classes are not known by name. Each is marked in the plain form, and read as its annotation says."""
+
+    __slots__ = ("_declared", "_subject", "models", "unread")
+
+    def __init__(self, declared: DeclaredClasses, subject: str) -> None:
+        self._declared = declared
+        self._subject = subject
+        self.models: list[tuple[Any, Any]] = []  # the exact and the plain form
+        self.unread: set[int] = set()
+
+    def mark(self, exact: Any, plain: Any) -> dict[str, Any]:
+        self.unread.add(number := len(self.models))
+        self.models.append((exact, plain))
+        return {**(plain if isinstance(plain, dict) else {}), placement.KEY: number}
+
+    def decode(self, annotation: Any, data: Any) -> Any:
+        """A ``dec_hook`` of msgspec."""
+        if self.models and type(data) is dict and placement.KEY in data and is_pydantic_model(annotation):
+            number = data[placement.KEY]
+            exact, data = self.models[number]
+            self.unread.discard(number)
+            written, fields = ModelData(*exact), annotation.model_fields
+            if find_registered_base(annotation) is None and written.fields.keys() <= fields.keys():
+                with suppress(Inexact):
+                    return ExactReader(self._declared).read_renamed(annotation, exact, data)
+            warn_about_change(self._subject, f"the class {written.name} is not known here")
+            data = copy(data)
+        return decode_custom_value(annotation, data)
 
 
 class _Custom:
@@ -317,7 +355,7 @@ def _collect_lossy_parts(node: Any, position: Position, parts: dict[Position, An
                 _collect_lossy_parts(child, (*position, index), parts)
 
 
-def _find_parts(tree: Any, positions: Iterable[Position]) -> dict[Position, Any]:
+def find_parts(tree: Any, positions: Iterable[Position]) -> dict[Position, Any]:
     """The data at those of ``positions`` that exist."""
     children_by_id: dict[int, Any] = {}
     parts = {}

@@ -70,12 +70,17 @@ class Loader:
         if state.changed_events and (self._declared.events is None or not state.are_events_up_to_date()):
             return self._include_events(state, fields)
         notes = self._build_notes(stored, state, fields)
-        if is_migrated and not notes.original and self._has_renamed_paths(stored, state):
+        if (
+            is_migrated
+            and not notes.original
+            and (state.has_renamed_defaults or self._has_renamed_paths(stored, state))
+        ):
             notes.original = encode_snapshot(Snapshot(stored.fields, stored.notes))
         written_after_change |= {name: b"" for name in notes.removed if notes.written.get(name) == b""}
         after_event = msgspec.structs.replace(notes, written=written_after_change, original=b"")
+        is_stored = (fields, notes) == (stored.fields, stored.notes or Notes())
         return Loaded(
-            Snapshot(fields, notes, stored.number) if has_new_values else None,
+            Snapshot(fields, notes, stored.number) if has_new_values and not is_stored else None,
             Snapshot(fields, after_event, stored.number) if self._declared.events and after_event != notes else None,
         )
 
@@ -86,6 +91,8 @@ class Loader:
             raise ValueError(f"the state has the number {stored.number}, and the class lacks migration {missing}")
         state = Conversion(self._codec, self._actor, self._field_codec.types, stored, self._events)
         state.run_steps(steps)
+        for name, typed, body in self._list_values(state):
+            state.check_nested_names(name, typed, body)
         self._field_codec.restore(state.fields, state.written)
         fields = self._encode_if_storable()
         self._replay_events(state)
@@ -156,33 +163,41 @@ class Loader:
         try:
             state = self._convert(original)
             state.adopt_defaults(stored)
-            found, _ = self._classify_paths(state)
+            found, defaults = self._classify_paths(state)
         except Exception:
             return None
         if supplied is None:  # A field that only the migrated state has must not fall back to an older value.
             return None if (written.keys() - state.written.keys()) & self._field_codec.types.keys() else state
+        if found == supplied:  # The class may declare a default that the migration has renamed.
+            before, after = (Conversion(self._codec, None, {}, form, self._events) for form in (original, stored))
+            renamed = before.list_paths(with_defaults=True) - before.list_paths() - after.list_paths(with_defaults=True)
+            return state if renamed & defaults else None
         return state if found > supplied else None
 
     def _classify_paths(self, state: Conversion) -> tuple[set[str], set[str]]:
         """The paths of the class that ``state`` has written data for, and the other paths. Raises for a misfit."""
-        types = self._field_codec.types
-        values = [(name, types[name], unwrap(body)) for name, body in state.fields.items() if name in types]
-        for events in state.events:
-            values += [(event.name, self._require_event_type(event), split_any(event.body)) for event in events]
-        declared = set(types)
-        for name, typed, parts in values:
-            known = typed.encode_wrapped(decode_named(name, typed, parts))
+        declared = set(self._field_codec.types)
+        for name, typed, body in self._list_values(state):
+            known = typed.encode_wrapped(decode_named(name, typed, split_any(body)))
             declared.update(walk_paths(self._codec.decode_value(known), name))
-        written = state.list_written_paths()
+        written = state.list_paths()
         return declared & written, declared - written
+
+    def _list_values(self, state: Conversion) -> list[tuple[str, TypedCodec, bytes]]:
+        """The name, codec and body of each declared field and of each event."""
+        types = self._field_codec.types
+        values = [(name, types[name], body) for name, body in state.fields.items() if name in types]
+        for events in state.events:
+            values += [(event.name, self._require_event_type(event), event.body) for event in events]
+        return values
 
     def _has_renamed_paths(self, stored: Snapshot, state: Conversion) -> bool:
         """Whether data has moved to a new path or into another field. Data that is only deleted is not kept."""
         written = stored.select_written()
         if written.keys() - state.written.keys() and not state.written.items() <= written.items():
             return True
-        before = Conversion(self._codec, self._actor, {}, stored, self._events).list_written_paths()
-        after = state.list_written_paths()
+        before = Conversion(self._codec, self._actor, {}, stored, self._events).list_paths()
+        after = state.list_paths()
         return bool(before - after and after - before)
 
     # Events

@@ -11,32 +11,45 @@ Method = TypeVar("Method")
 _MARK = "_actors_migration"
 
 
-def migration(number: int, *, events: bool = False) -> Callable[[Method], Method]:
+def migration(number: int, *, events: bool = False, defaults: bool | None = None) -> Callable[[Method], Method]:
     """Mark a method that converts a stored state with the number ``number - 1``. A state without a number has 0.
 
     The method takes the stored fields as a dict of plain data, and returns the new fields. With ``events=True`` it
     takes the name and the data of a stored event, and returns a list of such pairs. A class does not start on a state
     whose number is higher than that of its last migration.
+
+    ``defaults`` concerns the fields that were added to the class after the actor's last change, and still have their
+    defaults. With True, the method gets every value that the actor had. With False, the method does not get these
+    fields, and can fill them. Without the argument, the method may be called several times (guarantee 22.20).
     """
     if type(number) is not int or number < 1:
         raise TypeError(f"expected the number of a migration, from 1 on, as in @migration(1), found {number!r}")
+    if defaults is not None and type(defaults) is not bool:
+        raise TypeError(f"expected defaults=True or defaults=False, found {defaults!r}")
 
     def mark(method: Method) -> Method:
         function: Any = method.__func__ if isinstance(method, staticmethod | classmethod) else method
         if inspect.iscoroutinefunction(function):
             raise TypeError(f"{function.__qualname__} is not awaited: define it without async")
-        setattr(function, _MARK, (*getattr(function, _MARK, ()), (number, events)))
+        setattr(function, _MARK, {**getattr(function, _MARK, {}), (number, events): defaults})
         return method
 
     return mark
 
 
+class Marked(NamedTuple):
+    """An unbound method, and the argument ``defaults`` of its decorator."""
+
+    method: Any
+    defaults: bool | None
+
+
 class Step(NamedTuple):
-    """The unbound methods of one number. One of them may be None."""
+    """The methods of one number."""
 
     number: int
-    convert_fields: Any
-    convert_event: Any
+    convert_fields: Marked | None
+    convert_event: Marked | None
 
 
 def find_steps(cls: type, *, has_events: bool) -> list[Step]:
@@ -56,17 +69,17 @@ def find_steps(cls: type, *, has_events: bool) -> list[Step]:
     return steps
 
 
-def _find_marked_methods(cls: type) -> dict[tuple[int, bool], Any]:
-    methods: dict[tuple[int, bool], Any] = {}
+def _find_marked_methods(cls: type) -> dict[tuple[int, bool], Marked]:
+    methods: dict[tuple[int, bool], Marked] = {}
     names: dict[tuple[int, bool], str] = {}
     for base in reversed(cls.__mro__):
         for name, method in vars(base).items():
             function = method.__func__ if type(method) in (staticmethod, classmethod) else method
-            inherited = [mark for mark in names if names[mark] == name]
-            for mark in inspect.getattr_static(function, _MARK, inherited):
+            inherited = {mark: methods[mark].defaults for mark in names if names[mark] == name}
+            for mark, defaults in inspect.getattr_static(function, _MARK, inherited).items():
                 if name in ("migrate", "migrate_event"):
                     raise TypeError(f"{cls.__qualname__}.{name} runs at every start: give the migration another name")
                 if names.setdefault(mark, name) != name:
                     raise TypeError(f"{cls.__qualname__} has migration {mark[0]} twice: {names[mark]} and {name}")
-                methods[mark] = method
+                methods[mark] = Marked(method, defaults)
     return methods

@@ -1,0 +1,109 @@
+"""Compares the records in a value with their plain data: finds the fields that only one of the two has."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections import deque
+from collections.abc import Iterator
+from datetime import datetime, time
+from typing import Any
+
+import msgspec
+
+from actors.encoding.custom_types import SCALAR_TYPES, find_registered_base, is_pydantic_model, list_record_fields
+
+
+def store_class_defaults(value: Any) -> None:
+    """Give each dataclass in ``value`` the defaults that it reads from its class, because msgspec omits those."""
+    if isinstance(value, dict):
+        members = [*value, *value.values()]
+    elif isinstance(value, list | tuple | set | frozenset):
+        members = list(value)
+    else:
+        names = [name for name in _list_fields(type(value)) or () if hasattr(value, name)]
+        members = [getattr(value, name) for name in names]
+        if dataclasses.is_dataclass(value) and hasattr(value, "__dict__"):
+            for name, member in zip(names, members, strict=True):
+                if getattr(type(value), name, msgspec.UNSET) is member:
+                    vars(value).setdefault(name, member)
+    for member in members:
+        if type(member) not in SCALAR_TYPES:
+            store_class_defaults(member)
+
+
+def add_omitted_defaults(value: Any, data: Any) -> None:
+    """Append the fields that msgspec has left out of ``data``, the plain form of ``value``."""
+    for _, record, part in _pair_records(value, data, ""):
+        if isinstance(record, msgspec.Struct) or dataclasses.is_dataclass(record):
+            is_array, has_tag = isinstance(part, list), _has_tag(record)
+            fields = [(key, getattr(record, name, msgspec.UNSET)) for key, name in _map_keys_to_names(record).items()]
+            for key, item in fields[len(part) - has_tag :] if is_array else fields:
+                if item is msgspec.UNSET or isinstance(item, datetime | time) or is_pydantic_model(type(item)):
+                    if is_array:  # These values have no plain form, or would need a supplement.
+                        break
+                elif is_array:
+                    part.append(item)
+                else:
+                    part.setdefault(key, item)
+
+
+def iter_undeclared_keys(value: Any, data: Any, path: str) -> Iterator[tuple[str, Any]]:
+    """The path and the key of each entry of ``data`` that was ignored when ``data`` was decoded to ``value``."""
+    for record_path, record, part in _pair_records(value, data, path):
+        if isinstance(part, dict):
+            tag_field = getattr(getattr(record, "__struct_config__", None), "tag_field", None)
+            known = {tag_field, *(record if isinstance(record, dict) else _map_keys_to_names(record))}
+            yield from ((f"{record_path}.{key}", key) for key in part if key not in known)
+
+
+def _pair_records(value: Any, data: Any, path: str) -> Iterator[tuple[str, Any, Any]]:
+    """Each record, model and ``TypedDict`` with its path and its data, unless the application converts that data."""
+    if not isinstance(data, dict | list) or find_registered_base(type(value)) is not None:
+        return
+    members: list[tuple[str, Any, Any]] = []
+    if is_pydantic_model(type(value)):
+        from actors.encoding.pydantic_models import list_unconverted_fields  # pydantic is optional
+
+        names = list_unconverted_fields(type(value))
+        if names is not None and value.__pydantic_root_model__:
+            members = [("", getattr(value, name), data) for name in names]
+        elif names is not None and isinstance(data, dict):
+            yield path, value, data
+            members = [(f".{name}", getattr(value, name, None), data.get(name)) for name in names]
+    elif _list_fields(type(value)) is not None:
+        yield path, value, data
+        keys = _map_keys_to_names(value)
+        parts = data if isinstance(data, dict) else dict(zip(keys, data[_has_tag(value) :], strict=False))
+        members = [(f".{key}", getattr(value, name, None), parts.get(key)) for key, name in keys.items()]
+    elif isinstance(value, dict) and isinstance(data, dict):
+        if value.keys() <= data.keys():
+            yield path, value, data
+            members = [(f".{key}", item, data[key]) for key, item in value.items()]
+        elif len(value) == len(data):  # The keys were converted, for example to UUIDs.
+            members = [(f".{key}", item, data[key]) for key, item in zip(data, value.values(), strict=True)]
+    elif isinstance(data, list) and _has_comparable_items(value):
+        members = [("[]", item, part) for item, part in zip(value, data, strict=False)]
+    for step, member, part in members:
+        yield from _pair_records(member, part, path + step)
+
+
+def _has_comparable_items(value: Any) -> bool:
+    """A set has another order than its data, which does not matter if all items have one class."""
+    if isinstance(value, set | frozenset):
+        return len(set(map(type, value))) == 1
+    return isinstance(value, list | tuple | deque)
+
+
+def _has_tag(record: Any) -> bool:
+    return getattr(getattr(record, "__struct_config__", None), "tag", None) is not None
+
+
+def _list_fields(cls: type) -> Any:
+    return None if is_pydantic_model(cls) else list_record_fields(cls)
+
+
+def _map_keys_to_names(record: Any) -> dict[str, str]:
+    names = _list_fields(type(record))
+    if names is None:
+        names = [*type(record).model_fields, *(record.model_extra or ())]
+    return dict(zip(getattr(record, "__struct_encode_fields__", names), names, strict=True))

@@ -1,0 +1,137 @@
+"""Keeps the exact forms of models and times when a migration moves their plain data to other positions."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterator
+from datetime import datetime
+from typing import Any, NamedTuple
+
+from actors.encoding.exact import ModelData
+from actors.encoding.supplement import CLASS_KEY
+from actors.encoding.typed import Formats, Position, TypedCodec, find_parts
+
+Path = tuple[Any, ...]
+"""The keys and indexes that lead to a part. Unlike a position, a path stays valid when other keys are removed."""
+
+
+class Origin(NamedTuple):
+    """A part of the data before the migration."""
+
+    path: Path
+    data: Any
+    exact: Any
+    """None for a part that only has the same content as a model or a time."""
+
+
+class Relocation:
+    """The exact forms of ``sources``, which has the decoded plain form and the supplement of each value by its name.
+
+    A part of a result gets the exact form of the same object, or else of a part with the same content.
+    """
+
+    def __init__(self, formats: Formats, sources: dict[str, tuple[Any, bytes]]) -> None:
+        self._formats = formats
+        exact_forms = {id(data): (data, exact) for source in sources.values() for data, exact in self._read(*source)}
+        self._shapes = {_measure(data) for data, _ in exact_forms.values()}
+        self._by_id: dict[int, Origin] = {}
+        self._by_content: dict[bytes, dict[Path, Origin]] = {}
+        for name, (tree, _) in sources.items() if exact_forms else ():
+            for _, path, data in _walk(tree, (), (name,)):
+                if _measure(data) in self._shapes:
+                    origin = Origin(path, data, exact_forms.get(id(data), (None, None))[1])
+                    self._by_id[id(data)] = self._by_content.setdefault(self._encode_content(data), {})[path] = origin
+
+    def build_supplement(self, name: str, tree: Any, typed: TypedCodec | None) -> bytes:
+        """The supplement of the new value ``tree``, which ``typed`` will decode, if that is known."""
+        corrections: list[tuple[Position, int, Any]] = []
+        covered = None
+        for position, path, data in _walk(tree, (), (name,)) if self._shapes else ():
+            if _measure(data) not in self._shapes or (covered is not None and position[: len(covered)] == covered):
+                continue
+            origin = self._find_origin(path, data)
+            if origin is None or origin.exact is None:
+                continue
+            is_retagged = isinstance(data, dict) and data.get(CLASS_KEY) != origin.data.get(CLASS_KEY)
+            if not (is_retagged and CLASS_KEY in data and _has_other_class(data, origin.exact, typed)):
+                corrections.append((position, zlib.crc32(self._formats.encode(data)), origin.exact))
+                covered = position
+        return self._formats.encode(corrections) if corrections else b""
+
+    def _find_origin(self, path: Path, data: Any) -> Origin | None:
+        twins = self._by_content.get(self._encode_content(data), {})
+        if not (isinstance(data, dict | list | datetime) or (isinstance(data, str) and len(data) > 1)):
+            return twins.get(path)  # Python shares such objects.
+        if id(data) in self._by_id:
+            return self._by_id[id(data)]
+        if isinstance(data, str) or not twins:
+            return twins.get(path)
+        key = path if path in twins else next(iter(twins))
+        twins[key] = twins.pop(key)  # The next copy gets the next of the equal parts.
+        return twins[key]
+
+    def _encode_content(self, data: Any) -> bytes:
+        if isinstance(data, dict):
+            data = {key: item for key, item in data.items() if key != CLASS_KEY}
+        return self._formats.encode(data)
+
+    def _read(self, tree: Any, supplement: bytes) -> Iterator[tuple[Any, Any]]:
+        """The data and the exact form of each valid correction, and of the models inside."""
+        entries = self._formats.decode_untyped(supplement) if supplement else []
+        corrections = {tuple(position): rest for position, *rest in entries}
+        for position, data in find_parts(tree, corrections).items():
+            checksum, exact = corrections[position]
+            if zlib.crc32(self._formats.encode(data)) == checksum:
+                yield data, exact
+                yield from _iter_nested_models(data, exact)
+
+
+def _has_other_class(data: dict[str, Any], exact: Any, typed: TypedCodec | None) -> bool:
+    """Whether a migration has turned a model into another member of its union, while its own class still exists."""
+    name = ModelData(*exact).name
+    if name.endswith((f":{data[CLASS_KEY]}", f".{data[CLASS_KEY]}")):
+        return False
+    return typed is None or typed.declared.find(name) is not None
+
+
+def _iter_nested_models(data: Any, exact: Any) -> Iterator[tuple[Any, Any]]:
+    members: Any = ()
+    match exact, data:
+        case ["model", _, {"root": [_, root]} as fields, *_], _ if len(fields) == 1 and not _has_key(data, "root"):
+            members = [(data, root)]
+        case ["model", _, fields, *_], dict():
+            members = [(data[name], field[1]) for name, field in fields.items() if name in data and field[1:]]
+        case ["record", _, _, attributes], dict():
+            members = [(data[name], item) for name, item in attributes.items() if name in data]
+        case ["list" | "tuple", *items], list() if len(items) == len(data):
+            members = zip(data, items, strict=True)
+        case ["dict" | "OrderedDict", *parts], dict() if len(parts) == 2 * len(data):
+            members = zip(data.values(), parts[1::2], strict=True)
+    for part, item in members:
+        if isinstance(item, list) and item[0] == "model" and isinstance(part, dict) and part is not data:
+            yield part, item
+        yield from _iter_nested_models(part, item)
+
+
+def _has_key(data: Any, key: str) -> bool:
+    return isinstance(data, dict) and key in data
+
+
+def _measure(data: Any) -> tuple[type, int]:
+    """A cheap summary that equal parts share."""
+    if isinstance(data, dict):
+        return dict, len(data) - (CLASS_KEY in data)
+    return type(data), len(data) if isinstance(data, list | str) else 0
+
+
+def _walk(node: Any, position: Position, path: Path) -> Iterator[tuple[Position, Path, Any]]:
+    """All parts, each before its own parts."""
+    yield position, path, node
+    if isinstance(node, dict):
+        for index, (key, item) in enumerate(node.items()):
+            if not isinstance(key, tuple):
+                yield (*position, 2 * index), (*path, key, None), key
+            yield from _walk(item, (*position, 2 * index + 1), (*path, key))
+    elif isinstance(node, list | tuple):
+        for index, item in enumerate(node):
+            yield from _walk(item, (*position, index), (*path, index))
