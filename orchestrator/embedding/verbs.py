@@ -5,7 +5,7 @@ from __future__ import annotations
 import builtins
 import warnings
 from collections import Counter, deque
-from collections.abc import AsyncGenerator, Callable, Coroutine, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Coroutine, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
 from pathlib import Path
@@ -300,8 +300,9 @@ class ClusterVerbs(ReleasedMembers):
         if kind.label == HORIZONTALPODAUTOSCALERS.label and is_condition_goal(goal):
             kind = HORIZONTALPODAUTOSCALERS  # autoscaling/v1 has no conditions.
         clock, is_met = self.system.clock, build_goal_predicate(goal)
+        deletions = [entry for entry in self._deletions if entry[0] == (kind.label, namespace or self.namespace, name)]
         if goal == "deleted":
-            is_met = DeletionGoal(dict(self._deletions).get((kind.label, namespace or self.namespace, name), ""))
+            is_met = DeletionGoal(deletions[-1][1] if deletions else "")
         else:
             self._deletions.clear()
         start_time = clock.monotonic()
@@ -312,9 +313,11 @@ class ClusterVerbs(ReleasedMembers):
             while True:
                 obj, obstacle = await self._poll_object(kind, name, namespace or self.namespace)
                 if obj is None and not obstacle and is_met(None):
+                    self._forget_deletions(deletions)
                     return None
                 if obj is not None and is_met(obj):
                     if goal == "deleted":
+                        self._forget_deletions(deletions)
                         return None
                     if not obstacle and await has_lost_ready_pods(self.client, kind, obj):
                         obstacle = "its status counts pods that are no longer ready"
@@ -339,6 +342,12 @@ class ClusterVerbs(ReleasedMembers):
             obstacle = "it returns None, and a goal must return a true value"
         evidence = msgspec.structs.replace(evidence, obstacle=obstacle)
         raise Unmet(kind_names.object_title(kind, name), describe_goal(goal), timeout, evidence, self.replay)
+
+    def _forget_deletions(self, deletions: Iterable[tuple[tuple[str, str, str], str]]) -> None:
+        """A remembered deletion satisfies one wait."""
+        for entry in deletions:
+            if entry in self._deletions:
+                self._deletions.remove(entry)
 
     async def _poll_object(self, kind: Kind, name: str, namespace: str) -> tuple[Fields | None, str]:
         """The object, and why the result may not describe the present; "" if it does."""
