@@ -210,6 +210,7 @@ class Jobs(Pool):
         job.worker, job.reply_wait = worker, Abandonable()
         self._jobs_by_worker[worker.path] = job
         run = job.run = self._create_run(worker)
+        run.job_name = job.record.id
         run.on_progress = partial(setattr, job, "progress")
         try:
             return await self._ask_worker(worker, message, job.reply_wait, run)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterable
 from enum import IntEnum
 from typing import Any
@@ -17,6 +17,10 @@ from actors.clock import Clock, Handle
 
 RECHECK_SECONDS = 0.05
 """The shortest interval at which a time limit is checked again."""
+MIN_BLOCK_SECONDS = 0.001
+MAX_BLOCKS = 256
+"""A ledger remembers this many of the latest steps that took ``MIN_BLOCK_SECONDS``, to explain a timeout."""
+MAX_NAMED_JOBS = 5
 NOT_ADMITTED = "actors: job not admitted"
 """The code with which a worker process returns a job that has not begun, because its admission is not open."""
 
@@ -39,6 +43,8 @@ class JobLedger:
         self.runs: WeakValueDictionary[str, JobRun] = WeakValueDictionary()
         """The latest job of each worker, by the worker's path on that loop."""
         self.blocked_seconds = 0.0
+        self.blocks: deque[tuple[float, str, str, float]] = deque(maxlen=MAX_BLOCKS)
+        """When a step ended, the path of its actor, the name of its job, and its seconds."""
         self.admission = Admission.OPEN
         self.on_closed: set[Callable[[], None]] = set()
         """For each worker, the function to call when the admission is no longer open."""
@@ -75,6 +81,9 @@ class JobLedger:
         for path in paths:
             if (run := self.runs.get(path)) is not None:
                 run.base_deadline -= seconds
+            if seconds >= MIN_BLOCK_SECONDS:
+                name = path if run is None else f"{run.job_name} on {path}"
+                self.blocks.append((self.clock.monotonic(), path, name, seconds))
 
     def read_reports(self) -> None:
         """Bring the records up to date. For the loop of this process, they always are."""
@@ -94,6 +103,7 @@ class JobRun:
     def __init__(self, ledger: JobLedger, path: str, seconds: float) -> None:
         self.ledger = ledger
         self.path = path
+        self.job_name = ""
         self.has_begun = self.is_expired = self.leaves_thread = False
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.stopping: asyncio.Task[None] | None = None
@@ -119,6 +129,19 @@ class JobRun:
 
     def reset_deadline(self) -> None:
         self.base_deadline = self.ledger.clock.monotonic() + self._seconds - self.ledger.blocked_seconds
+
+    def describe_blockers(self) -> str:
+        """The end of a sentence about the job's timeout. Empty unless the job has had less than its own time."""
+        if self.has_begun and self.base_deadline + self.ledger.blocked_seconds <= self._latest_deadline:
+            return ""
+        totals: dict[str, float] = {}
+        for end, path, name, seconds in self.ledger.blocks:
+            if end > self._sent_at and path != self.path:
+                totals[name] = totals.get(name, 0.0) + seconds
+        names = sorted(totals, key=totals.__getitem__, reverse=True)
+        listed = ", ".join(f"{name} ({totals[name]:.2g} s)" for name in names[:MAX_NAMED_JOBS])
+        more = f" and {len(names) - MAX_NAMED_JOBS} more" if len(names) > MAX_NAMED_JOBS else ""
+        return f"; other jobs blocked its process for longer than a job may wait: {listed}{more}" if names else ""
 
     def expire(self) -> None:
         """End the block now, unless it has ended."""

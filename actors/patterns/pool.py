@@ -264,6 +264,7 @@ class Pool(Actor):
         cell = self.context.system.cell_of(worker)
         instance = None if cell is None else cell.actor
         is_admitted = True
+        run.job_name = f"{type(message).__qualname__} {run.job_name}".rstrip()
         try:
             async with run:
                 try:
@@ -282,7 +283,7 @@ class Pool(Actor):
             if reply_wait.abandoned:
                 raise Refused(ABANDONED, "the asker does not wait any more") from None
             error = AskTimeout(worker.path, type(message).__qualname__, self._pool_job_seconds)
-            error._setting = "PoolSize.job_seconds"
+            error._setting = f"PoolSize.job_seconds{run.describe_blockers()}"
             raise error from None
         finally:
             self._done_count += is_admitted
