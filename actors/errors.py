@@ -134,6 +134,10 @@ class LeaseLost(StoreFailed):
     """The lease of this system in a shared store is over: other systems may now run its keyed actors."""
 
 
+class KeyRefused(StoreFailed):
+    """The store can never keep one of the keys of a call, for example because the key is too long."""
+
+
 class StateUnreadable(ActorError):
     """The stored state of an actor does not fit the durable fields of its class."""
 

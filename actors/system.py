@@ -19,6 +19,7 @@ from actors._core.cell import Cell, ChildManager, State
 from actors._core.drain import drain
 from actors._core.heap import retain_free_heap
 from actors._core.instances import Root, create_instance
+from actors._core.interruptions import cancel_main_task, is_interruption
 from actors._core.keyed import KeyedRestartManager
 from actors._core.names import Names
 from actors._core.restart_manager import RestartManager
@@ -117,6 +118,8 @@ class System(Runtime, HasDeprecatedMembers):
         self._intensity = intensity or Intensity()
         self._given_up = given_up
         self._escalated: Escalated | None = None
+        self._interruption: BaseException | None = None
+        self._is_block_cancelled = False
         self._block_task: asyncio.Task[Any] | None = None  # the task that runs the block of ``async with``
         self._spans_option = spans
         self._clock_option = clock
@@ -157,8 +160,9 @@ class System(Runtime, HasDeprecatedMembers):
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
         block_task, self._block_task = self._block_task, None
-        if self._escalated is None:
+        if not self._is_block_cancelled:
             await self._stop_and_wait()
+            self._raise_interruption()
             return
         if not isinstance(error, asyncio.CancelledError):
             with contextlib.suppress(asyncio.CancelledError):
@@ -166,8 +170,14 @@ class System(Runtime, HasDeprecatedMembers):
                 await asyncio.tasks.sleep(0.0)
         other_cancellations = block_task is not None and block_task is asyncio.current_task() and block_task.uncancel()
         await self._stop_and_wait()
-        if error is None or (isinstance(error, asyncio.CancelledError) and not other_cancellations):
+        self._raise_interruption()
+        is_cancelled_for_it = isinstance(error, asyncio.CancelledError) and not other_cancellations
+        if self._escalated is not None and (error is None or is_cancelled_for_it):
             raise self._escalated from None
+
+    def _raise_interruption(self) -> None:
+        if self._interruption is not None:
+            raise self._interruption from None
 
     async def until_signal(self) -> signal.Signals | None:
         """Wait for SIGTERM or SIGINT and return it, or None if the system has been stopped. Only in the main thread.
@@ -495,7 +505,31 @@ class System(Runtime, HasDeprecatedMembers):
             self._given_up(cell.ref, exit_)
         elif not watched and self._block_task is not None and self._escalated is None:
             self._escalated = Escalated(cell.path, exit_.error)
-            self._block_task.cancel()
+            self._cancel_block(self._block_task)
+
+    def _pass_on_interruption(self, error: BaseException | None) -> None:
+        if self._interruption is not None or self.remoting.gateway is not None or not is_interruption(error):
+            return  # The program of a worker process is the library.
+        self._interruption = error
+        if self._block_task is not None:
+            self._cancel_block(self._block_task)
+            if self._block_task.done():  # A fixture has entered the block, and its test runs in another task.
+                cancel_main_task(self.loop)
+
+    def _cancel_block(self, task: asyncio.Task[Any]) -> None:
+        if not self._is_block_cancelled:
+            self._is_block_cancelled = True
+            task.cancel()
+
+    def _announce_keyed(self, path: str, is_running: bool) -> None:
+        assert self.claims is not None, "only the keys of a shared store are announced"
+        (self.claims.keyed_paths.add if is_running else self.claims.keyed_paths.discard)(path)
+        for peer in self.remoting.peers.values():
+            peer.sharing.announce_keyed(path, is_running)
+
+    async def _connect_to(self, node: str) -> bool:
+        connector = self.remoting.connector
+        return connector is not None and await connector.connect(node) is not None
 
     def _on_actor_stopping(self, cell: Cell) -> None:
         self.groups._leave_all(cell.ref)

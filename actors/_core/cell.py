@@ -270,6 +270,8 @@ class Cell:
 
     def end(self, exit_: Exit, error: BaseException | None = None) -> None:
         """End the running instance: stop handling messages and hand it to the parent's restart manager."""
+        if error is not None:
+            self.system._pass_on_interruption(error)
         if self.state is STARTING:
             self.record_exit(exit_)
             return

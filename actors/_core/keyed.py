@@ -13,7 +13,7 @@ from actors._core.cell import Cell, State
 from actors._core.drain import count_handled_remotely, has_placed_actors, has_work_or_timers, walk_subtree
 from actors._core.owned import start_background
 from actors._core.restart_manager import RestartManager
-from actors.errors import ActorError, StartFailed, StateUnreadable
+from actors.errors import ActorError, KeyRefused, StartFailed, StateUnreadable
 from actors.exit import CRASHED, IDLE, MOVED, NORMAL, SHUTDOWN, SYSTEM_STOPS, Exit
 from actors.log import log
 from actors.ref import key_of_name
@@ -26,6 +26,7 @@ MOVING_SECONDS = 0.05
 """The delay between attempts to claim a key that its holder is about to release."""
 REMOTE_IDLE_SECONDS = 1.0
 """How long a key waits to hear whether its actor in a worker process is idle. Without a reply the key stays active."""
+MAX_LOGGED_PATH = 200
 
 
 class KeyedRestartManager(RestartManager):
@@ -54,7 +55,10 @@ class KeyedRestartManager(RestartManager):
         if cell.system.journal is not None:
             from actors.durable.wakeups import wake_marked_keys  # needed only with a store
 
-            start_background(cell, wake_marked_keys(cell, cell.system.journal, self._wake_key), "wake keys")
+            waking = start_background(cell, wake_marked_keys(cell, cell.system.journal, self._wake_key), "wake keys")
+            if self._claims is not None:
+                cell.system._announce_keyed(cell.path, True)
+                waking.add_done_callback(lambda _: cell.system._announce_keyed(cell.path, False))
 
     def _wake_key(self, name: str) -> None:
         if name not in self.children:
@@ -111,7 +115,7 @@ class KeyedRestartManager(RestartManager):
             cell.fail_restart(exit_)
             log.error("actor did not start", actor=cell.path, error=failure.error, exc_info=failure._exc_info)
             # A restart would read the same state. The waiting askers get the cause, and the next message tries again.
-            may_recover = not isinstance(failure.__cause__, StateUnreadable)
+            may_recover = not isinstance(failure.__cause__, StateUnreadable | KeyRefused)
             await self._repair_child(cell, exit_, may_recover and should_restart_after(cell.spec.restart, exit_))
         else:
             self._get_restart_state(cell).task = None
@@ -123,6 +127,11 @@ class KeyedRestartManager(RestartManager):
         while not self._should_skip_restart(cell):
             try:
                 spec = await cell.system._choose_host(cell, self._build_child_spec(cell.name))
+            except KeyRefused as refusal:
+                log.warning("the store refuses a key", actor=cell.path[:MAX_LOGGED_PATH], error=str(refusal))
+                cell.start_failed, self._get_restart_state(cell).task = True, None
+                lifecycle.mark_dead(cell, Exit(CRASHED, f"its key is refused by {refusal}"))
+                return False
             except ActorError as error:
                 if type(error) is not type(failure):
                     log.warning("the messages of a key wait", actor=cell.path, error=str(error))

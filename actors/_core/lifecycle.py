@@ -51,6 +51,7 @@ async def start(cell: Cell) -> None:
                 await tear_down_instance(cell, Exit(CRASHED, describe_error(error)))
         finally:
             cell.release_worker()
+            cell.system._pass_on_interruption(error)
         if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
             raise
         start_error = StartFailed(cell.path, describe_hook_error(error, "start"))
@@ -224,6 +225,7 @@ async def _wait_for_stop_hook(cell: Cell, task: HookTask) -> None:
         cell.hook_task = None
     if task.done() and not task.cancelled() and (error := task.exception()) is not None:
         log.error("stop crashed", actor=cell.path, error=describe_hook_error(error, "stop"), exc_info=error)
+        cell.system._pass_on_interruption(error)
 
 
 async def wait_until_done(clock: Clock, seconds: float, futures: Iterable[asyncio.Future[Any]]) -> bool:

@@ -159,6 +159,7 @@ def _send_later_reply(cell: Cell, correlation: int, frame: Frame, task: asyncio.
         system.refuse(correlation, error)
     elif error is not None:
         cell.crashes += 1
+        system._pass_on_interruption(error)
         log.error("the task of a reply crashed", actor=cell.path, task=get_task_name(task), exc_info=error)
         system.refuse(correlation, Refused("crashed", describe_error(error)))
     elif correlation and not system.asks.complete(correlation, OK, body):

@@ -159,6 +159,18 @@ class Runtime(ABC):
         """Called when an actor without a parent has exceeded its restart limit."""
 
     @abstractmethod
+    def _pass_on_interruption(self, error: BaseException | None) -> None:
+        """If ``error`` is meant for the program, cancel the block of ``async with`` and raise ``error`` at its end."""
+
+    @abstractmethod
+    def _announce_keyed(self, path: str, is_running: bool) -> None:
+        """Record that a ``Keyed`` actor with shared keys has started or ended, and tell the peers."""
+
+    @abstractmethod
+    async def _connect_to(self, node: str) -> bool:
+        """Make one attempt to connect to another system of the shared store, unless it is connected."""
+
+    @abstractmethod
     def _mark_closed(self) -> None:
         """Called when the system begins to stop its actors."""
 
@@ -236,6 +248,7 @@ class Runtime(ABC):
         del self._tasks[task]
         if not task.cancelled() and task.exception() is not None:
             log.critical("a task of the actor library crashed", task=task.get_name(), exc_info=task.exception())
+            self._pass_on_interruption(task.exception())
 
     def observe(self, path: str, frame: Frame) -> None:
         """Call the ``System(tap=...)`` observer with a frame that is put into the mailbox at ``path``."""

@@ -12,8 +12,9 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from actors.durable.addresses import NodeAddresses
+from actors.durable.isolation import call_for_keys
 from actors.durable.journal import Journal
-from actors.durable.store import Holder, Session
+from actors.durable.store import NODE_PREFIX, Holder, Session
 from actors.errors import LeaseLost, StoreFailed
 from actors.exit import MOVED, Exit
 from actors.log import log
@@ -52,6 +53,8 @@ class Claims:
         self._task: asyncio.Task[None] | None = None  # exists only while there is something to claim or release
         self._renewal: asyncio.Task[None] | None = None  # exists from ``start`` to ``stop``
         self._lease: object | None = object()  # None from its loss until the next one begins
+        self.keyed_paths: set[str] = set()
+        """The ``Keyed`` actors of this system whose keys are shared."""
         self.addresses = NodeAddresses(system.name, session, address, system.create_task)
 
     def start(self) -> None:
@@ -131,17 +134,20 @@ class Claims:
         if not claims:
             return
         lease = self._lease
-        try:
-            holders = await self._session.claim(list(claims), self._address()) if lease is not None else []
+
+        async def claim_keys(keys: list[str]) -> list[Holder]:
+            holders = await self._session.claim(keys, self._address()) if lease is not None else []
             if lease is None or lease is not self._lease:
                 raise LeaseLost(self._system.name, "its lease is over (lease_seconds)")
-        except StoreFailed as failure:
-            for claim in claims.values():
-                claim.holder.set_exception(failure)
+            return holders
+
+        results = await call_for_keys(claim_keys, list(claims), f"{NODE_PREFIX}{self._system.name}/unused")
+        for (key, claim), holder in zip(claims.items(), results, strict=True):
+            if isinstance(holder, StoreFailed):
+                claim.holder.set_exception(holder)
                 claim.holder.exception()  # Whoever waits for it may have gone.
-            return
-        for (key, claim), holder in zip(claims.items(), holders, strict=True):
-            if holder.node == self._system.name:
+                continue
+            if holder.node == self._system.name and lease is self._lease:
                 self._claimed[key] = claim.cell
             claim.holder.set_result(holder)
 

@@ -24,7 +24,7 @@ from actors.durable.etcd_client import (
     decode_value,
 )
 from actors.durable.store import Change, Holder, Stored, compute_prefix_end
-from actors.errors import LeaseLost, StoreFailed
+from actors.errors import KeyRefused, LeaseLost, StoreFailed
 
 MAX_OPERATIONS = 100
 """Operations in a transaction. etcd allows 128 by default."""
@@ -241,6 +241,8 @@ class EtcdSession:
         lease, operations, size = self._lease, [], 0  # type: int, list[Any], int
         for change in changes:
             change_operations = self._build_operations(change)
+            if change.events and "\0" in change.key:  # They would be in the range of the events of a shorter key.
+                raise KeyRefused(self._name, f"{change.key!r} contains a NUL, and cannot store events")
             change_size = len(change.state or b"") + sum(map(len, change.events))
             if change_size > MAX_BYTES:
                 raise StoreFailed(

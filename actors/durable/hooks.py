@@ -48,7 +48,10 @@ def _wrap_lifecycle_hooks(cls: Any, fields: DurableFields) -> None:
             await inner_stop(self, exit)
             return
         saver.begin_stop(exit)
-        await inner_stop(self, exit)
-        saver.end(exit)
+        try:
+            await inner_stop(self, exit)
+            saver.end(exit)
+        finally:
+            await saver.end_subscriptions()
 
     cls.start, cls.stop = start, stop

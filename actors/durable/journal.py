@@ -7,11 +7,13 @@ import math
 from collections.abc import Callable, Coroutine, Sequence
 from typing import Any
 
+from actors.durable.isolation import call_for_keys
 from actors.durable.store import Change, Store, Stored
-from actors.errors import StoreFailed
+from actors.errors import KeyRefused, StoreFailed
 
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
+UNUSED_KEY = "//unused"
 
 CommitCallback = Callable[[StoreFailed | None], object]
 """Called when a change is stored, or with the reason why it is not."""
@@ -89,15 +91,13 @@ class Journal:
             self._loader = None
 
     async def _load_batch(self, loads: dict[str, asyncio.Future[Stored]]) -> None:
-        try:
-            states = await self._store.load(list(loads))
-        except StoreFailed as failure:
-            for future in loads.values():
-                future.set_exception(failure)
-                future.exception()  # Whoever waits for it may have gone.
-            return
+        states = await call_for_keys(self._store.load, list(loads), UNUSED_KEY)
         for number, (future, stored) in enumerate(zip(loads.values(), states, strict=True), 1):
-            future.set_result(stored)
+            if isinstance(stored, StoreFailed):
+                future.set_exception(stored)
+                future.exception()  # Whoever waits for it may have gone.
+            else:
+                future.set_result(stored)
             if number % NOTIFICATIONS_PER_TURN == 0:
                 await asyncio.sleep(0)
 
@@ -159,11 +159,13 @@ class Journal:
 
     async def _commit_batch(self, entries: Sequence[JournalEntry]) -> None:
         """Commit ``entries`` together, or each by itself if that fails: the error may be in one of them."""
-        failure = None
+        failure: StoreFailed | None = None
         try:
             await self._store.commit([change for entry in entries for change in entry.list_changes()])
         except StoreFailed as error:
             failure = error
+        except UnicodeEncodeError as error:
+            failure = KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
         for number, entry in enumerate(entries, 1):
             if failure is not None and len(entries) > 1:
                 await self._commit_batch([entry])

@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import asyncpg
 
 from actors.durable.store import Change, Holder, Stored, compute_prefix_end
-from actors.errors import LeaseLost, StoreFailed
+from actors.errors import KeyRefused, LeaseLost, StoreFailed
 
 T = TypeVar("T")
 
@@ -226,7 +226,7 @@ class PostgresSession:
         try:
             rows: list[Any] = await self._pool.fetch(self._format_sql(sql), *args)
         except FAILURES as error:
-            raise StoreFailed("PostgreSQL", _format_error(error)) from error
+            raise _convert_error(error) from error
         return rows
 
     async def _write_under_lease(self, work: Callable[[Any], Awaitable[T]]) -> T:
@@ -244,7 +244,7 @@ class PostgresSession:
             except FAILURES as error:
                 self._transaction_in_doubt = True
                 if not isinstance(error, TRANSIENT) or loop.time() >= deadline:
-                    raise StoreFailed("PostgreSQL", _format_error(error)) from error
+                    raise _convert_error(error) from error
                 await asyncio.sleep(RETRY_SECONDS)
             else:
                 return result
@@ -255,6 +255,12 @@ class PostgresSession:
 
     def _build_lease_lost_error(self) -> LeaseLost:
         return LeaseLost("PostgreSQL", f"the lease of {self._node} is over (lease_seconds)")
+
+
+def _convert_error(error: BaseException) -> StoreFailed:
+    """Text cannot contain a NUL, and an entry of an index has a limit of about 2,700 bytes after compression."""
+    is_key = isinstance(error, asyncpg.DataError | asyncpg.ProgramLimitExceededError)
+    return (KeyRefused if is_key else StoreFailed)("PostgreSQL", _format_error(error))
 
 
 def _format_error(error: BaseException) -> str:

@@ -52,7 +52,8 @@ class StateSaver:
         self.ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
         self._erase_pending = False  # ``erase`` was called, and the next save deletes the state
-        self._erased = False
+        self._erased = self._had_children = False
+        self._ended_subscriptions: list[Change] | None = None  # what the erasure deletes besides the state
         self._saving_disabled = True  # not loaded yet, has ended, or the fields may be half changed
 
     async def load(self) -> None:
@@ -116,7 +117,10 @@ class StateSaver:
     def _write_change(self, change: Change) -> JournalEntry:
         if self._journal.lease != self._lease:
             raise StoreFailed(self._key, "the lease under which the state was loaded is over")
-        entry = self._journal.write(change, self._move_mark())
+        marks = self._move_mark()
+        if self._erased and self._ended_subscriptions:
+            marks, self._ended_subscriptions = marks + self._ended_subscriptions, []
+        entry = self._journal.write(change, marks)
         if entry is not self._entry:
             self._entry = entry
             entry.callbacks.append(self._crash_on_store_failure)
@@ -132,6 +136,8 @@ class StateSaver:
 
     async def commit(self) -> None:
         """Save, and wait until everything is stored. Raises ``StoreFailed``."""
+        if self._erase_pending:
+            await self._find_subscriptions()
         entry = self.save()
         failure = None if entry is None else await wait_for_commit(entry)
         if failure is not None:
@@ -146,7 +152,22 @@ class StateSaver:
 
     def _write_erasure(self) -> None:
         self._erase_pending, self._erased = False, True
+        self._had_children = self._cell.restart_manager is not None  # Their topics run until the instance ends.
         self._write_change(Change(self._key, b""))
+
+    async def _find_subscriptions(self) -> None:
+        claims = self._cell.system.claims
+        if claims is not None and claims.holds(self._cell):
+            from actors.durable.subscriptions import collect_deletions  # needed only with a shared store
+
+            self._ended_subscriptions = await collect_deletions(self._journal, self._key)
+
+    async def end_subscriptions(self) -> None:
+        """After ``stop``, delete the subscriptions that were not found before the erasure was saved."""
+        if self._erased and (self._ended_subscriptions is None or self._had_children):
+            await self._find_subscriptions()
+            if self._ended_subscriptions:
+                self._write_change(Change(self._key, b""))
 
     def begin_stop(self, exit_: Exit) -> None:
         """Save an erasure that a task has requested, so that a failure of ``stop`` cannot lose the erasure."""
@@ -183,6 +204,8 @@ class StateSaver:
             if result.__class__ is Later and result.to is None:
                 return self._defer_reply(result, delivery, frame)
             self._finish_delivery(delivery, frame)
+            if self._erase_pending:
+                await self._find_subscriptions()
             return await self._save_and_reply(frame, result)
         except (Refused, MailboxFull):
             raise

@@ -11,12 +11,15 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
-from typing import NamedTuple
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import msgspec
 
-from actors._core.cell import Cell
+from actors._core.cell import Cell, State
 from actors._core.lifecycle import wait_until_done
+from actors._core.owned import start_background
 from actors._core.runtime import Runtime
 from actors.clock_jumps import MAX_SKEW_SECONDS
 from actors.durable.journal import NOTIFICATIONS_PER_TURN, Journal
@@ -27,8 +30,15 @@ from actors.errors import StoreFailed
 from actors.log import log, warn_once
 from actors.supervision import Keyed
 
+if TYPE_CHECKING:
+    from actors.durable.claims import Claims
+
 PREFIX = "//wake/"
 """No state has a key that begins like this."""
+TOPIC_SUFFIX = "//subscribers/"
+"""Follows the path of a topic in the key of its mark, and in the keys of its subscriptions."""
+CALL_PREFIX = "/calls/"
+"""Begins the key of a *call*: a mark with which a node asks any system that runs some ``Keyed`` actor to connect."""
 BUCKET_SECONDS = 8
 BUCKET_DIGITS = 32
 SCAN_SECONDS = 10.0
@@ -66,7 +76,7 @@ class WakeupMark:
         """Return the changes that set the mark to ``wakeup``, or delete it."""
         if not self._is_needed or (wakeup == self._wakeup and (wakeup is not None or not self._stored_keys)):
             return []
-        keys = [] if wakeup is None else [f"{PREFIX}{_format_bucket(wakeup.due)}/{self._state_key}"]
+        keys = [] if wakeup is None else [format_mark_key(wakeup.due, self._state_key)]
         changes = [Change(key, msgspec.msgpack.encode(wakeup)) for key in keys]
         changes += [Change(key, b"") for key in self._stored_keys if key not in keys]
         self._wakeup, self._stored_keys = wakeup, keys
@@ -145,7 +155,10 @@ class MarkScanner:
         clock, woken_count = self._system.clock, 0
         while True:
             while (key := schedule.pop_due(clock.time())) is not None:
-                self._wake_ancestors(key)
+                if key.startswith(CALL_PREFIX):
+                    self._answer_call(*key.removeprefix(CALL_PREFIX).removesuffix("/").split("/", 1))
+                else:
+                    self._wake_ancestors(key)
                 woken_count += 1
                 if woken_count % NOTIFICATIONS_PER_TURN == 0:
                     await asyncio.sleep(0)
@@ -154,6 +167,17 @@ class MarkScanner:
             if await wait_until_done(clock, seconds, [self._rescan]) or seconds == remaining:
                 return
 
+    def _answer_call(self, node: str, keyed_path: str) -> None:
+        async def connect(claims: Claims) -> None:
+            with suppress(StoreFailed):  # The next scan finds the call again.
+                is_reached = node == self._system.name or await self._system._connect_to(node)
+                if is_reached or await claims.addresses.find(node) is None:
+                    self._journal.write(Change(build_call(node, keyed_path).key, b""))
+
+        claims, keyed = self._system.claims, self._system.cells.get(keyed_path)
+        if claims is not None and keyed is not None and keyed_path in claims.keyed_paths:
+            start_background(keyed, connect(claims), f"connect to {node}")
+
     def _wake_ancestors(self, state_key: str) -> None:
         key, is_served = state_key, False
         while key:
@@ -161,6 +185,8 @@ class MarkScanner:
             if key in self._wakers:
                 self._wakers[key](name)
                 is_served = True
+                if state_key.endswith(TOPIC_SUFFIX) and (cell := self._system.cells.get(f"{key}/{name}")) is not None:
+                    cell.signal(partial(_drop_unused_topic_mark, state_key))
         # Other systems of a shared store, or other processes of one parent, may have the ``Keyed``.
         is_alone = self._system.claims is None and not self._system.state_keys
         if not is_served and is_alone and self._system.clock.monotonic() >= self._grace_end:
@@ -173,6 +199,29 @@ async def wake_marked_keys(keyed: Cell, journal: Journal, wake: Callable[[str], 
     if journal.mark_scanner is None:
         journal.mark_scanner = MarkScanner(keyed.system, journal)
     await journal.mark_scanner.serve(keyed, wake)
+
+
+def format_mark_key(due: float, state_key: str) -> str:
+    return f"{PREFIX}{_format_bucket(due)}/{state_key}"
+
+
+def build_call(node: str, keyed_path: str) -> Change:
+    """The mark that makes a system with the ``Keyed`` actor at ``keyed_path`` connect to ``node``."""
+    return Change(format_mark_key(0.0, f"{CALL_PREFIX}{node}/{keyed_path}/"), msgspec.msgpack.encode(Wakeup(0.0)))
+
+
+def _drop_unused_topic_mark(state_key: str, cell: Cell) -> None:
+    """Delete a topic's mark if the started actor of its key has no such topic. The topic's start sets it again."""
+    system, path = cell.system, state_key.removesuffix(TOPIC_SUFFIX)
+    nearest = path
+    while nearest not in system.cells:
+        nearest = nearest.rpartition("/")[0]
+    owner = system.cells[nearest]
+    actor: Any = owner.actor
+    if owner.state is not State.RUNNING or not (system.claims and system.journal and system.claims.holds(cell)):
+        return
+    if not (hasattr(actor.context, "_topic_store") if nearest == path else isinstance(owner.spec.factory, Keyed)):
+        system.journal.write(Change(format_mark_key(0.0, state_key), b""))
 
 
 def _format_bucket(time: float) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -101,6 +102,7 @@ class Topic(Actor):
         self.__is_restored = False
         self.__store: TopicStore | None = None
         self.__awaited_nodes: set[str] = set()
+        self.__backlogs: dict[str, deque[Message]] = {}  # by the path of each shared key that no known system can run
 
     if TYPE_CHECKING:
 
@@ -121,18 +123,21 @@ class Topic(Actor):
             case Unsubscribe(subscriber):
                 return self._remove_subscriber(subscriber)
             case Subscriptions():
+                await self._check_shared_keys(list(self._idle_keys))
                 return [
                     Subscription(self._find_subscribed_ref(ref), *msgspec.structs.astuple(stream.statistics()))
                     for ref, stream in self._streams.items()
                 ]
             case Down():
+                if self.__store is not None and not message.restarting:
+                    await self._drop_erased_keys(self.__store, [message.ref])
                 self._handle_subscriber_down(message)
             case _:
                 await self._publish_message(message)
         return None
 
     def _keeps_key_active(self) -> bool:
-        return bool(self._streams or self.__awaited_nodes)
+        return bool(self._streams or self.__awaited_nodes or self.__backlogs)
 
     def _handle_subscriber_down(self, down: Down) -> None:
         ref, store = down.ref, self.__store
@@ -143,7 +148,7 @@ class Topic(Actor):
                 if (stream := self._streams.pop(ref, None)) is not None:
                     stream.close()
                 self._await_node(store, ref.node)
-            elif self.context.system.running:
+            elif self.context.system.running and ref.path not in self.__backlogs:
                 self._resume_subscription(store, ref, None)
         elif ref in self._streams and (down.message == IDLE or down.reason == MOVED):
             self._idle_keys[ref] = None
@@ -191,15 +196,23 @@ class Topic(Actor):
             self.context.watch(ref)
 
     def _remove_subscriber(self, subscriber: Ref[Any]) -> bool:
+        had_stream = self._close_stream(subscriber)
+        was_stored = self.__store is not None and self.__store.delete(subscriber)
+        return was_stored or had_stream
+
+    def _close_stream(self, subscriber: Ref[Any]) -> bool:
         self.context.unwatch(subscriber)
         self._idle_keys.pop(subscriber, None)
         stream = self._streams.pop(subscriber, None)
         if stream is not None:
             stream.close()
-        was_stored = self.__store is not None and self.__store.delete(subscriber)
-        return was_stored or stream is not None
+        return stream is not None
 
     async def _publish_message(self, message: Message) -> None:
+        if self.__store is not None:
+            await self._check_shared_keys(list(self._idle_keys))
+            for backlog in self.__backlogs.values():
+                backlog.append(message)
         while self._idle_keys:
             self.context.task(self._wake_and_watch(self._idle_keys.popitem()[0]), "wake a subscriber")
         slow = [(ref, stream) for ref, stream in self._streams.items() if not stream.offer(message)]
@@ -229,6 +242,7 @@ class Topic(Actor):
 
         store = self.__store = TopicStore(self.context)
         await store.load()
+        await self._drop_erased_keys(store, list(store.records))
         nodes = list(dict.fromkeys(ref.node for ref in store.records))
         incarnations = dict(zip(nodes, await asyncio.gather(*map(store.connect, nodes)), strict=True))
         for ref in list(store.records):
@@ -242,7 +256,9 @@ class Topic(Actor):
         if isinstance(request, Unsubscribe):
             return self.context.later(store.confirm(self._remove_subscriber(ref)))
         self._open_subscription(ref, request)
-        if ref != request.subscriber and ref in self._idle_keys:  # The key runs elsewhere, and may end at any time.
+        if ref.path in self.__backlogs:  # ``_resume_when_routed`` opens the stream.
+            self._close_stream(ref)
+        elif ref != request.subscriber and ref in self._idle_keys:  # The key runs elsewhere, and may end at any time.
             del self._idle_keys[ref]
             self.context.task(self._wake_and_watch(ref), "watch a subscriber")
         if incarnation is not None:
@@ -272,11 +288,51 @@ class Topic(Actor):
         if record.node and record.incarnation != incarnation:
             store.delete(ref)
             return
+        if not record.node and not store.is_reachable(ref):
+            self._await_route(store, ref)
+            return
         self._open_subscription(ref, request, defer_watch=not record.node)
         if request.report_gaps:
             # The overflow policy of a stream could drop the message. This frame instead waits for room in the mailbox.
             codec, gap = self.context.system.codec, PossibleGap(self.context.ref)
             ref._deliver_frame((codec.encode_envelope(PossibleGap, self.context.path), PLAIN, codec.encode(gap)))
+
+    # Subscribers that are shared keys
+
+    async def _check_shared_keys(self, refs: list[Ref[Any]]) -> None:
+        """Nobody watches an idle key, so it may have been erased, or the system that led to it may be gone."""
+        if self.__store is not None and refs:
+            await self._drop_erased_keys(self.__store, refs)
+            for ref in refs:
+                if self.__store.find_key(ref.path) == ref and not self.__store.is_reachable(ref):
+                    self._await_route(self.__store, ref)
+
+    async def _drop_erased_keys(self, store: TopicStore, refs: list[Ref[Any]]) -> None:
+        for ref in await store.list_erased(refs):
+            self._remove_subscriber(store.find_key(ref.path) or ref)
+
+    def _await_route(self, store: TopicStore, ref: Ref[Any]) -> None:
+        self._close_stream(ref)
+        if ref.path not in self.__backlogs:
+            self.__backlogs[ref.path] = deque(maxlen=self._decode_stored_request(store, ref).capacity)
+            self.context.task(self._resume_when_routed(store, ref.path), f"wait for a system with {ref.path}")
+
+    async def _resume_when_routed(self, store: TopicStore, path: str) -> None:
+        ref = await store.wait_for_route(path)
+        if ref is not None:
+            await self._drop_erased_keys(store, [ref])
+        backlog = self.__backlogs.pop(path)
+        if ref is None or store.find_key(path) is None:
+            return
+        store.reroute(path, ref)
+        self._resume_subscription(store, ref, None)
+        if path in self.__backlogs:  # The system has gone again.
+            self.__backlogs[path].extend(backlog)
+        elif backlog:
+            del self._idle_keys[ref]
+            self.context.task(self._wake_and_watch(ref), "wake a subscriber")
+            for message in backlog:
+                self._streams[ref].offer(message)
 
     def _decode_stored_request(self, store: TopicStore, ref: Ref[Any]) -> Subscribe:
         request: Subscribe = self.context.system.codec.decode_as(Subscribe, store.records[ref].request)

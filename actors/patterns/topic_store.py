@@ -7,15 +7,16 @@ so the subscribers learn of the gap even if nothing more is published.
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 import msgspec
 
 from actors.durable.store import Change
-from actors.durable.wakeups import Wakeup, WakeupMark
+from actors.durable.subscriptions import Record, format_ticket_key
+from actors.durable.wakeups import TOPIC_SUFFIX, Wakeup, WakeupMark, build_call
 from actors.errors import StoreFailed
 from actors.exit import CRASHED, Exit
-from actors.supervision import Keyed
 
 if TYPE_CHECKING:
     from actors.context import Context
@@ -24,19 +25,8 @@ if TYPE_CHECKING:
 RETRY_SECONDS = 1.0
 ABSENCE_SECONDS = 300.0
 """How long subscriptions wait for a system that is neither reachable nor in the store, but may only be cut off."""
-
-
-class Record(msgspec.Struct):
-    """One stored subscription."""
-
-    number: int
-    """Orders the subscriptions."""
-    node: str
-    """Empty for the actor of a shared key, which runs on any system."""
-    path: str
-    incarnation: int
-    """The run of the subscriber's system. In the next run, the path can belong to another actor."""
-    request: bytes
+CALL_SECONDS = 60.0
+"""How often a topic asks for a system that runs the ``Keyed`` actor of a subscriber, while it knows none."""
 
 
 class TopicStore:
@@ -50,18 +40,25 @@ class TopicStore:
         assert system.claims is not None
         self._journal, self._claims = system.journal, system.claims
         self._lease = self._journal.lease
-        self._prefix = f"{context.path}//subscribers/"
+        self._prefix = context.path + TOPIC_SUFFIX
         self._mark = WakeupMark(self._cell, self._journal, self._prefix)
         self._last_number = 0
         self._last_key = ""  # of the record that was changed last
         self.records: dict[Ref[Any], Record] = {}
+        """By the ref at which the subscriber is reached. A shared key is reached on any system with its ``Keyed``."""
+        self._key_refs: dict[str, Ref[Any]] = {}  # those of the shared keys, by path
+        context._topic_store = self
 
     async def load(self) -> None:
         """Raises ``StoreFailed``."""
         records = [msgspec.msgpack.decode(state, type=Record) for _, state in await self._journal.scan(self._prefix)]
         for record in sorted(records, key=lambda record: record.number):
-            self.records[self._system.ref(record.path, record.node or None)] = record
-            self._last_number = record.number
+            ref, self._last_number = self._system.ref(record.path, record.node or None), record.number
+            self.records[ref] = record
+            if not record.node:
+                self._key_refs[ref.path] = ref
+                if not record.has_ticket:
+                    self.add(ref, 0, record.request)
         self._move_mark()
 
     async def locate(self, ref: Ref[Any]) -> tuple[Ref[Any], int | None]:
@@ -70,7 +67,9 @@ class TopicStore:
             peer = self._system.remoting.peers.get(ref.node)
             if not (peer and peer.sharing.keyed_paths) and await self._is_absent(ref.node):
                 return ref, None
-        if self._is_shared_key(ref.path):
+        if ref.path in self._key_refs:
+            return self._key_refs[ref.path], 0
+        if self._is_shared_key(self._system.ref(ref.path)):
             return self._system.ref(ref.path), 0
         return ref, await self.connect(ref.node)
 
@@ -80,9 +79,50 @@ class TopicStore:
         except StoreFailed:
             return False
 
-    def _is_shared_key(self, path: str) -> bool:
-        parent = self._system.cells.get(path.rpartition("/")[0])
-        return parent is not None and isinstance(parent.spec.factory, Keyed) and not self._claims.holds(parent)
+    def _is_shared_key(self, ref: Ref[Any]) -> bool:
+        """Whether the node of ``ref`` runs a ``Keyed`` actor above ``ref`` whose keys are shared."""
+        keyed_path = ref.path.rpartition("/")[0]
+        if ref.node == self._system.name:
+            return keyed_path in self._claims.keyed_paths
+        peer = self._system.remoting.peers.get(ref.node)
+        return peer is not None and keyed_path in peer.sharing.offered_paths
+
+    def is_reachable(self, ref: Ref[Any]) -> bool:
+        """Whether a message to ``ref`` would reach that shared key."""
+        peer = self._system.remoting.peers.get(ref.node)
+        return self._is_shared_key(ref) and not (peer and peer.sharing.leaving)
+
+    async def wait_for_route(self, path: str) -> Ref[Any] | None:
+        """Wait for a system of the store that can run the shared key at ``path``. None if the key has unsubscribed."""
+        system, next_call = self._system, 0.0
+        while path in self._key_refs:
+            for ref in [system.ref(path, node) for node in (system.name, *system.remoting.peers)]:
+                if self.is_reachable(ref) and (ref.node == system.name or not await self._is_absent(ref.node)):
+                    return ref
+            if system.clock.monotonic() >= next_call and system.running:
+                self._journal.write(build_call(system.name, path.rpartition("/")[0]))
+                next_call = system.clock.monotonic() + CALL_SECONDS
+            await system.clock.sleep(RETRY_SECONDS)
+        return None
+
+    def reroute(self, path: str, ref: Ref[Any]) -> None:
+        """Reach the shared key at ``path`` at ``ref`` from now on."""
+        self.records[ref] = self.records.pop(self._key_refs[path])
+        self._key_refs[path] = ref
+
+    def find_key(self, path: str) -> Ref[Any] | None:
+        return self._key_refs.get(path)
+
+    async def list_erased(self, refs: Iterable[Ref[Any]]) -> list[Ref[Any]]:
+        """Those of ``refs`` that are shared keys and were erased. While the store fails, none counts as erased."""
+        keys = [ref for ref in refs if ref.path in self._key_refs]
+        try:
+            tickets = await asyncio.gather(
+                *(self._journal.load(format_ticket_key(ref.path, self._prefix)) for ref in keys)
+            )
+        except StoreFailed:
+            return []
+        return [ref for ref, ticket in zip(keys, tickets, strict=True) if ticket.state is None]
 
     async def connect(self, node: str) -> int | None:
         """The incarnation of ``node``; None if that node is not reachable."""
@@ -108,15 +148,21 @@ class TopicStore:
     def add(self, ref: Ref[Any], incarnation: int, request: bytes) -> None:
         self._last_number += 1
         number = self.records[ref].number if ref in self.records else self._last_number
-        node = "" if self._is_shared_key(ref.path) else ref.node
-        record = self.records[ref] = Record(number, node, ref.path, incarnation, request)
+        is_key = ref.path in self._key_refs or self._is_shared_key(ref)
+        record = self.records[ref] = Record(number, "" if is_key else ref.node, ref.path, incarnation, request, is_key)
         self._move_mark()
+        if is_key:
+            self._key_refs[ref.path] = ref
+            self._write_change(Change(format_ticket_key(ref.path, self._prefix), b"\xc3"))
         self._write_record(number, msgspec.msgpack.encode(record))
 
     def delete(self, ref: Ref[Any]) -> bool:
         record = self.records.pop(ref, None)
         if record is not None:
             self._write_record(record.number, b"")
+            if record.has_ticket:
+                del self._key_refs[ref.path]
+                self._write_change(Change(format_ticket_key(ref.path, self._prefix), b""))
             self._move_mark()
         return record is not None
 

@@ -283,6 +283,8 @@ class Remoting:
         peer = self.peers[node] = Peer(self.system, self, self.limits, connection, hello)
         if connection in self._preparations:
             self._preparations[connection](peer)
+        for path in sorted(self.system.claims.keyed_paths) if self.system.claims is not None else ():
+            peer.sharing.announce_keyed(path, True)
         if self.leaving:
             peer.sharing.announce_leave()
         for waiter in self._waiters.get(node, ()):

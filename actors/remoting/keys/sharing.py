@@ -1,6 +1,9 @@
 """What two connected nodes of a shared store tell each other about their keys.
 
-``SHARE`` names a ``Keyed`` actor that both nodes run on the same store. ``LEAVE`` says that the sender stops, and wants
+``SHARE`` names a ``Keyed`` actor that both nodes run on the same store. With a prefix, the frame only says that the
+sender has begun or ceased to run that actor; earlier releases ignore such a path.
+
+``LEAVE`` says that the sender stops, and wants
 no more forwarded messages. The other node answers each ``LEAVE`` with ``LEAVE_SEEN``, after all messages that it has
 already forwarded. A ``LEAVE_SEEN`` therefore proves that no message is under way in either direction.
 """
@@ -10,6 +13,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from actors.remoting import wire
+from actors.remoting.limits import MAX_KNOWN_PATHS
 from actors.remoting.watches import Writer
 
 if TYPE_CHECKING:
@@ -20,6 +24,7 @@ VERSION = 4
 """The first protocol version with these frames."""
 CONFIRM_SECONDS = 5.0
 """How long a stopping node waits for a ``LEAVE_SEEN``."""
+RUNS, STOPPED = "//runs/", "//stopped/"
 
 
 class KeySharing:
@@ -34,6 +39,8 @@ class KeySharing:
         self.owed_confirmations = 0
         self.keyed_paths: set[str] = set()
         """The ``Keyed`` actors that the peer is known to run on the store of this node."""
+        self.offered_paths: set[str] = set()
+        """The ``Keyed`` actors that the peer says it runs on a shared store, which may be another one."""
         self.leaving = False
         """Whether the peer has announced that it stops."""
 
@@ -57,6 +64,13 @@ class KeySharing:
             self.keyed_paths.add(keyed_path)
             self._connection.write(wire.encode_frame(wire.SHARE, keyed_path.encode()))
 
+    def announce_keyed(self, keyed_path: str, is_running: bool) -> None:
+        """Tell the peer, which may not run that ``Keyed`` actor, whether its keys can be reached through this node."""
+        if self._supported:
+            self._connection.write(
+                wire.encode_frame(wire.SHARE, f"{RUNS if is_running else STOPPED}{keyed_path}".encode())
+            )
+
     def announce_leave(self) -> None:
         """Send ``LEAVE``. A peer that has missed one deadline gets no new deadline."""
         if self._supported:
@@ -78,6 +92,10 @@ class KeySharing:
             self._unconfirmed_leaves = max(0, self._unconfirmed_leaves - 1)
         elif (path := payload.decode(errors="replace")) in self._system.cells:
             self.keyed_paths.add(path)
+        elif path.startswith(RUNS) and len(self.offered_paths) < MAX_KNOWN_PATHS:
+            self.offered_paths.add(path.removeprefix(RUNS))
+        elif path.startswith(STOPPED):
+            self.offered_paths.discard(path.removeprefix(STOPPED))
 
 
 def get_keyed_path(cell: Cell) -> str:
