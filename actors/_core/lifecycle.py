@@ -16,8 +16,9 @@ from actors._core.slips import describe_hook_error
 from actors._core.tasks.hook_task import HookTask, StartResult, begin_start, create_hook_task
 from actors._core.variables import run_in_context
 from actors.errors import StartFailed
-from actors.exit import CRASHED, KILLED, SHUTDOWN, Exit, describe_error
+from actors.exit import CRASHED, KILLED, SHUTDOWN, SYSTEM_STOPS, Exit, describe_error
 from actors.log import log
+from actors.supervision import Keyed
 
 if TYPE_CHECKING:
     from actors.clock import Clock
@@ -146,7 +147,7 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
         if cell.start_failed and not cell.stop_ordered and (correlation := read_call(frame[1])[0]):
             system.answer_down(correlation, cell, exit_)
         system.dead_letters.publish(cell.path, frame, "stopped")
-    cell.notify_watchers(exit_, False)
+    cell.notify_watchers(exit_ if system.claims is None else _describe_exit_of_shared_key(cell, exit_), False)
     for watched in list(cell.watched or ()):
         cell.stop_watching(watched)
     if cell.parent is not None and cell.parent.restart_manager is not None:
@@ -156,6 +157,12 @@ def mark_dead(cell: Cell, exit_: Exit) -> None:
             cell.parent.signal(lambda parent: parent.actor and parent.actor.on_child_exit(ref, exit_))
     if cell.dead is not None and not cell.dead.done():
         cell.dead.set_result(None)
+
+
+def _describe_exit_of_shared_key(cell: Cell, exit_: Exit) -> Exit:
+    """A key outlives its system even if no other system takes the key at once, so its watchers learn the cause."""
+    is_key = cell.parent is not None and isinstance(cell.parent.spec.factory, Keyed)
+    return Exit(SHUTDOWN, SYSTEM_STOPS) if is_key and exit_ == Exit(SHUTDOWN) and not cell.system.running else exit_
 
 
 def abort(cell: Cell) -> list[asyncio.Future[Any]]:

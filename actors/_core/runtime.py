@@ -261,7 +261,8 @@ class Runtime(ABC):
 
     def answer_down(self, correlation: int, cell: Cell, exit_: Exit) -> None:
         """Answer an ask with ``Down``, because the instance of ``cell`` ended."""
-        body = self.codec.encode_value((cell.path, exit_.reason, exit_.error, False))
+        path, error = (text.encode(errors="backslashreplace").decode() for text in (cell.path, exit_.error))
+        body = self.codec.encode_value((path, exit_.reason, error, False))
         self.asks.complete(correlation, DOWN, body)
 
     def too_large(self, path: str, frame: Frame, size: int, limit: int) -> None:

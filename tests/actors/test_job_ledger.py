@@ -2,11 +2,12 @@
 
 import asyncio
 import socket
+import time
 from contextlib import closing
 
 import pytest
 
-from actors import System
+from actors import Actor, Ask, JobRules, Jobs, PoolSize, Refused, System, submit
 from actors.jobs.channel import StepMarker, create_marker_file
 from actors.jobs.ledger import ProcessLedger
 from actors.jobs.timing import JobLedger, JobRun
@@ -67,3 +68,47 @@ async def test_a_job_gets_no_extra_time_for_blocking_the_loop_itself(system):
         deadline = run.deadline
         ledger.record_blocking(["worker"], 2.0)
         assert (run.deadline, neighbour.deadline) == (deadline, deadline + 2.0)
+
+
+@pytest.mark.parametrize(("blocked_seconds", "is_named"), [(1.0, False), (99.0, True)])
+async def test_a_timeout_names_the_neighbours_only_if_the_job_has_had_less_than_its_time(
+    system, blocked_seconds, is_named
+):
+    """SEMANTICS 16.10"""
+    ledger = JobLedger(system.clock)
+    ledger.count_workers(3.0, 2)
+    ledger.record_blocking(["earlier"], 5.0)
+    run, neighbour = JobRun(ledger, "worker", 3.0), JobRun(ledger, "neighbour", 3.0)
+    neighbour.job_name, ledger.runs["neighbour"] = "Render 7", neighbour
+
+    async def run_job():
+        async with run:
+            ledger.record_begin("worker")
+            await asyncio.sleep(1.0)
+            ledger.record_blocking(["worker"], 0.5)
+            ledger.record_blocking(["neighbour"], blocked_seconds)
+            await asyncio.Event().wait()
+
+    with pytest.raises(TimeoutError):
+        await run_job()
+    assert run.describe_blockers().partition("may wait: ")[2] == ("Render 7 on neighbour (99 s)" if is_named else "")
+
+
+@pytest.mark.slow
+@pytest.mark.real_loop
+async def test_the_error_of_a_short_job_names_the_job_that_has_blocked_it(system):
+    """SEMANTICS 16.10"""
+
+    class Render(Ask[None]):
+        blocks: bool
+
+    class Renderer(Actor):
+        async def receive(self, message: Render) -> None:
+            await asyncio.sleep(0.0 if message.blocks else 60.0)
+            time.sleep(1.6)  # noqa: ASYNC251
+
+    queue = await system.spawn(Jobs, Renderer, PoolSize(2, 2, job_seconds=0.5), JobRules(attempts=1))
+    waiting = await submit(queue, Render(blocks=False))
+    await submit(queue, Render(blocks=True), id="poster")
+    with pytest.raises(Refused, match=r"other jobs blocked its process .*Render poster on .*last of 1 attempts"):
+        await waiting.result(60.0)

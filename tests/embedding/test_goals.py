@@ -63,3 +63,19 @@ def test_a_condition_with_the_generation_zero_has_that_of_its_status(status, is_
     conditions = [{"type": "Ready", "status": "True", "observedGeneration": 0}]
     obj = {"metadata": {"generation": 2}, "status": status | {"conditions": conditions}}
     assert build_goal_predicate("Ready")(obj) is is_met
+
+
+@pytest.mark.parametrize("is_replaced_first", [False, True])
+async def test_a_remembered_deletion_satisfies_one_wait(is_replaced_first):
+    lock = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "lock", "namespace": "default"}}
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        await cluster.apply(lock)
+        await cluster.delete("configmap/lock")
+        steps = [
+            cluster.wait("configmap/lock", "deleted"),
+            cluster.client.create(await cluster.kind("configmaps"), lock, "default"),
+        ]
+        for step in reversed(steps) if is_replaced_first else steps:
+            await step
+        with pytest.raises(Unmet):
+            await cluster.wait("configmap/lock", "deleted", timeout=5)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import datetime
 from typing import Any
 
 from actors.codec import Codec
@@ -76,7 +77,7 @@ class HiddenDefaults:
             for index, versions in enumerate(zip(written, complete, strict=False)):
                 data[index] = self._prepare_input(data[index], *versions, lookups)
         else:
-            return data
+            return complete if type(data) in (datetime, str) and data == complete else data
         self._origins[id(data)] = data, written, complete
         return data
 

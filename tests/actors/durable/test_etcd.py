@@ -200,3 +200,11 @@ async def test_a_short_lease_and_a_closed_store_are_named(url: str) -> None:
         EtcdStore(url, lease_seconds=1)
     with pytest.raises(StoreFailed, match="the store is closed"):
         await EtcdStore(url).session("a").scan("a")
+
+
+async def test_a_key_with_a_nul_cannot_add_events_to_another_key(session: EtcdSession) -> None:
+    """SEMANTICS 22.4"""
+    await session.commit([Change("ann", b"state", [b"own"]), Change("ann\0", b"other")])
+    with pytest.raises(StoreFailed, match="contains a NUL"):
+        await session.commit([Change("ann\0", None, [b"foreign"])])
+    assert await session.load(["ann", "ann\0"]) == [Stored(b"state", [b"own"]), Stored(b"other")]

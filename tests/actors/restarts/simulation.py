@@ -2,7 +2,7 @@
 
 The systems share a store, and packets take 0 to 50 ms. No ask may fail within its default timeout, and every ask and
 tell must be handled exactly once. A system finishes the requests of its own clients before it stops, as a web server
-does, while the other systems keep sending.
+does, while the other systems keep sending. Each seed also runs the scenario of ``rooms``.
 """
 
 import asyncio
@@ -15,6 +15,7 @@ from contextlib import AsyncExitStack
 from actors import ActorError, Keyed, Secret, System
 from actors.testing import MemoryNetwork, SharedMemoryStore, run
 from tests.actors.restarts.accounts import KEYS, Account, Book, ListEntries, Note, check_entries
+from tests.actors.restarts.rooms import restart_rooms
 
 SECRET = Secret(b"the systems of a rolling restart")
 HOSTS = ("a", "b", "c")
@@ -117,4 +118,7 @@ def prepare_process():
 
 
 def run_seed(seed):
-    return {"handled messages": run(restart_under_load(seed), seed=seed)}
+    return {
+        "handled messages": run(restart_under_load(seed), seed=seed),
+        "publications": run(restart_rooms(seed), seed=seed),
+    }
