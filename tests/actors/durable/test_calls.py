@@ -217,3 +217,23 @@ def test_no_chain_that_release_0_6_gets_right_is_silently_wrong(tmp_path):
     before, after = (json.loads(run_python(tree, "-c", program, 150)) for tree in trees)
     assert (chains.RIGHT, chains.SILENT) not in zip(before, after, strict=True)
     assert Counter(after)[chains.RIGHT] > Counter(before)[chains.RIGHT]
+
+
+RELEASED_PROGRAM = f"""
+import asyncio, json, sys
+sys.path.append({str(CURRENT_TREE)!r})
+from tests.actors.durable.purses import Coins, define_class, show
+asyncio.run(show(sys.argv[1], Coins, 10))
+print(json.dumps(asyncio.run(show(sys.argv[1], define_class(dict(limit=int, token=str), Coins, limit=50, token="a1")))))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("commit", ["f8f20230", "0a04c6a9"])
+@HOOKS
+async def test_the_defaults_that_an_earlier_release_has_stored_are_converted(commit, hook, tmp_path):
+    """SEMANTICS 22.9"""
+    release, path = extract_release(commit, tmp_path), tmp_path / "state.db"
+    assert json.loads(run_python(release, "-c", RELEASED_PROGRAM, path)) == {"coins": 10, "limit": 50, "token": "a1"}
+    cls = define_class({}, WithKey, **hook(lambda _, saved: rename(saved)))
+    assert await show(path, cls) == {"coins": 10, "limit": 5000, "key": "a1"}

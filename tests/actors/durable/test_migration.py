@@ -179,7 +179,7 @@ async def test_an_earlier_release_refuses_a_state_once_it_has_a_number(commit, t
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("commit", ["5d350f43", "f8f20230"])
+@pytest.mark.parametrize("commit", ["5d350f43", "f8f20230", "0a04c6a9"])
 async def test_an_earlier_release_and_this_one_read_each_others_unnumbered_states(commit, tmp_path):
     """SEMANTICS 22.9"""
     release, path = extract_release(commit, tmp_path), tmp_path / "state.db"

@@ -1,14 +1,15 @@
 """A stored subscription ends with its owner, and reaches a keyed subscriber on systems with other roles."""
 
 import asyncio
+import json
 
-import msgspec
 import pytest
 
-from actors import Subscribe, Unsubscribe
+from actors import Unsubscribe
 from actors.durable.store import Change
 from tests.actors.restarts.fleet import Say
 from tests.actors.restarts.rooms import IDLE_SECONDS, Count, Deployment, Erase, restart_rooms
+from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
 
 HOW = pytest.mark.parametrize("how", ["handler", "task", "stop"])
 
@@ -105,11 +106,29 @@ async def test_a_keyed_subscriber_can_unsubscribe_while_no_system_runs_it(deploy
     assert deployment.heard == {}
 
 
-async def test_a_subscription_that_release_0_6_has_stored_continues_until_its_subscriber_is_erased(deployment):
-    system = deployment.systems["mail"]
-    request = system.codec.encode_value(Subscribe(deployment.find("mail", "ann")))
-    record = {"number": 1, "node": "", "path": "members/ann", "incarnation": 0, "request": request}
-    deployment.store.states.apply([Change("rooms/eager/topic//subscribers/1", msgspec.msgpack.encode(record))])
+RELEASED_PROGRAM = f"""
+import json, sys
+sys.path.append({str(CURRENT_TREE)!r})
+from actors.testing import run
+from tests.actors.restarts.rooms import Deployment
+
+async def main():
+    async with Deployment() as deployment:
+        await deployment.start("mail")
+        await deployment.join("mail", "eager", "ann")
+    return {{key: state.hex() for key, state in await deployment.store.states.scan("")}}
+
+print(json.dumps(run(main())))
+"""
+
+
+@pytest.mark.slow
+async def test_a_subscription_that_release_0_6_has_stored_continues_until_its_subscriber_is_erased(
+    deployment, tmp_path
+):
+    """SEMANTICS 22.9"""
+    states = json.loads(run_python(extract_release("0a04c6a9", tmp_path), "-c", RELEASED_PROGRAM))
+    deployment.store.states.apply([Change(key, bytes.fromhex(state)) for key, state in states.items()])
     await say(deployment, "mail", "eager", 1)
     await asyncio.sleep(2 * IDLE_SECONDS)
     await deployment.find("mail", "ann").ask(Erase())
