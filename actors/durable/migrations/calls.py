@@ -73,7 +73,7 @@ def _find_wanted_defaults(migrate: Migrate, hidden: HiddenDefaults) -> tuple[set
     These calls only observe. Their results do not count, because a migration may treat a subclass of dict differently.
     """
     lookups = hidden.reveal(set()).observe(migrate)
-    wanted, found = set(), lookups.named | lookups.copied
+    wanted, found = set[Any](), lookups.named | lookups.copied
     while not found <= wanted:
         wanted |= found
         later = hidden.reveal(wanted).observe(migrate)

@@ -24,7 +24,8 @@ class HiddenDefaults:
         self.is_empty = written == complete
         self._follows_moves = follows_moves
         self._is_needed = follows_moves or not self.is_empty
-        self._written, self.source = map(codec.decode_value, (written, complete)) if self._is_needed else (None, None)
+        self._written: Any = codec.decode_value(written) if self._is_needed else None
+        self.source: Any = codec.decode_value(complete) if self._is_needed else None
         self._names: set[Any] = set()  # the keys of the defaults, at any depth
         self.revealed: set[Any] = set()
         """The keys of the defaults that the migration gets all the same."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -20,7 +20,7 @@ class Lookups:
         return watched
 
 
-def _note_key(method: Callable[..., Any]) -> Any:
+def _note_key(method: Any) -> Any:
     def look_up(self: _WatchedDict, key: Any, *args: Any) -> Any:
         if key in self.hidden and not dict.__contains__(self, key):
             self.lookups.named.add(key)
@@ -29,7 +29,7 @@ def _note_key(method: Callable[..., Any]) -> Any:
     return look_up
 
 
-def _note_copy(method: Callable[..., Any]) -> Any:
+def _note_copy(method: Any) -> Any:
     def read_all(self: _WatchedDict, *args: Any) -> Any:
         self.lookups.copied |= self.hidden
         return method(self, *args)
