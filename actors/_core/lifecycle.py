@@ -52,9 +52,9 @@ async def start(cell: Cell) -> None:
                 await tear_down_instance(cell, Exit(CRASHED, describe_error(error)))
         finally:
             cell.release_worker()
-            cell.system._pass_on_interruption(error)
         if isinstance(error, asyncio.CancelledError | KeyboardInterrupt):
             raise
+        cell.system._pass_on_interruption(error)
         start_error = StartFailed(cell.path, describe_hook_error(error, "start"))
         start_error.explained = getattr(error, "explained", False)
         raise start_error from error
