@@ -44,7 +44,8 @@ async def collect_deletions(journal: Journal, path: str) -> list[Change]:
     await journal.flush()
     prefixes = f"{TICKET_PREFIX}{_compute_digest(path)}/", f"{path}/"
     keys, below = await asyncio.gather(*(_list_all_keys(journal, prefix) for prefix in prefixes))
-    for prefix in dict.fromkeys(key.rpartition("/")[0] + "/" for key in below if TOPIC_SUFFIX in key):
+    owners = {key: key.partition("//")[0] + TOPIC_SUFFIX for key in below}
+    for prefix in dict.fromkeys(prefix for key, prefix in owners.items() if key.startswith(prefix)):
         for key, state in await journal.scan(prefix):
             record = msgspec.msgpack.decode(state, type=Record)
             keys += [key, format_ticket_key(record.path, prefix)] if record.has_ticket else [key]

@@ -37,7 +37,7 @@ PREFIX = "//wake/"
 """No state has a key that begins like this."""
 TOPIC_SUFFIX = "//subscribers/"
 """Follows the path of a topic in the key of its mark, and in the keys of its subscriptions."""
-CALL_PREFIX = "/calls/"
+CALL_PREFIX = "//calls/"
 """Begins the key of a *call*: a mark with which a node asks any system that runs some ``Keyed`` actor to connect."""
 BUCKET_SECONDS = 8
 BUCKET_DIGITS = 32

@@ -197,6 +197,8 @@ class Topic(Actor):
 
     def _remove_subscriber(self, subscriber: Ref[Any]) -> bool:
         had_stream = self._close_stream(subscriber)
+        if subscriber.path in self.__backlogs:
+            self.__backlogs[subscriber.path].clear()
         was_stored = self.__store is not None and self.__store.delete(subscriber)
         return was_stored or had_stream
 
