@@ -224,14 +224,22 @@ class TypedCodec:
     def decode_parts(self, plain: bytes, supplement: bytes) -> Any:
         """Raises ``msgspec.MsgspecError`` if the plain form does not fit the annotation."""
         if supplement:
-            renamed = _RenamedModels(self.declared, self.subject)
-            with suppress(Exception):  # The plain decoder names the cause.
-                value = self._convert(self._apply_corrections(plain, supplement, renamed), renamed.decode)
-                if not renamed.unread:
-                    return value
-            if renamed.models:  # The annotation has no model in the place of an unknown one.
+            unknown: list[tuple[Any, Any]] = []
+            try:
+                tree = self._apply_corrections(plain, supplement, unknown)
+                if not unknown and not self._facts.has_unions:  # ``_convert``, inlined for speed
+                    return msgspec.convert(tree, self._annotation, dec_hook=decode_custom_value)
+                if not unknown:
+                    return self._convert(tree, decode_custom_value)
+                renamed = _RenamedModels(self.declared, self.subject, unknown)
                 with suppress(Exception):
-                    return self._convert(self._apply_corrections(plain, supplement, None), decode_custom_value)
+                    value = self._convert(tree, renamed.decode)
+                    if not renamed.unread:
+                        return value
+                # The annotation has no model in the place of an unknown one.
+                return self._convert(self._apply_corrections(plain, supplement, None), decode_custom_value)
+            except Exception:
+                pass  # The plain decoder names the cause.
         return self.get_plain_decoder()(plain)
 
     def decode_stored(self, plain: bytes, supplement: bytes) -> Any:
@@ -253,7 +261,8 @@ class TypedCodec:
             return self._facts.unions.convert(tree, hook)
         return msgspec.convert(tree, self._annotation, dec_hook=hook)
 
-    def _apply_corrections(self, plain: bytes, supplement: bytes, renamed: _RenamedModels | None) -> Any:
+    def _apply_corrections(self, plain: bytes, supplement: bytes, unknown: list[tuple[Any, Any]] | None) -> Any:
+        """``unknown`` gets the exact and the plain form of each model with an unknown class, which is only marked."""
         tree = self._formats.decode_untyped(plain)
         corrections = {tuple(position): rest for position, *rest in self._formats.decode_untyped(supplement)}
         reader, replacements = ExactReader(self.declared), {}
@@ -263,34 +272,28 @@ class TypedCodec:
                 try:
                     replacements[position] = reader.read(exact, data)
                 except Inexact as error:
-                    if renamed is not None and reader.is_unknown_model(exact):
-                        replacements[position] = renamed.mark(exact, data)
+                    if unknown is not None and reader.is_unknown_model(exact):
+                        replacements[position] = {**(data if type(data) is dict else {}), placement.KEY: len(unknown)}
+                        unknown.append((exact, data))
                     else:
                         warn_about_change(self.subject, str(error).partition("\n")[0])
         return _replace_parts(tree, replacements) if replacements else tree
 
 
 class _RenamedModels:
-    """Models whose classes are not known by name. Each is marked in the plain form, and read as its annotation says."""
+    """Reads each marked model as the class that the annotation has in its place."""
 
-    __slots__ = ("_declared", "_subject", "models", "unread")
-
-    def __init__(self, declared: DeclaredClasses, subject: str) -> None:
+    def __init__(self, declared: DeclaredClasses, subject: str, models: list[tuple[Any, Any]]) -> None:
         self._declared = declared
         self._subject = subject
-        self.models: list[tuple[Any, Any]] = []  # the exact and the plain form
-        self.unread: set[int] = set()
-
-    def mark(self, exact: Any, plain: Any) -> dict[str, Any]:
-        self.unread.add(number := len(self.models))
-        self.models.append((exact, plain))
-        return {**(plain if isinstance(plain, dict) else {}), placement.KEY: number}
+        self._models = models
+        self.unread = set(range(len(models)))
 
     def decode(self, annotation: Any, data: Any) -> Any:
         """A ``dec_hook`` of msgspec."""
-        if self.models and type(data) is dict and placement.KEY in data and is_pydantic_model(annotation):
+        if type(data) is dict and placement.KEY in data and is_pydantic_model(annotation):
             number = data[placement.KEY]
-            exact, data = self.models[number]
+            exact, data = self._models[number]
             self.unread.discard(number)
             written, fields = ModelData(*exact), annotation.model_fields
             if find_registered_base(annotation) is None and written.fields.keys() <= fields.keys():
