@@ -120,7 +120,11 @@ class Conversion:
             if self.has_changed_fields:
                 self._drop_misfit_defaults()
                 self._check_removed_fields(written, fields)
-                self._drop_undeclared_data(written)
+                if self._decode_values(written) != self._decode_values(self.written):
+                    self._drop_undeclared_data(written)
+                undeclared = sorted(self.fields.keys() - fields.keys() - self._types.keys())  # converted defaults
+                warn_about_dropped_data(self._actor, "migrate", undeclared)
+                self.is_faulty |= bool(undeclared)
                 self._check_idempotence()
         if hasattr(self._actor, "migrate_event"):
             self._convert_events("migrate_event", self._actor.migrate_event, None)

@@ -237,3 +237,21 @@ async def test_the_defaults_that_an_earlier_release_has_stored_are_converted(com
     assert json.loads(run_python(release, "-c", RELEASED_PROGRAM, path)) == {"coins": 10, "limit": 50, "token": "a1"}
     cls = define_class({}, WithKey, **hook(lambda _, saved: rename(saved)))
     assert await show(path, cls) == {"coins": 10, "limit": 5000, "key": "a1"}
+
+
+async def test_a_migrate_that_converts_only_defaults_keeps_the_data_of_other_classes():
+    """SEMANTICS 22.14"""
+    store, before = await read_with(WithToken)
+    await show(store, define_class({"limit": int, "key": str}, migrate=lambda _, saved: rename(saved)), 0)
+    await show(store, define_class({"key": str, "limit": int}, migrate=lambda _, saved: rename(saved)), 1)
+    assert await show(store, WithKey) == {"coins": 10, "limit": 5001, "key": before["token"]}
+
+
+async def test_a_migrate_that_gives_a_default_an_undeclared_name_is_logged_and_not_stored():
+    """SEMANTICS 22.18"""
+    store, _ = await read_with(WithToken)
+    before = await store.scan("")
+    with capture_logs() as entries:
+        await show(store, define_class({"limit": int}, Coins, migrate=lambda _, saved: rename(saved)))
+    assert [entry["dropped"] for entry in entries] == [["key"]]
+    assert await store.scan("") == before
