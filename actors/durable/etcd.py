@@ -34,6 +34,8 @@ PAGE = 500
 """The number of keys in one response to a scan."""
 DIGITS = 10
 """The number of digits with which an event's number is written."""
+EVENT_MARK = b"\x0000"
+"""Follows the key in the name of an event: a NUL, and the first two digits of a number below 100 million."""
 RETRY_SECONDS = 0.1
 
 _encode = msgspec.msgpack.encode
@@ -241,8 +243,8 @@ class EtcdSession:
         lease, operations, size = self._lease, [], 0  # type: int, list[Any], int
         for change in changes:
             change_operations = self._build_operations(change)
-            if change.events and "\0" in change.key:  # They would be in the range of the events of a shorter key.
-                raise KeyRefused(self._name, f"{change.key!r} contains a NUL, and cannot store events")
+            if change.events and EVENT_MARK in change.key.encode():  # They would count as events of a shorter key.
+                raise KeyRefused(self._name, f"{change.key!r} contains a NUL and two zeros, and cannot store events")
             change_size = len(change.state or b"") + sum(map(len, change.events))
             if change_size > MAX_BYTES:
                 raise StoreFailed(
@@ -267,7 +269,7 @@ class EtcdSession:
         elif change.state is not None:
             operations.append({"request_delete_range": {"key": name}})
         if change.events:
-            event_key = first + b"%0*d" % (DIGITS, change.first)
+            event_key = self._build_key("events", change.key) + b"\0%0*d" % (DIGITS, change.first)
             operations.append(build_put(event_key, _encode(change.events)))
             first = event_key + b"\0"
         if change.state is not None or change.events:
@@ -329,5 +331,5 @@ class EtcdSession:
 
     def _build_event_range(self, key: str) -> tuple[bytes, bytes]:
         """The range of the events of ``key``."""
-        start = self._build_key("events", key)
-        return start + b"\0", start + b"\1"
+        start = self._build_key("events", key) + EVENT_MARK
+        return start, start + b":"  # the character after "9"

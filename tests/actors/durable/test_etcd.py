@@ -204,7 +204,9 @@ async def test_a_short_lease_and_a_closed_store_are_named(url: str) -> None:
 
 async def test_a_key_with_a_nul_cannot_add_events_to_another_key(session: EtcdSession) -> None:
     """SEMANTICS 22.4"""
-    await session.commit([Change("ann", b"state", [b"own"]), Change("ann\0", b"other")])
+    keys = ["ann\0", "ann\0bob", "ann\x0042", "ann"]
+    for key in keys:
+        await session.commit([Change(key, b"state", [key.encode()])])
     with pytest.raises(StoreFailed, match="contains a NUL"):
-        await session.commit([Change("ann\0", None, [b"foreign"])])
-    assert await session.load(["ann", "ann\0"]) == [Stored(b"state", [b"own"]), Stored(b"other")]
+        await session.commit([Change("ann\x00007", None, [b"foreign"])])
+    assert await session.load(keys) == [Stored(b"state", [key.encode()]) for key in keys]
