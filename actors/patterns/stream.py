@@ -61,6 +61,7 @@ class Stream:
         self._queue: OrderedDict[Any, tuple[Message, Trace | None]] = OrderedDict()
         self._waiting: deque[tuple[Message, Trace | None, asyncio.Future[bool]]] = deque()
         self._sender_task: asyncio.Task[None] | None = None
+        self._holds: tuple[asyncio.Future[Any], ...] = ()
         self._outstanding = self._sent = self._dropped = 0
         self.ended: Down | None = None
         self.change(credit, capacity, overflow)
@@ -128,6 +129,10 @@ class Stream:
         """Current statistics of the stream."""
         return StreamStatistics(len(self._queue), self._outstanding, self._sent, self._dropped)
 
+    def _hold_until(self, done: asyncio.Future[Any]) -> None:
+        """Send no further burst until ``done`` is done. Credit and capacity apply as for a slow consumer."""
+        self._holds = (*(hold for hold in self._holds if not hold.done()), done)
+
     def _get_queue_key(self, message: Message) -> Any:
         if self._overflow.policy is Policy.KEEP_LATEST:
             assert self._overflow.key is not None, "keep_latest has a key"
@@ -166,6 +171,9 @@ class Stream:
         self._admit_waiting_senders()
         self._outstanding = len(burst)
         self._sent += len(burst)
+        while self._holds:
+            holds, self._holds = self._holds, ()
+            await asyncio.wait(holds)
         last, cause = burst.pop()
         for message, trace in burst:
             current.set_cause(trace)

@@ -123,14 +123,14 @@ class Topic(Actor):
             case Unsubscribe(subscriber):
                 return self._remove_subscriber(subscriber)
             case Subscriptions():
-                await self._check_shared_keys(list(self._idle_keys))
+                if self.__store is not None:
+                    await self._drop_erased_keys(self.__store, list(self._idle_keys))
+                    self._await_missing_routes(self.__store)
                 return [
                     Subscription(self._find_subscribed_ref(ref), *msgspec.structs.astuple(stream.statistics()))
                     for ref, stream in self._streams.items()
                 ]
             case Down():
-                if self.__store is not None and not message.restarting:
-                    await self._drop_erased_keys(self.__store, [message.ref])
                 self._handle_subscriber_down(message)
             case _:
                 await self._publish_message(message)
@@ -149,7 +149,7 @@ class Topic(Actor):
                     stream.close()
                 self._await_node(store, ref.node)
             elif self.context.system.running and ref.path not in self.__backlogs:
-                self._resume_subscription(store, ref, None)
+                self._resume_subscription(store, ref, None, may_be_erased=True)
         elif ref in self._streams and (down.message == IDLE or down.reason == MOVED):
             self._idle_keys[ref] = None
         else:
@@ -212,7 +212,8 @@ class Topic(Actor):
 
     async def _publish_message(self, message: Message) -> None:
         if self.__store is not None:
-            await self._check_shared_keys(list(self._idle_keys))
+            self._await_missing_routes(self.__store)
+            self._wake_shared_keys(self.__store)
             for backlog in self.__backlogs.values():
                 backlog.append(message)
         while self._idle_keys:
@@ -285,7 +286,9 @@ class Topic(Actor):
         for ref in [ref for ref in store.records if ref.node == node and ref not in self._streams]:
             self._resume_subscription(store, ref, incarnation)
 
-    def _resume_subscription(self, store: TopicStore, ref: Ref[Any], incarnation: int | None) -> None:
+    def _resume_subscription(
+        self, store: TopicStore, ref: Ref[Any], incarnation: int | None, *, may_be_erased: bool = False
+    ) -> None:
         record, request = store.records[ref], self._decode_stored_request(store, ref)
         if record.node and record.incarnation != incarnation:
             store.delete(ref)
@@ -294,20 +297,46 @@ class Topic(Actor):
             self._await_route(store, ref)
             return
         self._open_subscription(ref, request, defer_watch=not record.node)
-        if request.report_gaps:
-            # The overflow policy of a stream could drop the message. This frame instead waits for room in the mailbox.
-            codec, gap = self.context.system.codec, PossibleGap(self.context.ref)
-            ref._deliver_frame((codec.encode_envelope(PossibleGap, self.context.path), PLAIN, codec.encode(gap)))
+        if request.report_gaps and may_be_erased:
+            self._check_in_background(store, [ref], self._report_gap)
+        elif request.report_gaps:
+            self._report_gap(ref)
+
+    def _report_gap(self, ref: Ref[Any]) -> None:
+        # The overflow policy of a stream could drop the message. This frame instead waits for room in the mailbox.
+        codec, gap = self.context.system.codec, PossibleGap(self.context.ref)
+        ref._deliver_frame((codec.encode_envelope(PossibleGap, self.context.path), PLAIN, codec.encode(gap)))
 
     # Subscribers that are shared keys
 
-    async def _check_shared_keys(self, refs: list[Ref[Any]]) -> None:
-        """Nobody watches an idle key, so it may have been erased, or the system that led to it may be gone."""
-        if self.__store is not None and refs:
-            await self._drop_erased_keys(self.__store, refs)
+    def _await_missing_routes(self, store: TopicStore) -> None:
+        """Nobody watches an idle key, so the system that led to that key may be gone."""
+        for ref in list(self._idle_keys):
+            if store.find_key(ref.path) == ref and not store.is_reachable(ref):
+                self._await_route(store, ref)
+
+    def _wake_shared_keys(self, store: TopicStore) -> None:
+        """Start the idle keys, except those that were erased while nobody watched them."""
+
+        def wake(ref: Ref[Any]) -> None:
+            self.context.task(self._wake_and_watch(ref), "wake a subscriber")
+
+        if refs := [ref for ref in self._idle_keys if store.find_key(ref.path) == ref]:
             for ref in refs:
-                if self.__store.find_key(ref.path) == ref and not self.__store.is_reachable(ref):
-                    self._await_route(self.__store, ref)
+                del self._idle_keys[ref]
+            self._check_in_background(store, refs, wake)
+
+    def _check_in_background(self, store: TopicStore, refs: list[Ref[Any]], then: Callable[[Ref[Any]], None]) -> None:
+        """Call ``then`` for each key that was not erased. Only the streams of ``refs`` wait for the store."""
+
+        async def check() -> None:
+            await self._drop_erased_keys(store, refs)
+            for ref in filter(self._streams.__contains__, refs):
+                then(ref)
+
+        task = self.context.task(check(), "look for erased subscribers")
+        for ref in filter(self._streams.__contains__, refs):
+            self._streams[ref]._hold_until(task)
 
     async def _drop_erased_keys(self, store: TopicStore, refs: list[Ref[Any]]) -> None:
         for ref in await store.list_erased(refs):

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from actors.durable.journal import JournalEntry, wait_for_commit
 from actors.durable.store import Change
 from actors.durable.subscriptions import Record, format_ticket_key
 from actors.durable.wakeups import TOPIC_SUFFIX, Wakeup, WakeupMark, build_call
@@ -57,9 +58,17 @@ class TopicStore:
             self.records[ref] = record
             if not record.node:
                 self._key_refs[ref.path] = ref
-                if not record.has_ticket:
-                    self.add(ref, 0, record.request)
+        await self._add_missing_tickets()
         self._move_mark()
+
+    async def _add_missing_tickets(self) -> None:
+        """Store the tickets before their records: a record whose ticket is lost would count as erased."""
+        refs = [ref for ref in self._key_refs.values() if not self.records[ref].has_ticket]
+        for failure in await asyncio.gather(*(wait_for_commit(self._write_ticket(ref)) for ref in refs)):
+            if failure is not None:
+                raise failure
+        for ref in refs:
+            self.add(ref, 0, self.records[ref].request)
 
     async def locate(self, ref: Ref[Any]) -> tuple[Ref[Any], int | None]:
         """Where to reach a subscriber, and its system's incarnation; None if the subscription is not to be stored."""
@@ -115,14 +124,18 @@ class TopicStore:
 
     async def list_erased(self, refs: Iterable[Ref[Any]]) -> list[Ref[Any]]:
         """Those of ``refs`` that are shared keys and were erased. While the store fails, none counts as erased."""
-        keys = [ref for ref in refs if ref.path in self._key_refs]
+        keys = {ref: record for ref in refs if (record := self._find_key_record(ref.path)) is not None}
         try:
             tickets = await asyncio.gather(
                 *(self._journal.load(format_ticket_key(ref.path, self._prefix)) for ref in keys)
             )
         except StoreFailed:
             return []
-        return [ref for ref, ticket in zip(keys, tickets, strict=True) if ticket.state is None]
+        erased = [ref for ref, ticket in zip(keys, tickets, strict=True) if ticket.state is None]
+        return [ref for ref in erased if self._find_key_record(ref.path) is keys[ref]]  # It may have subscribed again.
+
+    def _find_key_record(self, path: str) -> Record | None:
+        return self.records[self._key_refs[path]] if path in self._key_refs else None
 
     async def connect(self, node: str) -> int | None:
         """The incarnation of ``node``; None if that node is not reachable."""
@@ -153,7 +166,7 @@ class TopicStore:
         self._move_mark()
         if is_key:
             self._key_refs[ref.path] = ref
-            self._write_change(Change(format_ticket_key(ref.path, self._prefix), b"\xc3"))
+            self._write_ticket(ref)
         self._write_record(number, msgspec.msgpack.encode(record))
 
     def delete(self, ref: Ref[Any]) -> bool:
@@ -184,10 +197,15 @@ class TopicStore:
         self._last_key = f"{self._prefix}{number}"
         self._write_change(Change(self._last_key, state))
 
-    def _write_change(self, change: Change) -> None:
+    def _write_ticket(self, ref: Ref[Any]) -> JournalEntry:
+        return self._write_change(Change(format_ticket_key(ref.path, self._prefix), b"\xc3"))
+
+    def _write_change(self, change: Change) -> JournalEntry:
         if self._journal.lease != self._lease:
             raise StoreFailed(self._prefix, "the lease under which the subscriptions were loaded is over")
-        self._journal.write(change).callbacks.append(self._crash_on_store_failure)
+        entry = self._journal.write(change)
+        entry.callbacks.append(self._crash_on_store_failure)
+        return entry
 
     def _crash_on_store_failure(self, failure: StoreFailed | None) -> None:
         if failure is not None and self._cell.actor is self._actor:
