@@ -55,6 +55,8 @@ class Journal:
         self._loads: dict[str, asyncio.Future[Stored]] = {}
         self._task: asyncio.Task[None] | None = None  # exists only while there are changes
         self._loader: asyncio.Task[None] | None = None  # exists only while there are loads
+        self._listings: dict[str, asyncio.Future[list[str]]] = {}
+        self._lister: asyncio.Task[None] | None = None  # exists only while there are listings
         self.max_change_bytes: float = getattr(store, "max_change_bytes", math.inf)
         self.mark_scanner: Any = None  # created by ``wakeups`` for the first ``Keyed``
         self.due_marks: dict[str, list[str]] = {}
@@ -68,7 +70,7 @@ class Journal:
 
     async def close(self) -> None:
         """Commit what is left and close the store."""
-        while tasks := [task for task in (self._task, self._loader) if task is not None]:
+        while tasks := [task for task in (self._task, self._loader, self._lister) if task is not None]:
             await asyncio.wait(tasks)
         await self._store.close()
 
@@ -118,6 +120,33 @@ class Journal:
         if hasattr(self._store, "_list_stored_keys"):
             return list(await self._store._list_stored_keys(prefix, after, limit))
         return [key for key, _ in await self._store.scan(prefix) if key > after][:limit]
+
+    async def list_below(self, prefix: str) -> list[str]:
+        """All keys that extend ``prefix``, which ends with a slash. Raises ``StoreFailed``."""
+        if prefix not in self._listings:
+            self._listings[prefix] = asyncio.get_running_loop().create_future()
+        if self._lister is None:
+            self._lister = self._create_task(self._run_pending_listings(), "list stored keys")
+        return await asyncio.shield(self._listings[prefix])
+
+    async def _run_pending_listings(self) -> None:
+        from actors.durable.prefix_listing import list_below_prefixes  # needed only with a shared store
+
+        has_pages = hasattr(self._store, "_list_stored_keys")  # A scan would read all states between the prefixes.
+        try:
+            while self._listings:
+                listings, self._listings = self._listings, {}
+                try:
+                    keys = await list_below_prefixes(self.list_keys, list(listings), share_pages=has_pages)
+                except Exception as failure:
+                    for future in listings.values():
+                        future.set_exception(failure)
+                        future.exception()  # Whoever waits for it may have gone.
+                else:
+                    for prefix, future in listings.items():
+                        future.set_result(keys[prefix])
+        finally:
+            self._lister = None
 
     async def flush(self) -> None:
         """Wait until all changes made before are stored or lost."""

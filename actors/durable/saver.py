@@ -7,12 +7,14 @@ so that many changes of one actor share a commit as well.
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import TYPE_CHECKING, Any
 
 from actors._core.asks import OK
 from actors._core.call import TickCall, read_call
 from actors._core.cell import Cell, State
+from actors._core.lifecycle import wait_until_done
 from actors._core.owned import ELSEWHERE, Later
 from actors.codec import Frame
 from actors.durable.fields import DurableFields
@@ -25,12 +27,17 @@ from actors.durable.stranded import warn_about_unstable_key
 from actors.durable.wakeups import WakeupMark
 from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed
 from actors.exit import CRASHED, MOVED, Exit, describe_error
+from actors.log import log
 
 if TYPE_CHECKING:
     from actors._core.cell import Instance
 
 MAX_PENDING_EVENTS = 1024
 """Events of one actor that wait for a commit. Beyond that its handler waits, too."""
+LISTING_SECONDS = 1.0
+"""How long an erasure waits for the list of subscriptions, in order to delete them in the same commit."""
+LISTING_SHARE = 0.8
+"""The part of ``stop_seconds`` that the listing may take, so that it ends before the actor is cancelled."""
 
 
 class StateSaver:
@@ -54,6 +61,7 @@ class StateSaver:
         self._erase_pending = False  # ``erase`` was called, and the next save deletes the state
         self._erased = self._had_children = False
         self._ended_subscriptions: list[Change] | None = None  # what the erasure deletes besides the state
+        self._listing: asyncio.Task[None] | None = None  # sets ``_ended_subscriptions``
         self._saving_disabled = True  # not loaded yet, has ended, or the fields may be half changed
 
     async def load(self) -> None:
@@ -155,19 +163,33 @@ class StateSaver:
         self._had_children = self._cell.restart_manager is not None  # Their topics run until the instance ends.
         self._write_change(Change(self._key, b""))
 
-    async def _find_subscriptions(self) -> None:
-        claims = self._cell.system.claims
-        if claims is not None and claims.holds(self._cell):
-            from actors.durable.subscriptions import collect_deletions  # needed only with a shared store
+    async def _find_subscriptions(self, seconds: float = LISTING_SECONDS) -> bool:
+        """Returns False if the store has not listed them in time. The listing then continues."""
+        system, longest = self._cell.system, self._cell.spec.stop_seconds * LISTING_SHARE
+        if system.claims is None or not system.claims.holds(self._cell):
+            return True
+        if self._listing is None or self._listing.done():
+            self._listing = system.create_task(self._list_subscriptions(longest), "list subscriptions")
+        await wait_until_done(system.clock, min(seconds, longest), [self._listing])
+        return self._ended_subscriptions is not None
 
-            self._ended_subscriptions = await collect_deletions(self._journal, self._key)
+    async def _list_subscriptions(self, seconds: float) -> None:
+        from actors.durable.subscriptions import collect_deletions  # needed only with a shared store
+
+        self._ended_subscriptions = await collect_deletions(self._journal, self._cell.system.clock, self._key, seconds)
 
     async def end_subscriptions(self) -> None:
         """After ``stop``, delete the subscriptions that were not found before the erasure was saved."""
-        if self._erased and (self._ended_subscriptions is None or self._had_children):
-            await self._find_subscriptions()
-            if self._ended_subscriptions:
-                self._write_change(Change(self._key, b""))
+        if not self._erased:
+            return
+        if self._had_children:
+            if self._listing is not None:
+                self._listing.cancel()
+            self._listing = self._ended_subscriptions = None
+        if self._ended_subscriptions is None and not await self._find_subscriptions(math.inf):
+            log.warning("the store does not answer, so an erased actor may stay subscribed", actor=self._key)
+        if self._ended_subscriptions:
+            self._write_change(Change(self._key, b""))
 
     def begin_stop(self, exit_: Exit) -> None:
         """Save an erasure that a task has requested, so that a failure of ``stop`` cannot lose the erasure."""

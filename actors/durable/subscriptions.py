@@ -11,12 +11,14 @@ import hashlib
 
 import msgspec
 
+from actors.clock import Clock
 from actors.durable.journal import Journal
 from actors.durable.store import Change
 from actors.durable.wakeups import TOPIC_SUFFIX, format_mark_key
+from actors.errors import StoreFailed
 
 TICKET_PREFIX = "//subscribed/"
-PAGE_KEYS = 1000
+RETRY_SECONDS = 0.1
 
 
 class Record(msgspec.Struct):
@@ -39,11 +41,24 @@ def format_ticket_key(subscriber: str, record_prefix: str) -> str:
     return f"{TICKET_PREFIX}{_compute_digest(subscriber)}/{_compute_digest(record_prefix)}"
 
 
-async def collect_deletions(journal: Journal, path: str) -> list[Change]:
-    """The changes that end the subscriptions of the actor at ``path``, and those of the topics at or below it."""
+async def collect_deletions(journal: Journal, clock: Clock, path: str, seconds: float) -> list[Change] | None:
+    """The changes that end the subscriptions of the actor at ``path``, and those of the topics at or below it.
+
+    None if the store fails for ``seconds``, or the lease ends.
+    """
+    deadline, lease = clock.monotonic() + seconds, journal.lease
+    while clock.monotonic() <= deadline and journal.lease == lease:
+        try:
+            return await _list_deletions(journal, path)
+        except StoreFailed:
+            await clock.sleep(RETRY_SECONDS)
+    return None
+
+
+async def _list_deletions(journal: Journal, path: str) -> list[Change]:
     await journal.flush()
     prefixes = f"{TICKET_PREFIX}{_compute_digest(path)}/", f"{path}/"
-    keys, below = await asyncio.gather(*(_list_all_keys(journal, prefix) for prefix in prefixes))
+    keys, below = await asyncio.gather(*map(journal.list_below, prefixes))
     owners = {key: key.partition("//")[0] + TOPIC_SUFFIX for key in below}
     for prefix in dict.fromkeys(prefix for key, prefix in owners.items() if key.startswith(prefix)):
         for key, state in await journal.scan(prefix):
@@ -51,15 +66,6 @@ async def collect_deletions(journal: Journal, path: str) -> list[Change]:
             keys += [key, format_ticket_key(record.path, prefix)] if record.has_ticket else [key]
         keys.append(format_mark_key(0.0, prefix))
     return [Change(key, b"") for key in keys]
-
-
-async def _list_all_keys(journal: Journal, prefix: str) -> list[str]:
-    keys: list[str] = []
-    while True:
-        page = await journal.list_keys(prefix, keys[-1] if keys else "", PAGE_KEYS)
-        keys += page
-        if len(page) < PAGE_KEYS:
-            return keys
 
 
 def _compute_digest(path: str) -> str:
