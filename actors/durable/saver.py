@@ -174,7 +174,7 @@ class StateSaver:
         return self._ended_subscriptions is not None
 
     async def _list_subscriptions(self, seconds: float) -> None:
-        from actors.durable.subscriptions import collect_deletions  # needed only with a shared store
+        from actors.patterns.topic_records import collect_deletions  # needed only with a shared store
 
         self._ended_subscriptions = await collect_deletions(self._journal, self._cell.system.clock, self._key, seconds)
 
