@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Callable, Coroutine, Sequence
-from typing import Any
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from typing import Any, TypeVar
 
 from actors.durable.store import Change, Store, Stored
-from actors.errors import StoreFailed
+from actors.errors import KeyRefused, LeaseLost, StoreFailed
+
+T = TypeVar("T")
 
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
+UNUSED_KEY = "//unused"
 
 CommitCallback = Callable[[StoreFailed | None], object]
 """Called when a change is stored, or with the reason why it is not."""
@@ -53,6 +56,8 @@ class Journal:
         self._loads: dict[str, asyncio.Future[Stored]] = {}
         self._task: asyncio.Task[None] | None = None  # exists only while there are changes
         self._loader: asyncio.Task[None] | None = None  # exists only while there are loads
+        self._listings: dict[str, asyncio.Future[list[str]]] = {}
+        self._lister: asyncio.Task[None] | None = None  # exists only while there are listings
         self.max_change_bytes: float = getattr(store, "max_change_bytes", math.inf)
         self.mark_scanner: Any = None  # created by ``wakeups`` for the first ``Keyed``
         self.due_marks: dict[str, list[str]] = {}
@@ -66,7 +71,7 @@ class Journal:
 
     async def close(self) -> None:
         """Commit what is left and close the store."""
-        while tasks := [task for task in (self._task, self._loader) if task is not None]:
+        while tasks := [task for task in (self._task, self._loader, self._lister) if task is not None]:
             await asyncio.wait(tasks)
         await self._store.close()
 
@@ -89,15 +94,13 @@ class Journal:
             self._loader = None
 
     async def _load_batch(self, loads: dict[str, asyncio.Future[Stored]]) -> None:
-        try:
-            states = await self._store.load(list(loads))
-        except StoreFailed as failure:
-            for future in loads.values():
-                future.set_exception(failure)
-                future.exception()  # Whoever waits for it may have gone.
-            return
+        states = await call_for_keys(self._store.load, list(loads), UNUSED_KEY)
         for number, (future, stored) in enumerate(zip(loads.values(), states, strict=True), 1):
-            future.set_result(stored)
+            if isinstance(stored, StoreFailed):
+                future.set_exception(stored)
+                future.exception()  # Whoever waits for it may have gone.
+            else:
+                future.set_result(stored)
             if number % NOTIFICATIONS_PER_TURN == 0:
                 await asyncio.sleep(0)
 
@@ -118,6 +121,33 @@ class Journal:
         if hasattr(self._store, "_list_stored_keys"):
             return list(await self._store._list_stored_keys(prefix, after, limit))
         return [key for key, _ in await self._store.scan(prefix) if key > after][:limit]
+
+    async def list_below(self, prefix: str) -> list[str]:
+        """All keys that extend ``prefix``, which ends with a slash. Raises ``StoreFailed``."""
+        if prefix not in self._listings:
+            self._listings[prefix] = asyncio.get_running_loop().create_future()
+        if self._lister is None:
+            self._lister = self._create_task(self._run_pending_listings(), "list stored keys")
+        return await asyncio.shield(self._listings[prefix])
+
+    async def _run_pending_listings(self) -> None:
+        from actors.durable.key_listing import list_below_prefixes  # needed only with a shared store
+
+        has_pages = hasattr(self._store, "_list_stored_keys")  # A scan would read all states between the prefixes.
+        try:
+            while self._listings:
+                listings, self._listings = self._listings, {}
+                try:
+                    keys = await list_below_prefixes(self.list_keys, list(listings), share_pages=has_pages)
+                except Exception as failure:
+                    for future in listings.values():
+                        future.set_exception(failure)
+                        future.exception()  # Whoever waits for it may have gone.
+                else:
+                    for prefix, future in listings.items():
+                        future.set_result(keys[prefix])
+        finally:
+            self._lister = None
 
     async def flush(self) -> None:
         """Wait until all changes made before are stored or lost."""
@@ -159,11 +189,13 @@ class Journal:
 
     async def _commit_batch(self, entries: Sequence[JournalEntry]) -> None:
         """Commit ``entries`` together, or each by itself if that fails: the error may be in one of them."""
-        failure = None
+        failure: StoreFailed | None = None
         try:
             await self._store.commit([change for entry in entries for change in entry.list_changes()])
         except StoreFailed as error:
             failure = error
+        except UnicodeEncodeError as error:
+            failure = KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
         for number, entry in enumerate(entries, 1):
             if failure is not None and len(entries) > 1:
                 await self._commit_batch([entry])
@@ -181,3 +213,28 @@ def wait_for_commit(entry: JournalEntry) -> asyncio.Future[StoreFailed | None]:
     done: asyncio.Future[StoreFailed | None] = asyncio.get_running_loop().create_future()
     entry.callbacks.append(lambda failure: None if done.done() else done.set_result(failure))
     return done
+
+
+async def call_for_keys(
+    call: Callable[[list[str]], Awaitable[Sequence[T]]], keys: list[str], harmless_key: str
+) -> Sequence[T | StoreFailed]:
+    """The result of ``call`` for each key, or the reason why there is none.
+
+    A batch that fails is halved until the refused keys are alone. If the store does not say that a key is the cause,
+    a call with ``harmless_key`` decides whether the store itself has failed.
+    """
+    try:
+        return await call(keys)
+    except UnicodeEncodeError as error:
+        failure: StoreFailed = KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
+    except StoreFailed as error:
+        failure = error
+    if len(keys) == 1 or isinstance(failure, LeaseLost):
+        return [failure] * len(keys)
+    if not isinstance(failure, KeyRefused):
+        try:
+            await call([harmless_key])
+        except StoreFailed:
+            return [failure] * len(keys)
+    halves = keys[: len(keys) // 2], keys[len(keys) // 2 :]
+    return [result for half in halves for result in await call_for_keys(call, half, harmless_key)]
