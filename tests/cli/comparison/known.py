@@ -84,6 +84,7 @@ DIFFERENCES = (
         lambda words, kubectl, podium: kubectl["code"] == podium["code"],
     ),
     Difference("a new taint is the last of its list, not the first", r"^taint .*\w:\w+( |$)", orders_taints_otherwise),
+    Difference("`set image` takes `-c`", r"^set image .* -c ", accepts_more),
     Difference("`expose` takes a StatefulSet", r"^expose .*sts/db", accepts_more),
     Difference(
         "`get --ignore-not-found` also works with `--sort-by`, and with `-f -l`",
@@ -94,7 +95,7 @@ DIFFERENCES = (
     # Podium refuses more.
     Difference(
         "only `rollout restart`, `status` and `history` take a type alone",
-        r"^rollout (undo|pause|resume) \w+( -|$)",
+        r"^rollout (undo|pause|resume) \w+( '?-|$)",
         refuses,
     ),
     Difference("`-o wide` is refused before a write, not after it", r"^(?!get).* -o wide", refuses),
@@ -164,6 +165,7 @@ EXAMPLES = """
     expose sts/db --name=new
     get deploy,sts --sort-by=.metadata.name --ignore-not-found
     label cm a k- k=v
+    set image deploy/web -c log '*=new'
     rollout pause deploy
     get cm -l app=none --ignore-not-found -o json
     label cm a k=v -o wide
