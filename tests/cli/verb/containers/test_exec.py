@@ -1,13 +1,15 @@
 from __future__ import annotations
 
+import io
 import os
 from pathlib import Path
+from types import SimpleNamespace
 from typing import IO
 
 import pytest
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.verb.containers.exec import parse_exit_code, read_input
+from orchestrator.cli.verb.containers.exec import parse_exit_code, read_input, receive_output
 
 
 def test_exec_returns_the_exit_code_of_the_command() -> None:
@@ -35,3 +37,14 @@ async def test_input_is_read_from_files_pipes_and_devices(tmp_path: Path) -> Non
     os.write(write_end, b"piped")
     os.close(write_end)
     assert await read(os.fdopen(read_end, "rb")) == b"piped"
+
+
+async def test_output_without_a_final_status_is_written_and_then_fails():
+    async def iter_messages():
+        for data in (b"", b"\1", b"\3", b"\1out", b"\4other", b"\2error"):
+            yield SimpleNamespace(data=data)
+
+    output, errors = io.BytesIO(), io.BytesIO()
+    with pytest.raises(CommandError, match="its exit code is unknown"):
+        await receive_output(iter_messages(), output, errors)
+    assert (output.getvalue(), errors.getvalue()) == (b"out", b"error")

@@ -1,11 +1,14 @@
 from __future__ import annotations
 
+from contextlib import aclosing
+from types import SimpleNamespace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 
 from orchestrator.cli.errors import CommandError
-from orchestrator.cli.verb.containers.port_forward import PortMapping, parse_port_mapping
+from orchestrator.cli.verb.containers.port_forward import PortMapping, parse_port_mapping, receive_from_pod
 from tests.cli.resources import PODS, SERVICES
 
 POD: dict[str, Any] = {"spec": {"containers": [{"ports": [{"name": "http", "containerPort": 8080}]}]}}
@@ -38,3 +41,16 @@ def test_an_unknown_port_is_refused() -> None:
         parse_port_mapping("81", SERVICES, SERVICE, POD)
     with pytest.raises(CommandError, match="found 'x:nope'"):
         parse_port_mapping("x:nope", PODS, POD, POD)
+
+
+async def test_data_of_the_pod_arrives_without_the_port_prefix_until_an_error():
+    async def iter_messages():
+        for data in (b"\0P", b"\1P\0", b"\0\0ab", b"\0", b"\2other", b"\0c", b"\1refused"):
+            yield SimpleNamespace(data=data)
+
+    received = []
+    writer = SimpleNamespace(write=received.append, drain=AsyncMock())
+    with pytest.raises(CommandError, match="port 80: refused"):
+        async with aclosing(iter_messages()) as messages:
+            await receive_from_pod(messages, writer, 80)
+    assert received == [b"ab", b"c"]
