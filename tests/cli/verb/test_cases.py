@@ -105,6 +105,7 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 2 run new --image a --attach -o name => leave out --dry-run
 2 logs p --data-dir notes => needs --daemon
 2 delete pod p --force --grace-period 30 => leave out --force
+0 delete pod p --grace-period 30 --dry-run => deleted
 0 delete pod p --force --grace-period 0 => changed: pods/default/p
 2 events --types error => expected Normal or Warning
 2 run new --image a --expose => needs --port
@@ -306,6 +307,10 @@ def test_a_verb_that_kubectl_lacks_has_its_outcome(object_site, row):
 0 create service clusterip new --clusterip None && delete svc new && undelete svc/new && get svc/new => None
     => changed: services/default/new
 0 label cm a k=v && history cm/a --revision START => ^kind: ConfigMap => !k: v => changed: configmaps/default/a
+0 delete pod q --force && cordon node-1 && undelete pod/q && get pod/q -o wide => !node-2
+    => changed: nodes//node-1 pods/default/q
+0 annotate cm a a=1 b=1 c=1 d=1 e=1 f=1 g=1 h=1 i=1 j=1 k=1 l=1 && history cm/a => 2 more
+    => changed: configmaps/default/a
 0 delete svc web && undelete svc/web => created again
 1 undelete cm/a => exists
 1 undelete cm/never => is unknown
@@ -339,6 +344,9 @@ def test_the_history_of_an_object_is_shown_and_restored(history_site, row):
 0 exec p -- echo a -R b => ^a -R b$
 3 exec p -- sh -c 'echo out; echo error >&2; exit 3' => \Aout\nerror\n\Z
 0 exec -t p -- sh -c 'test -t 1 || echo pipe' => ^pipe$
+0 logs two -c side --tail 1 => \Aside 12\n\Z
+0 logs two --all-containers --tail 1 => \Amain 12\nside 12\n\Z
+0 cp a.yaml p:@/copy && cp p:@/copy back => changed: back copy
 0 exec -f pod.yaml -- echo a => ^a$
 1 exec -f empty.yaml -- echo a
 2 cp a.yaml b.yaml
@@ -351,7 +359,7 @@ def test_the_history_of_an_object_is_shown_and_restored(history_site, row):
     && get pod absent => not found
 """)
 def test_a_verb_reaches_the_program_of_a_container(program_site, row):
-    check_row(program_site, row)
+    check_row(program_site, row.replace("@", str(program_site.work)))
 
 
 @pytest.mark.parametrize(

@@ -3,10 +3,12 @@
 import re
 import shlex
 import tarfile
+from contextlib import suppress
 
 import pytest
 
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
+from podium import StatusError
 from tests.cli.comparison.objects import build, build_config_map, build_pod, build_workload, dump
 from tests.cli.comparison.outcomes import run_in_process
 from tests.cli.verb.cases import check_row, parametrize_rows
@@ -28,6 +30,7 @@ POST /eviction 500: 1 drain node-1 --force --dry-run=server => planted
 PATCH /configmaps/a 409: 1 apply -f a.yaml => planted => !--force-conflicts
 GET /metrics.k8s.io/.*/nodes 503: 1 top nodes => needs a metrics server
 GET /metrics.k8s.io/.*/nodes 403: 1 top nodes => planted
+GET /deployments/web$ 403: 0 scale deploy/web --replicas 2 => changed: deployments/default/web
 GET /history 404: 1 history cm/a => !planted
 GET /history 500: 1 history cm/a => planted
 GET /problems 404: 0 why => deployment/stuck
@@ -68,11 +71,19 @@ def with_metadata(obj, **fields):
 
 
 EXPRESSION = {"matchExpressions": [{"key": "app", "operator": "In", "values": ["new"]}]}
+OWNER = {"apiVersion": "example.com/v1", "kind": "Other", "name": "other", "uid": "1", "controller": True}
+FOREIGN = with_metadata(build_workload("web", kind="ReplicaSet", replicas=0), name="foreign")
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 MANIFESTS = {
     "generated": [with_metadata(build_config_map("", ""), generateName="new-")],
     "managed": [with_metadata(build_config_map("a", "", "2"), managedFields=[{"manager": "x"}])],
     "large": [{**build_config_map("a", ""), "data": {f"key{number}": "1" for number in range(30)}}],
     "expression": [build_workload("new", selector=EXPRESSION, replicas=0)],
+    "extra": [{**build_config_map("a", ""), "data": {"k": "1", "extra": "1"}}],
+    "invalid": [{**build_config_map("a", ""), "data": {"a b": "1"}}],
+    "foreign": [
+        with_metadata(FOREIGN, annotations={"deployment.kubernetes.io/revision": "9"}, ownerReferences=[OWNER])
+    ],
     "shop": [build_workload("web", namespace="shop")],
     "pods": [build_pod("p", "node-1"), build_pod("q", "node-2")],
     "unready": [build("Service", "new", spec={"selector": {"app": "p"}, "ports": [{"port": 9, "targetPort": "none"}]})],
@@ -81,6 +92,19 @@ MANIFESTS = {
 
 @parametrize_rows(r"""
 1 apply -f @generated => use `podium create -f`
+2 apply => expected -f FILE or -k DIR
+0 apply -f @extra --field-manager kubectl --force-conflicts && apply -f a.yaml -o 'jsonpath={.data}' => \A\{"k":"2"\}
+    => changed: configmaps/default/a
+1 apply -f @extra --field-manager kubectl --force-conflicts && apply -f @invalid => a b => changed: configmaps/default/a
+0 annotate cm a LAST_APPLIED={} && apply -f a.yaml -o yaml => "k": ?"2" => changed: configmaps/default/a
+0 annotate cm a LAST_APPLIED={} && apply -f a.yaml --field-manager other --force-conflicts -o yaml => !"k":
+    => changed: configmaps/default/a
+0 apply -f @foreign && rollout history deploy/web => ^2 => !^9
+0 apply -f @foreign && describe deploy/web => !foreign
+0 expose deploy/web -n default --dry-run -o yaml => namespace: default
+0 scale deploy/web --replicas 2 --dry-run=server -o yaml => ^kind: Deployment
+2 cordon => give names or -l SELECTOR
+2 logs p --all-containers main => does not take --all-containers
 0 apply -f @managed => changed: configmaps/default/a
 1 diff -f @large => \d+ more => !key29
 1 apply -f @expression && expose deploy/new => cannot have the matchExpressions => changed: deployments/default/new
@@ -93,6 +117,8 @@ MANIFESTS = {
 1 taint node-1 no a:NoSchedule --dry-run => "no" not found
 1 wait pod/missing '--for=jsonpath={.a}' --timeout 0
 1 fault fail-pod -n shop => expected EFFECT
+0 wait pod/p '--for=jsonpath=.metadata.labels.app=p' --timeout 0
+1 wait pod/p '--for=jsonpath=.metadata.labels.app={p}' --timeout 0
 0 get nodes -A => \ANAME
 1 get cm missing gone -o json => "items": \[\]
 0 events --for pod/missing -w --request-timeout 1s => \ALAST SEEN
@@ -102,7 +128,11 @@ MANIFESTS = {
 def test_an_unusual_object_or_argument_has_its_outcome(object_site, tmp_path, row):
     for name, objects in MANIFESTS.items():
         (tmp_path / name).write_text(dump(*objects))
-    check_row(object_site, row.replace("@", f"{tmp_path}/"))
+    try:
+        check_row(object_site, row.replace("@", f"{tmp_path}/").replace("LAST_APPLIED", LAST_APPLIED))
+    finally:
+        with suppress(StatusError):  # The site does not track an object that has an owner.
+            object_site.cluster.delete("replicasets", "foreign")
 
 
 @parametrize_rows(r"""

@@ -49,3 +49,15 @@ def test_mirror_pods_are_skipped() -> None:
     mirror = pod("a")
     mirror["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
     assert select_pods_to_evict("n", [mirror], make_options()) == []
+
+
+def test_a_finished_pod_is_evicted_whatever_its_owner_and_volumes():
+    pods = [pod("a", "DaemonSet", "Failed"), pod("b", "", "Succeeded", volumes=[{"emptyDir": {}}])]
+    assert select_pods_to_evict("n", pods, make_options()) == pods
+
+
+def test_an_owner_that_is_no_controller_does_not_replace_a_pod():
+    owned = pod("a", "ConfigMap")
+    owned["metadata"]["ownerReferences"][0]["controller"] = False
+    with pytest.raises(CommandError, match="no controller"):
+        select_pods_to_evict("n", [owned], make_options())
