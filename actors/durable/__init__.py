@@ -11,8 +11,8 @@ Modules in reading order:
 - Stored work: ``schedule`` (due times on the wall clock), ``reminders``,
   ``stranded`` (warns about names under which the work would not be found again).
 - One system: ``journal`` (commits the changes of all actors together), ``claims`` (the keys that it holds in a shared
-  database), ``wakeups`` (starts the keys whose stored work is due),
-  ``key_listing``, ``addresses`` (where the other systems listen).
+  database), ``isolation`` (a refused key fails alone), ``wakeups`` (starts the keys whose stored work is due),
+  ``key_listing``, ``prefix_listing``, ``addresses`` (where the other systems listen).
 - Databases: ``store`` (their interface), ``sqlite`` with ``sqlite_lock``, ``etcd`` with ``etcd_client``,
   ``postgres``, and ``parent`` (a worker process uses the store of its parent).
 """

@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from actors.durable.addresses import NodeAddresses
-from actors.durable.journal import Journal, call_for_keys
+from actors.durable.isolation import call_for_keys
+from actors.durable.journal import Journal
 from actors.durable.store import NODE_PREFIX, Holder, Session
 from actors.errors import LeaseLost, StoreFailed
 from actors.exit import MOVED, Exit

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import math
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Coroutine, Sequence
+from typing import Any
 
+from actors.durable.isolation import call_for_keys
 from actors.durable.store import Change, Store, Stored
-from actors.errors import KeyRefused, LeaseLost, StoreFailed
-
-T = TypeVar("T")
+from actors.errors import KeyRefused, StoreFailed
 
 NOTIFICATIONS_PER_TURN = 256
 """How many actors are notified of a commit, or get their state, before the event loop runs other callbacks."""
@@ -131,7 +130,7 @@ class Journal:
         return await asyncio.shield(self._listings[prefix])
 
     async def _run_pending_listings(self) -> None:
-        from actors.durable.key_listing import list_below_prefixes  # needed only with a shared store
+        from actors.durable.prefix_listing import list_below_prefixes  # needed only with a shared store
 
         has_pages = hasattr(self._store, "_list_stored_keys")  # A scan would read all states between the prefixes.
         try:
@@ -213,28 +212,3 @@ def wait_for_commit(entry: JournalEntry) -> asyncio.Future[StoreFailed | None]:
     done: asyncio.Future[StoreFailed | None] = asyncio.get_running_loop().create_future()
     entry.callbacks.append(lambda failure: None if done.done() else done.set_result(failure))
     return done
-
-
-async def call_for_keys(
-    call: Callable[[list[str]], Awaitable[Sequence[T]]], keys: list[str], harmless_key: str
-) -> Sequence[T | StoreFailed]:
-    """The result of ``call`` for each key, or the reason why there is none.
-
-    A batch that fails is halved until the refused keys are alone. If the store does not say that a key is the cause,
-    a call with ``harmless_key`` decides whether the store itself has failed.
-    """
-    try:
-        return await call(keys)
-    except UnicodeEncodeError as error:
-        failure: StoreFailed = KeyRefused("of the actors", f"a key is not valid Unicode: {error.reason}")
-    except StoreFailed as error:
-        failure = error
-    if len(keys) == 1 or isinstance(failure, LeaseLost):
-        return [failure] * len(keys)
-    if not isinstance(failure, KeyRefused):
-        try:
-            await call([harmless_key])
-        except StoreFailed:
-            return [failure] * len(keys)
-    halves = keys[: len(keys) // 2], keys[len(keys) // 2 :]
-    return [result for half in halves for result in await call_for_keys(call, half, harmless_key)]

@@ -33,10 +33,12 @@ persistentvolumeclaims: {spec: *claim}
 persistentvolumes:
   spec: {accessModes: [ReadWriteOnce], capacity: {storage: 1Gi}, csi: {driver: left, volumeHandle: left}}
 storageclasses: {provisioner: example.com/left}
-replicasets:
+replicasets: &workload
   spec:
     selector: {matchLabels: {app: left}}
     template: &pod {metadata: {labels: {app: left}}, spec: {containers: *containers}}
+deployments: *workload
+statefulsets: *workload
 replicationcontrollers: {spec: {template: *pod}}
 controllerrevisions: {revision: 1, data: {}}
 jobs: {spec: {template: {spec: {containers: *containers, restartPolicy: Never}}}}

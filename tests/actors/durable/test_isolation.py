@@ -6,7 +6,7 @@ import random
 import pytest
 
 from actors import Actor, ActorError, Ask, Down, Durable, Keyed, StoreFailed, System
-from actors.durable.journal import call_for_keys
+from actors.durable.isolation import call_for_keys
 from actors.durable.postgres import PostgresStore
 from actors.testing import MemoryStore, SharedMemoryStore
 from tests.actors.durable import postgres

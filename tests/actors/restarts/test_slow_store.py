@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from actors import Actor, Keyed, StoreFailed, Subscribe, Subscriptions, System, Topic, child
-from actors.durable.key_listing import list_below_prefixes
+from actors.durable.prefix_listing import list_below_prefixes
 from actors.durable.store import Change
 from actors.patterns.topic_records import TICKET_PREFIX, Record
 from actors.testing import MemoryStore, SharedMemoryStore
