@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import json
 import os
 import ssl
@@ -46,6 +47,7 @@ def test_a_served_cluster_leaves_no_thread_and_no_file_descriptor() -> None:
             assert response.status == 200
         return threading.active_count(), len(os.listdir("/proc/self/fd"))
 
+    gc.collect()  # The garbage of earlier tests may hold descriptors.
     assert start_and_count_resources() == start_and_count_resources() == start_and_count_resources()
 
 

@@ -73,7 +73,7 @@ async def test_revisions_continue_after_those_of_the_built_in_store(url):
         await store.ask(Compact(revision - 1))
         earlier = await store.ask(Range("a", revision=revision - 1))
     async with start_store(url) as store:
-        assert (await store.ask(Range("a", revision=revision - 1))).values == earlier.values
+        assert await store.ask(Range("a", revision=revision - 1)) == earlier
 
 
 @pytest.mark.e2e

@@ -33,6 +33,8 @@ class RollbackRecord:
 
     is_pending: bool = False
     """Whether a rollback was detected and etcd has not been read again yet."""
+    next_epoch: int = 0
+    """The ``RangeReply.epoch`` of the actor's next instance."""
     first_revision: int = 0
     """The revision at which etcd was read again. A client may know earlier revisions from the undone history."""
     needs_incarnation: bool = False

@@ -179,7 +179,8 @@ class EtcdStore(Actor):
         self._changes = 0
 
     async def start(self) -> None:
-        self._epoch = self.context.random.getrandbits(62)  # A rollback of etcd restarts this actor.
+        # A rollback of etcd restarts this actor, and goes unnoticed while this actor is down.
+        self._epoch, self._rollback.next_epoch = self._rollback.next_epoch, self.context.random.getrandbits(62)
         await self._client.open()
         self._leases = leases = EtcdLeases(self._client, self._mirror, self._await_read_barrier)
         self._batches = EtcdBatchWriter(self._client, self._mirror, self._prefix, lambda: leases.request_lease)
