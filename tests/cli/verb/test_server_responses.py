@@ -4,11 +4,15 @@ import re
 import shlex
 import tarfile
 from contextlib import suppress
+from pathlib import Path
 
 import pytest
 
 from orchestrator.cli.remote.connection import ApiConnection, ApiError
-from podium import StatusError
+from orchestrator.cli.verb import why
+from orchestrator.cli.verb.containers.daemon_log import LOG_FILES
+from orchestrator.cluster.degradation import Degradation
+from podium import Cluster, StatusError
 from tests.cli.comparison.objects import build, build_config_map, build_pod, build_workload, dump
 from tests.cli.comparison.outcomes import run_in_process
 from tests.cli.verb.cases import check_row, parametrize_rows
@@ -31,6 +35,8 @@ PATCH /configmaps/a 409: 1 apply -f a.yaml => planted => !--force-conflicts
 GET /metrics.k8s.io/.*/nodes 503: 1 top nodes => needs a metrics server
 GET /metrics.k8s.io/.*/nodes 403: 1 top nodes => planted
 GET /deployments/web$ 403: 0 scale deploy/web --replicas 2 => changed: deployments/default/web
+GET /apis/apps/v1/namespaces/default/deployments/stuck 403: 0 why deploy/stuck => may not
+GET /openapi/v3$ 403: 1 explain pod => planted
 GET /history 404: 1 history cm/a => !planted
 GET /history 500: 1 history cm/a => planted
 GET /problems 404: 0 why => deployment/stuck
@@ -84,6 +90,8 @@ MANIFESTS = {
     "foreign": [
         with_metadata(FOREIGN, annotations={"deployment.kubernetes.io/revision": "9"}, ownerReferences=[OWNER])
     ],
+    "stranded": [build_pod("new", "absent")],
+    "unscheduled": [build("ResourceQuota", "new", spec={"hard": {"pods": "0"}}), build_workload("new")],
     "shop": [build_workload("web", namespace="shop")],
     "pods": [build_pod("p", "node-1"), build_pod("q", "node-2")],
     "unready": [build("Service", "new", spec={"selector": {"app": "p"}, "ports": [{"port": 9, "targetPort": "none"}]})],
@@ -119,7 +127,15 @@ MANIFESTS = {
 1 fault fail-pod -n shop => expected EFFECT
 0 wait pod/p '--for=jsonpath=.metadata.labels.app=p' --timeout 0
 1 wait pod/p '--for=jsonpath=.metadata.labels.app={p}' --timeout 0
-0 get nodes -A => \ANAME
+0 get nodes -A => \ANAME +STATUS
+0 events => Pod/p +Container started
+1 create cm '' => ^resource name may not be empty
+2 why '' => !found no object named
+0 apply -f @stranded && delete pod new --force --timeout 1s
+0 apply -f @stranded && delete pod new --now --wait=false && get pod new -o yaml => deletionGracePeriodSeconds: 1$
+    => changed: pods/default/new
+0 apply -f @unscheduled && why deploy/new --short => quota
+    => changed: deployments/default/new resourcequotas/default/new
 1 get cm missing gone -o json => "items": \[\]
 0 events --for pod/missing -w --request-timeout 1s => \ALAST SEEN
 2 logs p -l app=p => not both
@@ -178,3 +194,60 @@ def test_an_export_of_one_namespace_lacks_the_other_namespaces(object_site, tmp_
     assert result[0] == 0
     assert b'in the namespace "shop"' in errors
     assert b"namespaces other than" not in errors
+
+
+DEGRADATION = Degradation._make(["planted"] * len(Degradation._fields))
+
+
+@parametrize_rows(r"""
+0 why pod/p => planted
+0 why pod/p --short => !planted
+0 why pod/p --short --json => "degradations"
+""")
+def test_why_mentions_degradations_unless_its_answer_is_short(object_site, monkeypatch, row):
+    monkeypatch.setattr(why, "fetch_degradations", lambda connection: [DEGRADATION])
+    check_row(object_site, row)
+
+
+def replace_responses(monkeypatch, pattern, edit):
+    """Pass the responses for the paths that match through ``edit``."""
+    request = ApiConnection.request
+
+    def request_and_edit(connection, method, path, *arguments, **options):
+        code, body = request(connection, method, path, *arguments, **options)
+        return code, edit(body) if re.search(pattern, path) else body
+
+    monkeypatch.setattr(ApiConnection, "request", request_and_edit)
+
+
+HEALTHY = {"sentence": "", "facts": "facts"}
+ADDRESS = {"url": "http://web", "command": "forward"}
+RULES = {"incomplete": True, "resourceRules": [], "nonResourceRules": []}
+
+
+@pytest.mark.parametrize(
+    ("pattern", "response", "row"),
+    [
+        ("/why", {**HEALTHY, "address": ADDRESS}, "0 why svc/web => ^address: http://web, while this runs: forward$"),
+        ("/why", {**HEALTHY, "address": ADDRESS}, "0 why svc/web --short => !address"),
+        ("/why", {**HEALTHY, "address": {"url": "http://web"}}, "0 why svc/web => ^address: http://web$"),
+        ("/why", HEALTHY, r"0 why svc/web => \Afacts\n\Z"),
+        ("/why", {"sentence": "refused", "next": "", "path": []}, r"0 why svc/web => \Arefused\W*\Z"),
+        ("/openapi/v3$", {"paths": {}}, "1 explain pod => describes no fields of Pod"),
+        ("rulesreviews", {"status": RULES}, "0 auth can-i --list => may be incomplete"),
+        ("v1/status", {"tree": {"children": []}}, "1 node add => podium node add:"),
+        ("v1/status", {}, "0 node add --name extra => changed: nodes//extra-1"),
+    ],
+)
+def test_a_rare_response_has_its_outcome(object_site, monkeypatch, pattern, response, row):
+    replace_responses(monkeypatch, pattern, lambda body: response)
+    check_row(object_site, row)
+
+
+def test_an_export_includes_the_log_of_the_given_data_directory(object_site, tmp_path):
+    with Cluster.start(data_dir=tmp_path / "data"):
+        (tmp_path / "data" / LOG_FILES[0]).write_text("line\n")
+    line = f"logs --export {tmp_path}/out.tar.gz --data-dir {tmp_path}/data --kubeconfig {object_site.kubeconfig}"
+    assert run_in_process(object_site, line.split())[0] == 0
+    with tarfile.open(tmp_path / "out.tar.gz") as archive:
+        assert {Path(name).name for name in archive.getnames()} >= {LOG_FILES[0], "pods.yaml"}
