@@ -100,6 +100,11 @@ MANIFESTS = {
 
 @parametrize_rows(r"""
 1 apply -f @generated => use `podium create -f`
+2 replace => -f FILE
+2 create service externalname new => needs --external-name
+0 create token default --duration 2h -o yaml => expirationSeconds: 7200
+0 describe pod/p => ^QoS Class: +BestEffort
+0 fault clock-skew node-1 0 -n shop => node-1 => -n has no effect
 2 apply => expected -f FILE or -k DIR
 0 apply -f @extra --field-manager kubectl --force-conflicts && apply -f a.yaml -o 'jsonpath={.data}' => \A\{"k":"2"\}
     => changed: configmaps/default/a
@@ -250,4 +255,4 @@ def test_an_export_includes_the_log_of_the_given_data_directory(object_site, tmp
     line = f"logs --export {tmp_path}/out.tar.gz --data-dir {tmp_path}/data --kubeconfig {object_site.kubeconfig}"
     assert run_in_process(object_site, line.split())[0] == 0
     with tarfile.open(tmp_path / "out.tar.gz") as archive:
-        assert {Path(name).name for name in archive.getnames()} >= {LOG_FILES[0], "pods.yaml"}
+        assert {Path(name).name for name in archive.getnames()} >= {LOG_FILES[0], "pods.yaml", "events.txt"}
