@@ -1,8 +1,11 @@
 """The pytest plugin that marks a release's tests and records their outcomes. It is copied into the release's tree."""
 
 import ast
+import gc
 import json
 import re
+import sys
+import warnings
 from functools import cache
 from pathlib import Path
 
@@ -115,6 +118,15 @@ def pytest_exception_interact(call, report):
 def pytest_runtest_logreport(report):
     if (report.when == "call" or not report.passed) and outcomes[report.nodeid] != "failed":
         outcomes[report.nodeid] = "passed" if hasattr(report, "wasxfail") and not report.failed else report.outcome
+
+
+def pytest_runtest_logfinish(nodeid):
+    """Collect the sockets that a failed test has left open. Their warnings would otherwise fail a later test."""
+    if outcomes[nodeid] == "failed":
+        with warnings.catch_warnings(action="ignore", category=ResourceWarning):
+            for name in ("last_exc", "last_value", "last_traceback"):  # pytest keeps the failure's frames there.
+                setattr(sys, name, None)
+            gc.collect()
 
 
 def pytest_sessionfinish(session):
