@@ -98,9 +98,19 @@ class NodeProcess(Actor):
 
     ``setup``, an importable coroutine function, is called there with the system and ``args`` before actors are placed;
     its result is passed to their factories. ``loop`` is "asyncio" or "uvloop", by default the same as in this process.
+    The process inherits the file descriptors ``pass_fds``.
     """
 
-    def __init__(self, name: str, *, setup: Any = None, args: Sequence[Any] = (), loop: str | None = None) -> None:
+    def __init__(
+        self,
+        name: str,
+        *,
+        setup: Any = None,
+        args: Sequence[Any] = (),
+        loop: str | None = None,
+        pass_fds: Sequence[int] = (),
+    ) -> None:
+        self._pass_fds = pass_fds
         self._name = name
         self._setup = setup if setup is None or isinstance(setup, str) else import_name(setup)
         self._args = args
@@ -131,7 +141,7 @@ class NodeProcess(Actor):
                 *(sys.executable, "-c", BOOT, "\n".join(str(path) or os.getcwd() for path in sys.path)),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=STDERR_DESCRIPTOR,
-                pass_fds=descriptors,
+                pass_fds=(*descriptors, *self._pass_fds),
                 start_new_session=True,  # Ctrl-C in the terminal interrupts the parent only.
             )
             await self._write_settings(self._process, secret, descriptors)

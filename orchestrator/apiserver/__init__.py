@@ -6,7 +6,7 @@ Keeps no state that it cannot rebuild from the store. Imports ``api`` (the schem
 | in the order of a request | |
 |---|---|
 | ``http/``, ``frontend_messages`` | the HTTPS front end, which converts HTTP requests to messages |
-| ``server`` | the actor, which creates and connects everything below |
+| ``server``, ``worker_server`` | the actor, which creates and connects everything below; its form in a worker process |
 | ``authentication/``, ``authorization/`` | who the caller is, and what the caller may do |
 | ``flowcontrol/`` | how many requests run at once |
 | ``resource_lookup``, ``call`` | the resource that a request names; the request together with its resource |
@@ -21,8 +21,9 @@ Keeps no state that it cannot rebuild from the store. Imports ``api`` (the schem
 Beside that path:
 
 - Settings: ``config``, ``flags``, ``config_files``, ``reloading``.
-- State: ``mirror`` (in-memory copies of the kinds that authorization and admission read), ``listeners`` (its
-  consumers), ``bootstrap/`` (the default objects), ``retention`` (expiry of Events), ``audit/`` (the audit log).
+- State: ``mirror`` (in-memory copies of the kinds that authorization and admission read), ``mirror_feed`` (its
+  watches), ``listeners`` (its consumers), ``bootstrap/`` (the default objects), ``retention`` (expiry of Events),
+  ``audit/`` (the audit log).
 - Long computations: ``offloading`` (worker threads, and slices of long lists).
 - Other servers: ``aggregation/`` (aggregated APIs), ``streaming/`` (logs, exec, port-forward, proxy), ``kubelets/``
   (the kubelets' HTTPS API), ``outbound`` and ``webhook_service`` (calls to external services).

@@ -249,7 +249,7 @@ class ServerInfo(msgspec.Struct, frozen=True, array_like=True):
 
 class FetchServerInfo(Ask[ServerInfo], wire_name="orchestrator.apiserver.door_messages.Fetch"):
     """Fetch the document ``jwks`` or ``openid`` of the token issuer, the readiness (``ready``), or the metrics of the
-    priority levels (``flows``) or of the OpenID Connect issuers (``issuers``)."""
+    priority levels (``flows``) or of the OpenID Connect issuers (``issuers``). The reply to ``started`` is empty."""
 
     what: str
 

@@ -7,7 +7,7 @@ Its only state is a mirror of the kinds that decide about requests, fed by watch
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
@@ -39,7 +39,7 @@ from orchestrator.apiserver.bootstrap.endpoint_reconciler import RECONCILE_SECON
 from orchestrator.apiserver.bootstrap.endpoints import ServerAddress
 from orchestrator.apiserver.bootstrap.misplaced_objects import remove_misplaced_objects
 from orchestrator.apiserver.bootstrap.objects import build_bootstrap_objects
-from orchestrator.apiserver.call import Call
+from orchestrator.apiserver.call import Call, error_response
 from orchestrator.apiserver.config import ADMISSION_ORDER, ServerConfig, ServerIdentity
 from orchestrator.apiserver.conversion.converter import WebhookConverter
 from orchestrator.apiserver.conversion.reading import storage_for_reading
@@ -72,6 +72,7 @@ from orchestrator.apiserver.frontend_messages import (
 from orchestrator.apiserver.handler_table import Handler, HandlerTable
 from orchestrator.apiserver.listeners import connect_mirror_listeners
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.mirror_feed import PrefixFeed, StampedFeed, StampSlot
 from orchestrator.apiserver.offloading import Offloader, is_simulated
 from orchestrator.apiserver.outbound import OutboundClient
 from orchestrator.apiserver.reads.components import serve_component_statuses
@@ -107,11 +108,11 @@ from orchestrator.apiserver.writes.stages import WritePipeline
 from orchestrator.apiserver.writes.template_cache import WriteTemplateCache
 from orchestrator.apiserver.writes.write import Auditor
 from orchestrator.client.nodes.requests import NodeRequest
-from orchestrator.client.protocol import ApiRequest, BatchRequest, Response, Verb
+from orchestrator.client.protocol import ApiRequest, BatchReply, BatchRequest, Response, Verb
 from orchestrator.health import BackgroundWork
 from orchestrator.store.archive.protocol import RecorderRequest
 from orchestrator.store.local_access import KeyReader, LocalAccess
-from orchestrator.store.protocol import Changes, StoreRequest, Unwatch, Watch, WatchCredit, WatchEnded, WatchFrame
+from orchestrator.store.protocol import Changes, StoreRequest, Unwatch, WatchCredit, WatchEnded, WatchFrame
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.admission.matching.index import CoverageIndex
@@ -138,7 +139,8 @@ class ApiServer(Actor):
     store's own (None: nothing records it). ``plugins`` run after the built-in admission plugins, and ``auditors`` are
     called with each write and its response. ``local_store`` reads the store without a message, and
     ``local_reads`` lets an HTTP server of this process do the same with this server. ``data_dir`` receives the objects
-    that the start removes from the store (None: a temporary directory).
+    that the start removes from the store (None: a temporary directory). With ``stamp_slot``, a request waits until the
+    mirror has the writes of the other servers of this daemon.
     """
 
     def __init__(
@@ -157,7 +159,9 @@ class ApiServer(Actor):
         local_reads: LocalAccess[LocalReader] | None = None,
         data_dir: Path | None = None,
         create_mirror: Callable[[Context], ObjectMirror] = lambda context: ObjectMirror(),
+        stamp_slot: StampSlot | None = None,
     ) -> None:
+        self._stamp_slot = stamp_slot
         self._create_mirror = create_mirror
         self._data_dir = data_dir
         self._local_reads = local_reads
@@ -179,8 +183,6 @@ class ApiServer(Actor):
         self._outbound: OutboundClient | None = None
         self._entry: FlowControlGate | None = None
         self._issuers: list[JwtIssuer] = []
-        self._watched_prefixes: dict[str, int | None] = {}
-        """The mirrored prefixes that are watched, each with the number of its watch once that is open."""
 
     async def start(self) -> None:
         config, storage, random = self._config, self._storage, self.context.random
@@ -191,6 +193,8 @@ class ApiServer(Actor):
         )
         allocator = ServiceAllocator(config.service_cidr, config.node_port_first, config.node_port_last, random)
         connect_mirror_listeners(self._mirror, rbac, allocator, self._kinds)
+        self._stamped = self._stamp_slot and StampedFeed(self.context, storage, self._mirror, self._stamp_slot)
+        self._feed = self._stamped or PrefixFeed(self.context, storage, self._mirror)
         self._definition_changed = asyncio.Event()
         self._mirror.add_listener("apiextensions.k8s.io", "customresourcedefinitions", self._on_definition_changed)
         self._nodes_feed = NodeRelationsWatcher(storage, self.context.ref)
@@ -213,16 +217,25 @@ class ApiServer(Actor):
         self._locator = PodLocator(
             storage, authorizer, stages.admit_without_storing, self._nodes, config.features.gates
         )
+        self._backends = ProxyBackendResolver(storage, authorizer, stages.admit_without_storing, self._nodes, random)
+        await self._start_cluster_duties()
+        await self._feed.watch_added_prefixes()
+        self._offer_local_reads()
+        if config.identity and "APIServerIdentity" in config.features.gates and not is_simulated(self.context.clock):
+            self.context.task(self._publish_identity(config.identity), "identity")
+
+    async def _start_cluster_duties(self) -> None:
+        """Start the work that one server does for all processes of a daemon."""
+        config, storage = self._config, self._storage
         self._servers = AggregatedServerRegistry(
             self.context,
             storage,
             self._mirror,
-            authorizer,
+            self._authorizer,
             config.front_proxy,
             changed=self._kinds.bump_generation,
             submit=self._requests.serve_request,
         )
-        self._backends = ProxyBackendResolver(storage, authorizer, stages.admit_without_storing, self._nodes, random)
         await remove_misplaced_objects(self.context, storage, self._data_dir)
         default_objects = DefaultObjectReconciler(self.context, storage, self._kinds, self._new_uid)
         await default_objects.ensure_objects(build_bootstrap_objects(config, self._client_ca))
@@ -233,10 +246,6 @@ class ApiServer(Actor):
             self.context.task(self._reconcile_endpoints_forever(self._endpoints), "endpoints")
         else:
             await self._endpoints.publish_sole_endpoint()
-        await self._watch_added_prefixes()
-        self._offer_local_reads()
-        if config.identity and "APIServerIdentity" in config.features.gates and not is_simulated(self.context.clock):
-            self.context.task(self._publish_identity(config.identity), "identity")
 
     async def _publish_identity(self, identity: ServerIdentity) -> None:
         from orchestrator.apiserver.bootstrap.identity_lease import IdentityLease
@@ -370,7 +379,7 @@ class ApiServer(Actor):
         queue = WriteQueue(
             context, stages, templates, no_ops, last_values, mirror, storage, coalesces_updates=config.joins_updates
         )
-        self._flows = FlowControl(mirror, self._watch_added_prefixes, config.seats) if config.seats else None
+        self._flows = FlowControl(mirror, self._feed.watch_added_prefixes, config.seats) if config.seats else None
         self._requests = RequestDispatcher(
             context, self._kinds, authorizer, stages, queue, self._audit, self._flows, config.features
         )
@@ -448,29 +457,22 @@ class ApiServer(Actor):
 
     async def receive(self, message: ServerRequest | WatchFrame) -> Any:
         match message:
-            case ApiRequest() if self._entry is not None and self._entry.must_defer(message):
-                return self.context.later(self._entry.load_config_and_submit(message))
+            case ApiRequest() | BatchRequest() if self._stamped is not None and self._stamped.must_wait():
+                return self.context.later(self._serve_after(self._stamped.wait_for_stamp(), message))
             case ApiRequest():
-                if not message.request.target.resource and not message.identity.remote:
-                    return serve_discovery(self._kinds, message.request)
-                return self.context.later(self._requests.serve_request(message))
+                served = self._serve_request(message)
+                return served if isinstance(served, Response) else self.context.later(served)
             case BatchRequest():
                 return self.context.later(self._requests.serve_batch_request(message))
             case Changes() if message.tag.startswith(NODES_TAG):
                 self._nodes_feed.apply_watch_frame(message)
                 await self._store.tell(WatchCredit(message.watch, 1))
             case Changes():
-                self._mirror.apply_watch_events(message.revision, message.events)
-                await self._watch_added_prefixes()
-                await self._store.tell(WatchCredit(message.watch, 1))
-                if self._mirror.released_prefixes:
-                    await self._unwatch_released_prefixes()
+                await self._feed.apply_frame(message)
+            case WatchEnded() if message.tag.startswith(NODES_TAG):
+                await self._nodes_feed.list_and_watch(message.tag.removeprefix(NODES_TAG))
             case WatchEnded():
-                if message.tag.startswith(NODES_TAG):
-                    await self._nodes_feed.list_and_watch(message.tag.removeprefix(NODES_TAG))
-                # An unknown tag belongs to a watch from before this actor's restart.
-                elif message.tag in self._watched_prefixes:
-                    await self._list_and_watch(message.tag)
+                await self._feed.replace_watch(message)
             case WatchCredit() | Unwatch():
                 self._store.tell_nowait(message)
             case Authenticate():
@@ -519,6 +521,26 @@ class ApiServer(Actor):
             case _:
                 assert_never(message)
         return None
+
+    def _serve_request(
+        self, message: ApiRequest
+    ) -> Response | Coroutine[Any, Any, Response] | asyncio.Future[Response]:
+        if self._entry is not None and self._entry.must_defer(message):
+            return self._entry.load_config_and_submit(message)
+        if not message.request.target.resource and not message.identity.remote:
+            return serve_discovery(self._kinds, message.request)
+        return self._requests.serve_request(message)
+
+    async def _serve_after(
+        self, turn: Awaitable[errors.StatusError | None], message: ApiRequest | BatchRequest
+    ) -> Response | BatchReply:
+        error = await turn
+        if isinstance(message, BatchRequest):
+            if error is not None:
+                return BatchReply([[error_response(error)] * len(batch.requests) for batch in message.batches])
+            return await self._requests.serve_batch_request(message)
+        served = self._serve_request(message) if error is None else error_response(error)
+        return served if isinstance(served, Response) else await served
 
     def _build_definitions_reply(self, message: GetDefinitions) -> DefinitionsReply:
         if message.generation == self._kinds.generation:
@@ -588,30 +610,3 @@ class ApiServer(Actor):
         if self._endpoints is not None:
             with suppress(errors.StatusError, TimeoutError):
                 await asyncio.wait_for(self._endpoints.withdraw_own_address(), WITHDRAW_SECONDS)
-
-    # The mirror of the objects that authorization and admission need
-
-    async def _watch_added_prefixes(self) -> None:
-        """Follow the prefixes that are mirrored, but not watched yet."""
-        while added := [prefix for prefix in self._mirror.prefixes if prefix not in self._watched_prefixes]:
-            self._watched_prefixes.update(dict.fromkeys(added))
-            for prefix in added:
-                await self._list_and_watch(prefix)
-
-    async def _unwatch_released_prefixes(self) -> None:
-        released = self._mirror.released_prefixes
-        for prefix in sorted(released):
-            if prefix in released and (watch := self._watched_prefixes.get(prefix)) is not None:
-                del self._watched_prefixes[prefix]
-                self._mirror.remove_prefix(prefix)
-                await self._store.tell(Unwatch(watch))
-
-    async def _list_and_watch(self, prefix: str) -> None:
-        """List a mirrored prefix and watch it from there."""
-        mirror = self._mirror
-        reply = await self._storage.range(prefix)
-        for value in reply.values:
-            mirror.put(value.key, value.parts, value.mod_revision)
-        mirror.drop_unlisted(prefix, {value.key for value in reply.values}, reply.revision)
-        opened = await self._storage.watch(Watch(self.context.ref, prefix, revision=reply.revision, tag=prefix))
-        self._watched_prefixes[prefix] = opened.watch

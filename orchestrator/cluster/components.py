@@ -1,7 +1,7 @@
 """Creates the components of one process with their clients, informers and event recorders.
 
-In the daemon's process the API server is a local actor. In a worker process it is an actor on another node, and the
-worker has informers of its own. The components cannot tell the difference.
+A worker process has informers of its own, and uses either its own API server or that of the daemon's process. The
+components cannot tell the difference.
 """
 
 from __future__ import annotations
@@ -86,8 +86,8 @@ def create_http_server(*args: Any, **options: Any) -> HttpServer:
 class ComponentFactory:
     """Creates the components of one process.
 
-    ``home`` names the actor system that runs the API server and the event writers. ``client_for`` creates a client for
-    a user. A worker process passes the ``layout`` of its daemon; any other process calls ``prepare_machine``.
+    ``home`` names the actor system of the daemon's process. ``client_for`` creates a client for a user. A
+    worker process passes the ``layout`` of its daemon; any other process calls ``prepare_machine``.
     """
 
     def __init__(
@@ -468,7 +468,8 @@ class ComponentFactory:
     def get_recorder(self, name: str) -> EventRecorder:
         """The recorder that writes through the event writer ``name``, shared by all its users."""
         if name not in self._recorders:
-            self._recorders[name] = EventRecorder(self.system.ref(f"events/{name}", self._home), self._event_clock)
+            node = None if self.config.has_worker_api_servers else self._home
+            self._recorders[name] = EventRecorder(self.system.ref(f"events/{name}", node), self._event_clock)
         return self._recorders[name]
 
     def _find_api_server(self) -> Ref[ServerRequest]:

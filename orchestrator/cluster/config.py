@@ -104,7 +104,12 @@ class ClusterConfig:
     """The components that run in worker processes, such as ``scheduler: worker``, or ``none`` for one process.
 
     By default, a daemon with 100 nodes or more runs its controllers and its scheduler in a worker process, if a second
-    core is free at the start and the daemon is not one of several members.
+    core is free at the start and the daemon is not one of several members. With simulated nodes and four free cores,
+    such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd.
+
+    With ``api-server: each``, each worker process validates and admits the writes of its own components. If no
+    component is placed, the daemon starts one to three workers, depending on the free cores. This value cannot be
+    combined with an audit log.
     """
     apiserver: dict[str, Any] = field(default_factory=dict)
     """Settings of the API server, named like the flags of kube-apiserver."""
@@ -191,11 +196,23 @@ class ClusterConfig:
     @property
     def workers(self) -> list[str]:
         """The names of the worker processes."""
-        return list(dict.fromkeys(filter(None, self.place.values())))
+        if not self.place:
+            return []
+        from orchestrator.cluster.placement import list_workers  # imported late: it lists all controllers
+
+        return list_workers(self.place)
+
+    @property
+    def has_worker_api_servers(self) -> bool:
+        """Whether each worker process runs an API server for its own components."""
+        return "api-server" in self.place and bool(self.workers)
 
     def __post_init__(self) -> None:
         if self.place:
             object.__setattr__(self, "place", placement(self.place))
+        if "api-server" in self.place and self.apiserver.get("audit-policy-file"):
+            reason = "api-server=each cannot be combined with an audit log, which only one API server can write"
+            raise ConfigError("place", reason)
         if self.runtime not in RUNTIMES:
             raise ConfigError("runtime", f"expected one of {', '.join(RUNTIMES)}, found {self.runtime!r}")
         if "@" in self.store:

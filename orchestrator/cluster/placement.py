@@ -1,16 +1,21 @@
 """Assigns components to processes: ``scheduler=worker`` runs the scheduler in the worker process ``worker``.
 
-Every component except the store and the API server can be placed. Components that are not placed run in the daemon's
-process. Without any placement, the daemon and the benchmarks choose one when they start.
+Every component except the store can be placed. Components that are not placed run in the daemon's process. So does the
+API server; ``api-server=each`` gives each worker process a further one. Without any placement, the daemon and the
+benchmarks choose one when they start.
 """
 
 from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING
 
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.controllers.registry import CONTROLLERS
+
+if TYPE_CHECKING:
+    from orchestrator.cluster.config import ClusterConfig
 
 KUBELET_PREFIX = "kubelet/"
 MAX_WORKERS = 32
@@ -34,15 +39,47 @@ ONE_PROCESS = "none"
 AUTOMATIC_PLACEMENT = dict.fromkeys(("scheduler", *CONTROLLER_PARTS), "worker")
 """The kubelets stay in the daemon's process, because simulated containers would end with a worker process. So does the
 HTTP server: in another process, it serves reads and unchanged applies more slowly."""
+API_SERVER, EACH_PROCESS = "api-server", "each"
+WORKERS_WITH_API_SERVERS = (
+    {"controllers": "worker", "scheduler": "worker"},
+    {"controllers": "controllers", "scheduler": "scheduler"},
+    {"controllers": "controllers", "scheduler": "scheduler", "deployment-controller": "scheduler"},
+)
+"""The placements with one, two and three workers."""
 LARGE_CLUSTER_NODES = 100
 MIN_FREE_CORES = 1.5
+MIN_FREE_CORES_FOR_API_SERVERS = 3.5
+"""Four cores, of which other programs use less than half of one."""
 
 
-def choose_placement(place: dict[str, str], nodes: int, measure_free_cores: Callable[[], float]) -> dict[str, str]:
-    """``place`` if it is set, and else the automatic placement if the cluster is large and a second core is free."""
-    if place or nodes < LARGE_CLUSTER_NODES or not hasattr(os, "fork") or measure_free_cores() < MIN_FREE_CORES:
+def choose_placement(
+    place: dict[str, str], nodes: int, measure_free_cores: Callable[[], float], *, allows_api_servers: bool = False
+) -> dict[str, str]:
+    """``place`` if it assigns a component, and else the placement that suits the cluster's size and the free cores."""
+    if place == {API_SERVER: EACH_PROCESS}:
+        return _place_with_api_servers(measure_free_cores())
+    if place or nodes < LARGE_CLUSTER_NODES or not hasattr(os, "fork"):
         return place
-    return dict(AUTOMATIC_PLACEMENT)
+    free_cores = measure_free_cores()
+    if allows_api_servers and free_cores >= MIN_FREE_CORES_FOR_API_SERVERS:
+        return _place_with_api_servers(free_cores)
+    return dict(AUTOMATIC_PLACEMENT) if free_cores >= MIN_FREE_CORES else place
+
+
+def choose_cluster_placement(config: ClusterConfig, measure_free_cores: Callable[[], float]) -> dict[str, str]:
+    """``choose_placement`` for a daemon or a benchmark. A member gets no workers unless it asks for them."""
+    allows_api_servers = config.runtime == "simulated" and not (config.store or config.delays or has_audit_log(config))
+    nodes = 0 if config.member else config.nodes
+    return choose_placement(config.place, nodes, measure_free_cores, allows_api_servers=allows_api_servers)
+
+
+def has_audit_log(config: ClusterConfig) -> bool:
+    return bool(config.apiserver.get("audit-policy-file"))
+
+
+def _place_with_api_servers(free_cores: float) -> dict[str, str]:
+    workers = min(max(round(free_cores) - 1, 1), len(WORKERS_WITH_API_SERVERS))
+    return validate_placement({**WORKERS_WITH_API_SERVERS[workers - 1], API_SERVER: EACH_PROCESS})
 
 
 def parse_placement(text: str) -> dict[str, str]:
@@ -58,14 +95,22 @@ def validate_placement(placed: Mapping[str, str]) -> dict[str, str]:
     process_by_part: dict[str, str] = {}
     for part in sorted(placed, key=lambda name: name not in GROUPS):  # a component's own entry overrides its group's
         process = placed[part]
-        if part not in (*PARTS, *parts_by_spelling, *GROUPS):
-            raise ConfigError("place", f"expected one of {', '.join([*GROUPS, *parts_by_spelling])}, found {part!r}")
+        if part not in (*PARTS, *parts_by_spelling, *GROUPS, API_SERVER):
+            names = ", ".join([*GROUPS, *parts_by_spelling, API_SERVER])
+            raise ConfigError("place", f"expected one of {names}, found {part!r}")
+        if part == API_SERVER and process != EACH_PROCESS:
+            raise ConfigError("place", f"expected {API_SERVER}={EACH_PROCESS}, found {process!r}")
         if process != "" and (not process.replace("-", "").isalnum() or process == "podium"):
             raise ConfigError("place", f"expected the name of a worker process for {part}, found {process!r}")
         process_by_part.update(dict.fromkeys(GROUPS.get(part, (parts_by_spelling.get(part, part),)), process))
-    if len(set(process_by_part.values()) - {""}) > MAX_WORKERS:
+    if len(list_workers(process_by_part)) > MAX_WORKERS:
         raise ConfigError("place", f"expected at most {MAX_WORKERS} worker processes")
     return process_by_part
+
+
+def list_workers(place: Mapping[str, str]) -> list[str]:
+    """The names of the worker processes of a placement."""
+    return list(dict.fromkeys(process for part, process in place.items() if process and part != API_SERVER))
 
 
 def _parse_assignment(item: str) -> tuple[str, str]:

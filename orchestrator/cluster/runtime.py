@@ -42,13 +42,14 @@ from orchestrator.client.protocol import Identity
 from orchestrator.cluster import membership
 from orchestrator.cluster.components import ComponentFactory, create_http_server
 from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.errors import ConfigError
 from orchestrator.cluster.identities import ADMIN_IDENTITY
 from orchestrator.cluster.incarnation.gate import record_cluster_id
 from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.kind_monitor import KIND_MONITOR_PATH, KindMonitor
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.members.connector import PeerSettings
-from orchestrator.cluster.placement import KUBELET_PREFIX, format_controller_part
+from orchestrator.cluster.placement import API_SERVER, KUBELET_PREFIX, format_controller_part
 from orchestrator.cluster.specs import RESTARTS, build_component_spec, build_supervisor, run_stop_steps
 from orchestrator.cluster.tree import branches
 from orchestrator.cluster.tree.nodes import NodeBranch
@@ -57,6 +58,7 @@ from orchestrator.controllers.registry import CONTROLLERS
 from orchestrator.controllers.volumes.default_class import build_default_storage_class
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.mvcc.retention import DEFAULT_RETENTION
+from orchestrator.store.watch_stamps import WatchStamps
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.admission.plugins import Plugin
@@ -127,6 +129,7 @@ class ClusterRuntime:
             end_node=lambda name: self.end_node(name),
         )
         self.member_nodes = self.nodes.of_members
+        self._stamps: WatchStamps | None = None
         self._informer_specs: list[ChildSpec] = []
         """Every informer started so far, so that a restarted supervisor starts them all again."""
 
@@ -191,7 +194,8 @@ class ClusterRuntime:
         report_step("preparing the runtime and the network")
         await self._prepare_machine()
         report_step("starting the controllers")
-        await spawn(branches.build_workers_supervisor(components, relays_faults=self.relays_faults), name="workers")
+        workers = branches.build_workers_supervisor(components, relays_faults=self.relays_faults, stamps=self._stamps)
+        await spawn(workers, name="workers")
         await self._start_http_server(placed=True)
         components.started.clear()
         await spawn(self._build_control_plane_supervisor(), name="control-plane")
@@ -213,6 +217,10 @@ class ClusterRuntime:
     # The steps of the start and the stop
 
     async def _start_server(self) -> None:
+        if API_SERVER in self.config.place:
+            self._check_worker_api_servers()
+        if self.config.has_worker_api_servers:
+            self._stamps = WatchStamps.create(1 + len(self.config.workers))
         if self.peers is not None:
             await self.peers.listen(self.system)
         branch = ServerBranch(
@@ -222,10 +230,22 @@ class ClusterRuntime:
             peers=self.peers,
             peering=self._peering,
             daemon=self._daemon,
+            stamps=self._stamps,
         )
         await self.system.spawn(branch.build_supervisor(self.plugins, self._create_mirror), name="server")
         if self.pki is not None and self.config.data_dir is not None:
             await record_cluster_id(self.client, self.config.data_dir)
+
+    def _check_worker_api_servers(self) -> None:
+        """Raise ``ConfigError`` if the API server has something that cannot be shared with a worker process."""
+        if len(self.config.place) == 1:
+            raise ConfigError(
+                "place", "api-server=each needs a component in a worker process, such as scheduler=worker"
+            )
+        if self.plugins:
+            raise ConfigError("place", "api-server=each cannot be combined with a program's own admission plugins")
+        if self.pki is not None and self.config.data_dir is None:
+            raise ConfigError("place", "api-server=each needs a data directory, from which workers read the keys")
 
     async def _start_http_server(self, *, placed: bool) -> None:
         """Start the HTTPS server if ``placed`` matches whether it is configured to run in a worker process."""
@@ -271,6 +291,7 @@ class ClusterRuntime:
             self.stop_pods,
             self._stop_raft_server,
             self.system.stop,
+            lambda: None if self._stamps is None else self._stamps.close(),
             self._release_routes,
             *self.components.list_release_steps(),
             interned.clear_intern_caches,

@@ -215,7 +215,7 @@ async def serve_cluster(
 
     ``wait_for_keys`` waits for the keys that a child process creates.
     """
-    from orchestrator.cluster.placement import choose_placement
+    from orchestrator.cluster.placement import choose_cluster_placement
     from orchestrator.cluster.status_report import list_plaintext_warnings
     from orchestrator.daemon.health_publisher import start_health_publisher
     from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher
@@ -228,7 +228,7 @@ async def serve_cluster(
     wait_for_keys()
     check = await check_succession(config)
     pki, kubeconfigs = _load_keys(config, directory), KubeconfigPublisher(directory)
-    place = config.place if config.member else choose_placement(config.place, config.nodes, measure_free_cores)
+    place = choose_cluster_placement(config, measure_free_cores)
     report_progress = partial(_report_start_progress, ready_fd, notifier, ProgressPrinter(""))
     setup = build_daemon_setup(config, pki, control=control, check=check, report_progress=report_progress)
     setup = setup._replace(report_step=partial(report_start_step, ready_fd))

@@ -1,16 +1,19 @@
-"""Sets up a worker process, whose components use the API server of the daemon's process."""
+"""Sets up a worker process, whose components use its own API server or that of the daemon's process."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import msgspec
 
-from actors import Actor, Ref, Supervisor, System, one_for_one
+from actors import Actor, Ref, Supervisor, System, child, one_for_one
+from orchestrator.apiserver.mirror_feed import StampSlot
+from orchestrator.apiserver.worker_server import WorkerApiServer
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
 from orchestrator.client.messages import InformerRequest
@@ -20,15 +23,25 @@ from orchestrator.cluster.config import ClusterConfig, settings
 from orchestrator.cluster.host.loop import resolve_addresses_inline
 from orchestrator.cluster.keys import load_or_create_pki
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
+from orchestrator.cluster.membership import STORE_PATH
 from orchestrator.cluster.network.machine import MachineLayout
 from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX
 from orchestrator.cluster.renewal import KeyRenewer
-from orchestrator.cluster.specs import RESTARTS, build_component_spec
-from orchestrator.cluster.status_report import WORKER_REPORTER, WorkerReporter
+from orchestrator.cluster.specs import (
+    RESTART_BACKOFF,
+    RESTARTS,
+    SERVER_LATER,
+    SERVER_MAILBOX,
+    build_component_spec,
+    build_supervisor,
+)
+from orchestrator.cluster.status_report import API_SERVER_PATH, WORKER_REPORTER, WorkerReporter
+from orchestrator.cluster.tree.branches import build_events_supervisor
 from orchestrator.daemon.log.setup import log_as_daemon
 from orchestrator.daemon.memory.housekeeper import MemoryHousekeeper
 from orchestrator.daemon.process import configure_logging, tune_process
 from orchestrator.embedding.injection.worker_faults import WORKER_FAULTS_PATH, WorkerFaultActor, WorkerFaults
+from orchestrator.store.watch_stamps import WatchStamps
 
 
 class Worker(NamedTuple):
@@ -63,7 +76,8 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
 
         return await system.spawn(build_component_spec(create_informer, name), parent=informers)
 
-    mailboxes = MailboxTransportFactory(system.ref("server/apiserver", home))
+    stamps = daemon_info.get("stamps")  # A daemon that started before an upgrade sends none.
+    mailboxes = MailboxTransportFactory(system.ref(API_SERVER_PATH, None if stamps else home))
 
     def client_for(identity: Identity) -> Client:
         transport = mailboxes.create_transport(identity)
@@ -79,6 +93,12 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
         is_daemon=daemon_info["is_daemon"],
         layout=msgspec.convert(daemon_info["layout"], MachineLayout),
     )
+    if stamps:
+        descriptor, slot = stamps
+        await system.spawn(
+            _build_server_supervisor(components, home, StampSlot(WatchStamps(descriptor), slot)), name="server"
+        )
+        await system.spawn(build_events_supervisor(components), name="events")
     if faults is not None:
         await system.spawn(
             build_component_spec(WorkerFaultActor, WORKER_FAULTS_PATH, faults, components.nodes.simulation)
@@ -93,6 +113,26 @@ async def set_up(system: System, home: str, document: dict[str, Any], daemon_inf
     if daemon_info["kubelets"]:
         await components.nodes.prepare(config.pod_cidr)
     return Worker(components, faults)
+
+
+def _build_server_supervisor(components: ComponentFactory, home: str, stamp_slot: StampSlot) -> Supervisor:
+    system, config, pki = components.system, components.config, components.pki
+
+    def create_api_server() -> Actor:
+        return WorkerApiServer(
+            system.ref(API_SERVER_PATH, home),
+            system.ref(STORE_PATH, home),
+            replace(components.server_config, identity=None),
+            tokens=pki.tokens if pki else None,
+            measure=components.usage_reader,
+            recorder=system.ref("server/recorder", home) if config.history else None,
+            stamp_slot=stamp_slot,
+        )
+
+    spec = child(
+        create_api_server, name="apiserver", mailbox=SERVER_MAILBOX, backoff=RESTART_BACKOFF, later=SERVER_LATER
+    )
+    return build_supervisor(one_for_one, spec)
 
 
 def member(worker: Worker, part: str) -> Actor:

@@ -5,6 +5,7 @@ It owns the keys, their revisions and the watches, and knows no Kubernetes kinds
 
 - ``protocol``, ``store``: the messages, and the actor that handles them
 - ``local_access``: reads by components of the same process, without a message
+- ``watch_stamps``: tells watchers in other processes whether they are behind, without a message
 - ``proposals``, ``commands``: from a request to a command in the log
 - ``disk``: which changes a crash may lose, and which a full disk accepts
 - ``replication/``, ``raft/``: the members of a group, and the consensus core by which they agree on the log

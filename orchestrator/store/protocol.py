@@ -283,6 +283,10 @@ class Watch(Ask[WatchReply], wire_name="orchestrator.store.protocol.Watch"):
 
     The event's key is the prefix, and it has no parts. It is sent before the other watchers get that commit.
     """
+    prefixes: tuple[str, ...] = ()
+    """Follow all of these prefixes, without filters, in one ordered stream. The store stamps the watch's ``slot``."""
+    slot: int = 0
+    """The index of the watch in the store's ``WatchStamps``. The watch takes the slot from an earlier watch."""
 
 
 class Event(msgspec.Struct, frozen=True, array_like=True, gc=False):

@@ -88,6 +88,7 @@ from orchestrator.store.replication.replica import SINGLE_MEMBER, Replica
 from orchestrator.store.replication.wire import MemberMessage, decode_wire, encode_wire
 from orchestrator.store.replies import await_keep_alive_reply, await_proposal_reply, future_callback
 from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
+from orchestrator.store.watch_stamps import WatchStamps
 
 MAX_WAITING = 8_192
 """The most proposals that may wait for a commit. Further ones are refused with code "busy"."""
@@ -150,6 +151,7 @@ class Store(Actor):
         *,
         disk: DiskPolicy | None = None,
         local: LocalAccess[KeyReader] | None = None,
+        stamps: WatchStamps | None = None,
     ) -> None:
         self._local = local
         self._group = group
@@ -163,7 +165,7 @@ class Store(Actor):
         # Whether a compaction was proposed and not answered yet.
         self._compacting = False
         self._name = member
-        self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend)
+        self._watches = WatchRegistry(send_to_mailbox, self._schedule_resend, stamps)
         self._wake = asyncio.Event()
         self._undecodable_count = 0
         self._snapshot: asyncio.Task[None] | None = None

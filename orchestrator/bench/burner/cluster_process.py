@@ -19,7 +19,7 @@ from orchestrator.cluster.config import ClusterConfig, load, placement
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.cluster.kubelet_settings import read_node_settings
-from orchestrator.cluster.placement import choose_placement
+from orchestrator.cluster.placement import choose_cluster_placement
 from orchestrator.daemon.process import configure_logging, tune_process
 
 BASE_CONFIG = ClusterConfig(nodes=100, runtime="simulated")
@@ -37,8 +37,9 @@ def build_config(settings: dict[str, Any]) -> ClusterConfig:
         config = replace(config, nodes=settings["nodes"])
     if settings["normal_events"] is not None:
         config = replace(config, kubelet=config.kubelet | {"normalEvents": settings["normal_events"]})
-    place = placement(settings["place"]) if settings["place"] else config.place
-    return replace(config, place=choose_placement(place, config.nodes, lambda: settings["free_cores"]))
+    if settings["place"]:
+        config = replace(config, place=placement(settings["place"]))
+    return replace(config, place=choose_cluster_placement(config, lambda: settings["free_cores"]))
 
 
 async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:

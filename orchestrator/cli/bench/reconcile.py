@@ -26,7 +26,7 @@ from orchestrator.cli.errors import CommandError
 from orchestrator.cluster.config import placement
 from orchestrator.cluster.host.cores import measure_free_cores
 from orchestrator.cluster.host.loop import create_event_loop
-from orchestrator.cluster.placement import choose_placement
+from orchestrator.cluster.placement import choose_placement, list_workers
 from orchestrator.daemon.memory.large_pages import read_peak_resident_bytes
 from orchestrator.daemon.process import configure_logging, tune_process
 
@@ -73,7 +73,7 @@ def run_benchmark(options: argparse.Namespace) -> int:
     place = placement(options.place or "")
     cell = build_cell(options, place)
     if not options.profile:  # The profile covers only this process.
-        place = choose_placement(place, cell.nodes, measure_free_cores)
+        place = choose_placement(place, cell.nodes, measure_free_cores, allows_api_servers=True)
     configure_logging()
     tune_process()
     with tempfile.TemporaryDirectory(prefix="podium-bench-") as scratch:
@@ -86,7 +86,7 @@ def run_benchmark(options: argparse.Namespace) -> int:
         "machine": describe_machine() | {"memory_max_mb": memory_max_mb},
         "cell": asdict(cell),
         "place": options.place or "",
-        "processes": 1 + len(set(place.values()) - {""}),
+        "processes": 1 + len(list_workers(place)),
         "rounds": records,
     }
     print(format_report(report))

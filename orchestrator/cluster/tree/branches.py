@@ -25,6 +25,7 @@ from orchestrator.cluster.specs import RESTART_BACKOFF, build_component_spec, bu
 from orchestrator.cluster.status_report import StatusReportBuilder, StatusReporter
 from orchestrator.cluster.tree.server import StoreRef
 from orchestrator.store.protocol import MemberList
+from orchestrator.store.watch_stamps import WatchStamps
 
 EVENTS_MAILBOX = Mailbox(capacity=65_536, overflow=drop_oldest)
 """The mailbox of an event writer. When it is full, the oldest Events are dropped."""
@@ -86,9 +87,12 @@ def build_reporter_spec(components: ComponentFactory, store: StoreRef) -> ChildS
     return build_component_spec(lambda: StatusReporter(report), "report")
 
 
-def build_workers_supervisor(components: ComponentFactory, *, relays_faults: bool) -> Supervisor:
+def build_workers_supervisor(
+    components: ComponentFactory, *, relays_faults: bool, stamps: WatchStamps | None = None
+) -> Supervisor:
     """The worker processes, which ``daemon.worker`` sets up."""
     config, home = components.config, components.system.name
+    descriptors = [stamps.descriptor] if stamps else []
 
     def build_worker_spec(name: str) -> ChildSpec:
         daemon_info = {
@@ -99,11 +103,13 @@ def build_workers_supervisor(components: ComponentFactory, *, relays_faults: boo
             "kubelets": config.place.get("kubelets") == name,
             "proxy": config.place.get("proxy") == name,
             "layout": msgspec.to_builtins(components.layout),
+            "stamps": stamps and [stamps.descriptor, 1 + config.workers.index(name)],
         }
         args = [home, document(replace(config, runtime=components.nodes.runtime)), daemon_info]
         process = format_worker_node_name(home, name)
         return build_component_spec(
-            lambda: NodeProcess(process, setup="orchestrator.daemon.worker:set_up", args=args), name
+            lambda: NodeProcess(process, setup="orchestrator.daemon.worker:set_up", args=args, pass_fds=descriptors),
+            name,
         )
 
     return build_supervisor(one_for_one, *map(build_worker_spec, config.workers))

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from actors import Actor, ChildSpec, Context, Ref, Supervisor, child, rest_for_one
 from orchestrator.api.usage import Usage
 from orchestrator.apiserver.mirror import ObjectMirror
+from orchestrator.apiserver.mirror_feed import StampSlot
 from orchestrator.apiserver.server import ApiServer
 from orchestrator.cluster import membership
 from orchestrator.cluster.components import ComponentFactory
@@ -29,6 +30,7 @@ from orchestrator.store.mvcc.retention import Retention
 from orchestrator.store.protocol import MembershipRequest, SkipRevisions, StoreRequest
 from orchestrator.store.replication.group import MemberLost
 from orchestrator.store.store import Store
+from orchestrator.store.watch_stamps import WatchStamps
 
 if TYPE_CHECKING:
     from orchestrator.apiserver.admission.plugins import Plugin
@@ -66,7 +68,9 @@ class ServerBranch:
         peers: PeerSettings | None,
         peering: membership.PeerTransportConfig | None,
         daemon: DaemonSetup | None,
+        stamps: WatchStamps | None = None,
     ) -> None:
+        self._stamps = stamps
         self._components = components
         self._config = components.config
         self._system = components.system
@@ -128,6 +132,7 @@ class ServerBranch:
                 key_file=config.encryption_keys,
                 rollback=self._etcd_rollback,
                 report_progress=self._daemon.report_progress if self._daemon else lambda text: None,
+                stamps=self._stamps,
             )
         return Store(
             self._open_log(),
@@ -136,6 +141,7 @@ class ServerBranch:
             membership.build_raft_group(self._system, config, self._peering),
             disk=build_disk_policy(config.data_dir) if config.data_dir else None,
             local=self._components.local_store,
+            stamps=self._stamps,
         )
 
     def _open_log(self) -> StoreLog:
@@ -169,6 +175,7 @@ class ServerBranch:
             local_reads=components.local_reads,
             data_dir=self._config.data_dir,
             create_mirror=create_mirror,
+            stamp_slot=self._stamps and StampSlot(self._stamps, 0),
         )
 
     def _create_recorder(self) -> Actor:

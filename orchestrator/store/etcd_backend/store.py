@@ -104,6 +104,7 @@ from orchestrator.store.protocol import (
 )
 from orchestrator.store.snapshot_file import frame_chunks, write_snapshot_file
 from orchestrator.store.store import PROGRESS_SECONDS
+from orchestrator.store.watch_stamps import WatchStamps
 
 START_SECONDS = 10.0
 """How long to wait for the first response of etcd before the start fails, besides the time of hung endpoints."""
@@ -160,7 +161,9 @@ class EtcdStore(Actor):
         rollback: RollbackRecord | None = None,
         report_progress: Callable[[str], None] = lambda text: None,
         key_file: Path | None = None,
+        stamps: WatchStamps | None = None,
     ) -> None:
+        self._max_deferred_events = MAX_DEFERRED_EVENTS if stamps is None else 0  # A read must not precede its stamp.
         self._report_progress = report_progress
         self._settings = settings or EtcdSettings()
         self._client = EtcdClient(endpoints, self._settings)
@@ -169,7 +172,7 @@ class EtcdStore(Actor):
         self._prefix = prefix
         self._retention = retention
         self._mirror = EtcdMirror(prefix, key_file)
-        self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry)
+        self._watches = WatchRegistry(send_to_mailbox, self._schedule_stalled_watch_retry, stamps)
         self._barriers: list[asyncio.Future[int]] = []
         self._waiting_gets: list[WaitingGet] = []
         self._barrier_due = asyncio.Event()
@@ -343,7 +346,7 @@ class EtcdStore(Actor):
         records = self._mirror.apply(response.events, self._now_milliseconds())
         self._changes += len(records)
         self._deferred_records += records
-        if not self._writes_in_flight or len(self._deferred_records) > MAX_DEFERRED_EVENTS:
+        if not self._writes_in_flight or len(self._deferred_records) > self._max_deferred_events:
             self._publish_deferred()
 
     @property

@@ -31,11 +31,11 @@ class RecordEvents:
     def _get_cached_event(self, form: str, with_previous: bool) -> Event:
         event = self._events.get((form, with_previous))
         if event is None:
-            event = self._events[form, with_previous] = _build_event(self.record, form, with_previous)
+            event = self._events[form, with_previous] = build_event(self.record, form, with_previous)
         return event
 
 
-def _build_event(record: ChangeRecord, form: str, with_previous: bool) -> Event:
+def build_event(record: ChangeRecord, form: str, with_previous: bool) -> Event:
     previous = record.previous if with_previous else None
     if form == "left":
         assert record.previous is not None, "only a value that matched before can stop matching"

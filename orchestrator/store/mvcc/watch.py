@@ -13,9 +13,10 @@ from collections.abc import Callable, Iterable
 
 from actors import Ref
 from orchestrator.store.mvcc.history import ChangeRecord
-from orchestrator.store.mvcc.record_events import RecordEvents
+from orchestrator.store.mvcc.record_events import RecordEvents, build_event
 from orchestrator.store.mvcc.watcher_groups import WatcherGroup, WatcherGroupIndex, WatchFilter
 from orchestrator.store.protocol import Changes, Event, Refusal, Value, Watch, WatchEnded, WatchFrame, encode_events
+from orchestrator.store.watch_stamps import CLOSED, WatchStamps
 
 MAX_BUFFERED_EVENTS = 16_384
 """The most events that may wait for one watcher's credit.
@@ -84,9 +85,19 @@ class Watcher:
 
 
 class WatchRegistry:
-    """All watches of a store. ``schedule_retry`` must arrange a call of ``retry_stalled`` after the given seconds."""
+    """All watches of a store. ``schedule_retry`` must arrange a call of ``retry_stalled`` after the given seconds.
 
-    def __init__(self, send: SendFrame, schedule_retry: Callable[[float], None]) -> None:
+    ``stamps`` is needed for watches with ``prefixes``.
+    """
+
+    def __init__(
+        self, send: SendFrame, schedule_retry: Callable[[float], None], stamps: WatchStamps | None = None
+    ) -> None:
+        self._stamps = memoryview(b"") if stamps is None else stamps.revisions
+        for slot in range(len(self._stamps)):  # The store's previous instance may have been killed.
+            self._stamps[slot] = CLOSED
+        # For each slot of the stamps: its watcher, and the prefixes of that watch.
+        self._stamped: dict[int, tuple[Watcher, tuple[str, ...]]] = {}
         self._send = send
         self._schedule_retry = schedule_retry
         self._retry_seconds = RETRY_SECONDS
@@ -113,6 +124,11 @@ class WatchRegistry:
         if watch.first_of:
             self._empty_prefixes[number] = empty_prefixes
             return number
+        if watch.prefixes:
+            self._stamped[watch.slot], self._stamps[watch.slot] = (watcher, watch.prefixes), 0
+            self._stamp_and_buffer(watch.slot, missed, revision)
+            self._flush_buffered(watcher)
+            return number
         prefix = "" if watch.key else watch.prefix
         filter = WatchFilter(prefix, watch.key, tuple(sorted(watch.fields.items())), watch.previous)
         watcher.group = self._groups.join(filter, number, watcher)
@@ -138,6 +154,10 @@ class WatchRegistry:
             del self._numbers_by_subscriber[watcher.subscriber]
         if watcher.group is not None:
             self._groups.leave(watcher.group, number)
+        else:
+            for slot in [slot for slot, (holder, _) in self._stamped.items() if holder is watcher]:
+                del self._stamped[slot]
+                self._stamps[slot] = CLOSED
 
     def close_subscriber(self, subscriber: Ref[WatchFrame]) -> None:
         """Removes the watches of a subscriber that has died."""
@@ -161,6 +181,8 @@ class WatchRegistry:
 
     def publish(self, records: list[ChangeRecord], revision: int) -> None:
         """Sends the changes of one commit to the watchers."""
+        if self._stamped:
+            self._publish_stamped(records, revision)
         for number in tuple(self._empty_prefixes):
             for record in records:
                 if record.value.key.startswith(self._empty_prefixes[number]):
@@ -177,6 +199,19 @@ class WatchRegistry:
                     entry[1].append(event)
         for group, events in events_by_filter.values():
             self._send_to_group(group, events, revision)
+
+    def _publish_stamped(self, records: list[ChangeRecord], revision: int) -> None:
+        """Sets all stamps before the first frame, because another process may act on that frame at once."""
+        for slot in self._stamped:
+            self._stamp_and_buffer(slot, records, revision)
+        for watcher, _ in list(self._stamped.values()):
+            self._flush_buffered(watcher)
+
+    def _stamp_and_buffer(self, slot: int, records: Iterable[ChangeRecord], revision: int) -> None:
+        watcher, prefixes = self._stamped[slot]
+        if matching := [record for record in records if record.value.key.startswith(prefixes)]:
+            watcher.revision, self._stamps[slot] = revision, matching[-1].revision
+            self._buffer_events(watcher, [build_event(record, "plain", False) for record in matching])
 
     def _announce_first_key(self, watcher: Watcher, value: Value) -> None:
         prefixes, revision = self._empty_prefixes[watcher.number], value.mod_revision
