@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
+from collections.abc import Awaitable
 from typing import NamedTuple
 
 from actors import Context, Exit
@@ -20,6 +21,9 @@ from orchestrator.store.watch_stamps import CLOSED, WatchStamps
 
 CREDIT_FRAMES = 32
 """A stamped watch returns its credit after this many frames, which is half of the credit of a new watch."""
+MAX_WAITING = 2048
+"""Further waiting requests are refused with 429. An actor that has reached its limit of pending replies takes no more
+messages, so it would never get the frame for which the requests wait."""
 
 
 class StampSlot(NamedTuple):
@@ -100,23 +104,27 @@ class StampedFeed:
         """Whether a request that arrives now has to wait, for the mirror or for an earlier request."""
         return self._stamps[self._slot] > self._revision or self._waiting_count > 0 or self._opening.locked()
 
-    def wait_for_stamp(self) -> asyncio.Task[errors.StatusError | None]:
-        """The task ends when the mirror has every change that is committed now. Its result is the error otherwise."""
-        self._waiting_count += 1
-        return self._context.task(self._wait_in_turn(self._stamps[self._slot]), "waits for the mirror")
+    def wait_for_stamp(self) -> Awaitable[None]:
+        """Take a place among the waiting requests. The caller must await the result, which may raise ``StatusError``.
 
-    async def _wait_in_turn(self, stamp: int) -> errors.StatusError | None:
+        The wait ends when the mirror has every change that is committed now.
+        """
+        self._waiting_count += 1
+        return self._wait_in_turn(self._stamps[self._slot], is_admitted=self._waiting_count <= MAX_WAITING)
+
+    async def _wait_in_turn(self, stamp: int, *, is_admitted: bool) -> None:
         try:
+            if not is_admitted:
+                raise errors.too_many_requests("too many requests wait for the latest admission rules", 1)
             async with asyncio.timeout(STORE_SECONDS), self._turn:
                 while (stamp := min(stamp, self._stamps[self._slot])) > self._revision or self._opening.locked():
                     await self._advanced.wait()
         except TimeoutError:
             if self._stamps[self._slot] == CLOSED:
                 self._context.end(Exit(CRASHED, "the watch of the mirror has ended unnoticed"))
-            return errors.timeout("the API server has not received the latest changes of admission rules in time")
+            raise errors.timeout("the API server has not received the latest admission rules in time") from None
         finally:
             self._waiting_count -= 1
-        return None
 
     async def watch_added_prefixes(self) -> None:
         if self._mirror.released_prefixes or self._mirror.prefixes != self._prefixes:

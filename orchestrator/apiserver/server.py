@@ -531,15 +531,16 @@ class ApiServer(Actor):
             return serve_discovery(self._kinds, message.request)
         return self._requests.serve_request(message)
 
-    async def _serve_after(
-        self, turn: Awaitable[errors.StatusError | None], message: ApiRequest | BatchRequest
-    ) -> Response | BatchReply:
-        error = await turn
+    async def _serve_after(self, turn: Awaitable[None], message: ApiRequest | BatchRequest) -> Response | BatchReply:
+        try:
+            await turn
+        except errors.StatusError as error:
+            if isinstance(message, ApiRequest):
+                return error_response(error)
+            return BatchReply([[error_response(error)] * len(batch.requests) for batch in message.batches])
         if isinstance(message, BatchRequest):
-            if error is not None:
-                return BatchReply([[error_response(error)] * len(batch.requests) for batch in message.batches])
             return await self._requests.serve_batch_request(message)
-        served = self._serve_request(message) if error is None else error_response(error)
+        served = self._serve_request(message)
         return served if isinstance(served, Response) else await served
 
     def _build_definitions_reply(self, message: GetDefinitions) -> DefinitionsReply:

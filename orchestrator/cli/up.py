@@ -85,7 +85,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--place",
         metavar="PART=PROCESS,...",
-        help="run components in worker processes, as scheduler=worker, or none (default: one worker from 100 nodes on)",
+        help="worker processes, such as scheduler=worker, api-server=each or none (default: chosen from 100 nodes on)",
     )
     parser.add_argument(
         "--join", type=Path, metavar="DIR", help="be the member whose directory podium store member add has made"

@@ -108,7 +108,7 @@ class ClusterConfig:
     such a daemon uses ``api-server: each``, unless it has an audit log, ``delays`` or an etcd.
 
     With ``api-server: each``, each worker process validates and admits the writes of its own components. If no
-    component is placed, the daemon starts one to three workers, depending on the free cores. This value cannot be
+    component is placed, the daemon starts one worker, or two if three cores are free. This value cannot be
     combined with an audit log.
     """
     apiserver: dict[str, Any] = field(default_factory=dict)

@@ -40,12 +40,6 @@ AUTOMATIC_PLACEMENT = dict.fromkeys(("scheduler", *CONTROLLER_PARTS), "worker")
 """The kubelets stay in the daemon's process, because simulated containers would end with a worker process. So does the
 HTTP server: in another process, it serves reads and unchanged applies more slowly."""
 API_SERVER, EACH_PROCESS = "api-server", "each"
-WORKERS_WITH_API_SERVERS = (
-    {"controllers": "worker", "scheduler": "worker"},
-    {"controllers": "controllers", "scheduler": "scheduler"},
-    {"controllers": "controllers", "scheduler": "scheduler", "deployment-controller": "scheduler"},
-)
-"""The placements with one, two and three workers."""
 LARGE_CLUSTER_NODES = 100
 MIN_FREE_CORES = 1.5
 MIN_FREE_CORES_FOR_API_SERVERS = 3.5
@@ -78,8 +72,9 @@ def has_audit_log(config: ClusterConfig) -> bool:
 
 
 def _place_with_api_servers(free_cores: float) -> dict[str, str]:
-    workers = min(max(round(free_cores) - 1, 1), len(WORKERS_WITH_API_SERVERS))
-    return validate_placement({**WORKERS_WITH_API_SERVERS[workers - 1], API_SERVER: EACH_PROCESS})
+    """A third worker would not help: with two, the daemon's process is the busiest."""
+    scheduler = "scheduler" if free_cores >= MIN_FREE_CORES + 1 else "worker"
+    return {**AUTOMATIC_PLACEMENT, "scheduler": scheduler, API_SERVER: EACH_PROCESS}
 
 
 def parse_placement(text: str) -> dict[str, str]:

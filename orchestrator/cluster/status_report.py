@@ -58,6 +58,10 @@ class ReportDegradations(Ask[DegradationsByName], wire_name="orchestrator.cluste
     """Asks for the degradations of the receiver's process and its worker processes."""
 
 
+class CountRequests(Ask[int], wire_name="orchestrator.cluster.CountRequests"):
+    """Asks how many messages the API server of a worker process has handled; 0 if the process has no API server."""
+
+
 class RecordProfile(Ask[list[ProcessProfile]], wire_name="orchestrator.cluster.RecordProfile"):
     """Asks for a CPU profile of the receiver's process and its worker processes over the next ``seconds``."""
 
@@ -70,7 +74,10 @@ class WorkerReporter(Actor):
     def __init__(self, group_degradations: Callable[[], DegradationsByName] = dict) -> None:
         self._group_degradations = group_degradations
 
-    async def receive(self, message: ReportMetrics | ReportDegradations | RecordProfile) -> Any:
+    async def receive(self, message: ReportMetrics | ReportDegradations | CountRequests | RecordProfile) -> Any:
+        if isinstance(message, CountRequests):
+            nodes = _flatten_tree(self.context.system.tree())
+            return sum(node.statistics.handled for node in nodes if node.path == API_SERVER_PATH)
         if isinstance(message, ReportDegradations):
             return self._group_degradations()
         if isinstance(message, RecordProfile):
@@ -125,16 +132,19 @@ class StatusReportBuilder:
         self._clock = clock
         self._started_at = self._last_report_at = clock.monotonic()
         self._handled: dict[str, int] = {}
+        self._worker_requests: dict[str, int] = {}
 
     async def __call__(self) -> Object:
         now = self._clock.monotonic()
         seconds = max(now - self._last_report_at, 1e-3)
         tree = self._system.tree()
         handled = {node.path: node.statistics.handled for node in _flatten_tree(tree)}
-        metrics, degradations = await asyncio.gather(self.collect_metrics(), self.collect_degradations())
+        metrics, degradations, worker_requests = await asyncio.gather(
+            self.collect_metrics(), self.collect_degradations(), self._count_new_worker_requests()
+        )
         workloads = {component.path: component.workload for component in metrics if component.path}
         tree_document = self._describe_actor_tree(tree, seconds, workloads)
-        requests = (handled.get(API_SERVER_PATH, 0) - self._handled.get(API_SERVER_PATH, 0)) / seconds
+        requests = (handled.get(API_SERVER_PATH, 0) - self._handled.get(API_SERVER_PATH, 0) + worker_requests) / seconds
         self._last_report_at, self._handled = now, handled
         try:
             store = await self._store.ask(StoreStatus())
@@ -184,6 +194,20 @@ class StatusReportBuilder:
             return await reporter.ask(ReportMetrics(), WORKER_SECONDS)
         except ActorError:
             return []
+
+    async def _count_new_worker_requests(self) -> int:
+        """The messages that the API servers of worker processes have handled since the previous call."""
+
+        async def count(worker: str) -> int:
+            reporter: Ref[CountRequests] = self._system.ref(WORKER_REPORTER, worker)
+            try:
+                total = await reporter.ask(CountRequests(), WORKER_SECONDS)
+            except ActorError:
+                return 0
+            before, self._worker_requests[worker] = self._worker_requests.get(worker, 0), total
+            return total - before if total >= before else total  # A new process counts from zero.
+
+        return sum(await asyncio.gather(*map(count, self._workers)))
 
     async def _count_pods(self) -> int:
         pods = await self._client.request(list_(PODS, "", Options(limit=1)))

@@ -82,15 +82,21 @@ class FaultyDaemon(FaultyCluster):
         return super().is_actor_path(path) or (bool(self.config.workers) and _is_informer_path(path))
 
     async def inject(self, fault: Fault) -> bool:
-        """Also puts ``fault`` into effect in the worker processes. Each process has informers of its own."""
+        """Also puts ``fault`` into effect in the worker processes."""
         done = await super().inject(fault)
         for worker in self.components.list_worker_nodes():
             actor: Ref[SetFaultState | Kill | FailStarts | Heal] = self.system.ref(WORKER_FAULTS_PATH, worker)
             with suppress(Down):  # A worker process that restarts reads the state itself.
                 await actor.ask(SetFaultState(self._read_fault_state()), WORKER_SECONDS)
-                if isinstance(fault, Heal) or (isinstance(fault, Kill | FailStarts) and _is_informer_path(fault.path)):
+                if isinstance(fault, Heal) or (
+                    isinstance(fault, Kill | FailStarts) and self._runs_in_workers(fault.path)
+                ):
                     done |= await actor.ask(fault, WORKER_SECONDS)
         return done
+
+    def _runs_in_workers(self, path: str) -> bool:
+        """Whether each worker process has an actor of its own at ``path``. Its API server follows the first one."""
+        return _is_informer_path(path) or (self.config.has_worker_api_servers and path.partition("/")[0] == "events")
 
     def _read_fault_state(self) -> FaultState:
         skews = self.node_factory.simulation.list_clock_skews()

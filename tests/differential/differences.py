@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
+from orchestrator.embedding import Cluster
 from tests.differential.play import describe_observation
 from tests.differential.podium import play_on_podium
 from tests.differential.recording import Recording
@@ -68,9 +69,9 @@ def format_value(value: object, is_object: bool) -> str:
     return "absent" if value is ... else "present" if is_object else repr(value)[:MAX_VALUE_CHARACTERS]
 
 
-async def compare_recording(recording: Recording, version: str = "") -> Comparison:
+async def compare_recording(recording: Recording, version: str = "", cluster_type=Cluster) -> Comparison:
     comparison = Comparison(recording.scenario.seed)
-    states = await play_on_podium(recording.scenario, recording.began, version)
+    states = await play_on_podium(recording.scenario, recording.began, version, cluster_type)
     for number, (expected, actual) in enumerate(zip(recording.iterate_states(), states, strict=True)):
         observation = describe_observation(recording.scenario, number)
         for difference in list_state_differences(expected, actual):

@@ -54,8 +54,8 @@ class PodiumPlane:
             await self.client.apply(LEASES, lease)
 
 
-async def play_on_podium(scenario: Scenario, began: float, version: str = "") -> list[State]:
+async def play_on_podium(scenario: Scenario, began: float, version: str = "", cluster_type=Cluster) -> list[State]:
     begin = datetime.fromtimestamp(began, UTC)
-    async with Cluster(nodes=0, clock="virtual", begin=begin, version=version) as cluster:
+    async with cluster_type(nodes=0, clock="virtual", begin=begin, version=version) as cluster:
         await cluster.system.stop_actor(cluster.system.ref("fleet"))  # This actor would start a kubelet for each node.
         return [state async for state in Player(scenario, PodiumPlane(cluster, scenario.namespace), began).play()]

@@ -11,10 +11,12 @@ from collections import Counter
 from pathlib import Path
 
 from actors.testing.loop import run
+from orchestrator.embedding import Cluster
 from orchestrator.testing.swarm.exploring import prepare_process
 from tests.differential.differences import KNOWN, compare_recording
 from tests.differential.recording import RECORDINGS, read_recordings
 from tests.support.known_differences import report_stale_entries
+from tests.support.worker_api_server import add_worker_api_server
 
 
 def main() -> int:
@@ -23,14 +25,16 @@ def main() -> int:
     parser.add_argument("--first", type=int, default=0)
     parser.add_argument("--seeds", type=int, default=sys.maxsize)
     parser.add_argument("--version", default="", help="the Kubernetes version of the recordings")
+    parser.add_argument("--worker-api-server", action="store_true", help="as with --place api-server=each")
     options = parser.parse_args()
+    cluster_type = add_worker_api_server(Cluster) if options.worker_api_server else Cluster
     prepare_process()
     agreeing = identical = differing = 0
     known: Counter[str] = Counter()
     for recording in read_recordings(options.recordings):
         if not options.first <= recording.scenario.seed < options.first + options.seeds:
             continue
-        comparison = run(compare_recording(recording, options.version))
+        comparison = run(compare_recording(recording, options.version, cluster_type))
         known.update(comparison.known)
         if comparison.unlisted:
             print(comparison, flush=True)

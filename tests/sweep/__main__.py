@@ -10,8 +10,10 @@ from fnmatch import fnmatchcase
 from random import Random
 
 from orchestrator.cli.bench.options import parse_count
+from tests.support.worker_api_server import add_worker_api_server
 from tests.sweep.runs import find_problem, list_cases
 from tests.sweep.stories import STORIES
+from tests.sweep.story_cluster import StoryCluster
 
 
 def select_cases(patterns):
@@ -37,7 +39,10 @@ def main():
     parser.add_argument("--sample", type=parse_count, help="the number of cases to run; all by default")
     parser.add_argument("--seed", type=int, default=0, help="chooses the sample")
     parser.add_argument("--jobs", type=parse_count, default=1)
+    parser.add_argument("--worker-api-server", action="store_true", help="as with --place api-server=each")
     options = parser.parse_args()
+    if options.worker_api_server:
+        StoryCluster._runtime_type = add_worker_api_server(StoryCluster)._runtime_type
     logging.disable(logging.ERROR)
     if not (cases := select_cases(options.patterns)):
         parser.error("no case matches")

@@ -178,6 +178,8 @@ STEPS = [
     *map(build_search_step, SIMULATIONS.values()),
     Program("census", "full", "python -m tests.census", blocks_release=True),
     Program("sweep-all", "full", "python -m tests.sweep"),
+    Program("sweep-workers", "full", "python -m tests.sweep --sample 400 --worker-api-server"),
+    Program("differential-workers", "full", "python -m tests.differential.replay --worker-api-server"),
     Program("differential", "full", "python -m tests.differential.replay", blocks_release=True),
     *(
         Step(f"mutants-{suite}", "full", f"make mutants ARGS='--jobs 1 {suite}'")
