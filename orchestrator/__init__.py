@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from orchestrator.controllers.framework.actions import SetCondition as SetCondition
     from orchestrator.controllers.framework.actions import SetStatus as SetStatus
     from orchestrator.controllers.framework.controller import Controller as Controller
+    from orchestrator.controllers.framework.references import Reference as Reference
     from orchestrator.controllers.framework.standalone import run_controllers as run_controllers
     from orchestrator.embedding import Cluster as Cluster
     from orchestrator.embedding import Fields as Fields
@@ -56,6 +57,7 @@ PUBLIC = {
         "orchestrator.controllers.framework.actions",
     ),
     "Controller": "orchestrator.controllers.framework.controller",
+    "Reference": "orchestrator.controllers.framework.references",
     "run_controllers": "orchestrator.controllers.framework.standalone",
 }
 """Public names for embedders and authors of controllers, by module. They are imported on first use, so that commands

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from orchestrator import Fields as Fields
     from orchestrator import Observed as Observed
     from orchestrator import Plan as Plan
+    from orchestrator import Reference as Reference
     from orchestrator import RequeueAfter as RequeueAfter
     from orchestrator import RequeueAt as RequeueAt
     from orchestrator import Rule as Rule

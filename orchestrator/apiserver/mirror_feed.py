@@ -30,7 +30,7 @@ class StampSlot(NamedTuple):
     """The stamp of one server's mirror."""
 
     stamps: WatchStamps
-    index: int
+    number: int
 
 
 class PrefixFeed:
@@ -86,7 +86,7 @@ class StampedFeed:
         self._context = context
         self._storage = storage
         self._mirror = mirror
-        self._stamps, self._slot = slot.stamps.revisions, slot.index
+        self._stamps, self._slot = slot.stamps.revisions, slot.number
         self._prefixes: tuple[str, ...] = ()
         self._watch = 0
         self._tag = ""

@@ -12,6 +12,7 @@ from typing import Any
 
 from actors import Tell
 from orchestrator.apimachinery.encoded import EncodedObject
+from orchestrator.apimachinery.errors import StatusError
 from orchestrator.apimachinery.interned import intern_revision
 from orchestrator.client.cache import Change, MutableCache
 from orchestrator.client.client import Client, Listing
@@ -80,6 +81,11 @@ class Informer(Reflector):
         self._client = self._later_client
         if self._progress_requested:
             await self._request_progress()
+
+    def _on_watch_rejected(self, failure: StatusError) -> None:
+        if failure.code == 403:
+            self.context.log.warning("a permission is missing", kind=self._cache.kind.label, reason=str(failure))
+        super()._on_watch_rejected(failure)
 
     def _build_watch_query(self) -> WatchQuery:
         return WatchQuery(self._cache.kind)

@@ -45,7 +45,12 @@ from orchestrator.cluster.network.dual_stack import get_machine_ipv6_pool
 from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout
 from orchestrator.cluster.nodes.factory import NodeFactory
 from orchestrator.cluster.nodes.node_settings import list_kind_mounts
-from orchestrator.cluster.placement import CONTROLLERS_BY_PART, KUBELET_PREFIX, format_worker_node_name
+from orchestrator.cluster.placement import (
+    CONTROLLERS_BY_PART,
+    KUBELET_PREFIX,
+    format_worker_node_name,
+    has_worker_api_servers,
+)
 from orchestrator.cluster.specs import StopStep, build_component_spec
 from orchestrator.cluster.status_report import ReportDegradations, ReportMetrics, ReportNow, add_worker_degradations
 from orchestrator.controllers.framework.dormant import define_dormant_class
@@ -468,7 +473,7 @@ class ComponentFactory:
     def get_recorder(self, name: str) -> EventRecorder:
         """The recorder that writes through the event writer ``name``, shared by all its users."""
         if name not in self._recorders:
-            node = None if self.config.has_worker_api_servers else self._home
+            node = None if has_worker_api_servers(self.config.place) else self._home
             self._recorders[name] = EventRecorder(self.system.ref(f"events/{name}", node), self._event_clock)
         return self._recorders[name]
 

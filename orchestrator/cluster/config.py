@@ -202,11 +202,6 @@ class ClusterConfig:
 
         return list_workers(self.place)
 
-    @property
-    def has_worker_api_servers(self) -> bool:
-        """Whether each worker process runs an API server for its own components."""
-        return "api-server" in self.place and bool(self.workers)
-
     def __post_init__(self) -> None:
         if self.place:
             object.__setattr__(self, "place", placement(self.place))

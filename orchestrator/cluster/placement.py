@@ -108,6 +108,10 @@ def list_workers(place: Mapping[str, str]) -> list[str]:
     return list(dict.fromkeys(process for part, process in place.items() if process and part != API_SERVER))
 
 
+def has_worker_api_servers(place: Mapping[str, str]) -> bool:
+    return API_SERVER in place and bool(list_workers(place))
+
+
 def _parse_assignment(item: str) -> tuple[str, str]:
     part, equals, process = item.partition("=")
     if not equals or not process:

@@ -49,7 +49,7 @@ from orchestrator.cluster.keys import Pki
 from orchestrator.cluster.kind_monitor import KIND_MONITOR_PATH, KindMonitor
 from orchestrator.cluster.mailboxes import MailboxTransportFactory
 from orchestrator.cluster.members.connector import PeerSettings
-from orchestrator.cluster.placement import API_SERVER, KUBELET_PREFIX, format_controller_part
+from orchestrator.cluster.placement import API_SERVER, KUBELET_PREFIX, format_controller_part, has_worker_api_servers
 from orchestrator.cluster.specs import RESTARTS, build_component_spec, build_supervisor, run_stop_steps
 from orchestrator.cluster.tree import branches
 from orchestrator.cluster.tree.nodes import NodeBranch
@@ -219,7 +219,7 @@ class ClusterRuntime:
     async def _start_server(self) -> None:
         if API_SERVER in self.config.place:
             self._check_worker_api_servers()
-        if self.config.has_worker_api_servers:
+        if has_worker_api_servers(self.config.place):
             self._stamps = WatchStamps.create(1 + len(self.config.workers))
         if self.peers is not None:
             await self.peers.listen(self.system)
@@ -244,8 +244,8 @@ class ClusterRuntime:
             )
         if self.plugins:
             raise ConfigError("place", "api-server=each cannot be combined with a program's own admission plugins")
-        if self.pki is not None and self.config.data_dir is None:
-            raise ConfigError("place", "api-server=each needs a data directory, from which workers read the keys")
+        if self.pki is not None and not (self.config.data_dir and self.config.listen):
+            raise ConfigError("place", "api-server=each needs a data directory and a port, or workers have no keys")
 
     async def _start_http_server(self, *, placed: bool) -> None:
         """Start the HTTPS server if ``placed`` matches whether it is configured to run in a worker process."""

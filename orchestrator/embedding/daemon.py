@@ -12,6 +12,7 @@ from actors import Down, Ref, child
 from orchestrator.apiserver.http.routing import Exchange, Handler
 from orchestrator.apiserver.http.server import HttpServer
 from orchestrator.client.protocol import ApiRequest, Response
+from orchestrator.cluster.placement import has_worker_api_servers
 from orchestrator.cluster.specs import RESTART_BACKOFF, SERVER_LATER, SERVER_MAILBOX
 from orchestrator.embedding.errors import TimeIsReal
 from orchestrator.embedding.faults import FailStarts, Fault, Heal, Kill
@@ -96,7 +97,9 @@ class FaultyDaemon(FaultyCluster):
 
     def _runs_in_workers(self, path: str) -> bool:
         """Whether each worker process has an actor of its own at ``path``. Its API server follows the first one."""
-        return _is_informer_path(path) or (self.config.has_worker_api_servers and path.partition("/")[0] == "events")
+        return _is_informer_path(path) or (
+            has_worker_api_servers(self.config.place) and path.partition("/")[0] == "events"
+        )
 
     def _read_fault_state(self) -> FaultState:
         skews = self.node_factory.simulation.list_clock_skews()

@@ -10,7 +10,7 @@ import pytest
 from orchestrator.client.kinds import DEPLOYMENTS, EVENTS, NAMESPACES, PODS, RESOURCEQUOTAS, Kind
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.placement import choose_cluster_placement, parse_placement
+from orchestrator.cluster.placement import choose_cluster_placement, has_worker_api_servers, parse_placement
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.status_report import StatusReportBuilder
 from orchestrator.embedding.daemon import FaultyDaemon
@@ -49,14 +49,14 @@ def test_workers_get_api_servers_on_request_or_in_a_large_simulated_cluster(fiel
     fields = {"nodes": 100, "runtime": "simulated", **fields}
     place = choose_cluster_placement(ClusterConfig(**fields), lambda: free_cores)
     config = ClusterConfig(**fields | {"place": place})
-    assert (set(config.workers), config.has_worker_api_servers) == (workers, has_servers)
+    assert (set(config.workers), has_worker_api_servers(config.place)) == (workers, has_servers)
     assert not config.place.get("kubelets") or fields.get("place") == "all=other"
 
 
 def test_the_placement_reaches_the_workers_and_none_overrides_it():
     config = ClusterConfig(place=PLACE)
     assert ClusterConfig(**settings(document(config))) == config
-    assert not ClusterConfig(place=config.place | parse_placement("none")).has_worker_api_servers
+    assert not has_worker_api_servers(config.place | parse_placement("none"))
 
 
 def test_the_api_server_cannot_be_moved_or_share_an_audit_log():

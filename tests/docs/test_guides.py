@@ -42,3 +42,8 @@ def test_a_claim_is_bound(tmp_path):
 def test_a_controller_creates_its_secret(tmp_path):
     script = f"trap 'kill $!; wait' EXIT\n{list_blocks('write-a-controller', 'sh')[0]}"
     assert re.search(r"web +Opaque", run_on_cluster(script, tmp_path))
+
+
+def test_a_controller_follows_the_secret_that_its_object_names(tmp_path):
+    script = f"trap 'kill $!; wait' EXIT\n{list_blocks('write-a-controller', 'sh')[1]}"
+    assert "site.example.com/web condition met" in run_on_cluster(script, tmp_path)

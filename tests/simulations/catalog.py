@@ -39,6 +39,7 @@ SIMULATIONS = {
         Simulation("corruption", "tests.powercut.fuzz", 4000, 26000),
         Simulation("kills", "tests.powercut.kill", 2, 6, timeout_seconds=600),
         Simulation("members", "tests.store.members.simulation", 3, 10, timeout_seconds=600),
+        Simulation("references", "tests.controllers.reference_simulation", 20, 300),
         Simulation("scheduler", "tests.scheduler.cycle_simulation", 1000, 5000),
         Simulation("preemption", "tests.scheduler.preemption_simulation", 1000, 5000),
         Simulation("caches", "tests.apiserver.cache_simulation", 10, 100, timeout_seconds=300),

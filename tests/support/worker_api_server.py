@@ -34,7 +34,9 @@ def add_worker_api_server(cluster_type):
             config, slot = self.components.server_config, StampSlot(self._stamps, 1)
 
             def create_server():
-                server = WorkerApiServer(self.api, self.store, config, stamp_slot=slot)
+                server = WorkerApiServer(
+                    self.api, self.store, config, tokens=self.pki and self.pki.tokens, stamp_slot=slot
+                )
                 return DelayedWatcher(server, lambda: LAG_SECONDS, lambda: False)
 
             worker = await self.system.spawn(create_server, name="worker", mailbox=SERVER_MAILBOX, later=SERVER_LATER)

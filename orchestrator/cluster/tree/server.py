@@ -175,7 +175,7 @@ class ServerBranch:
             local_reads=components.local_reads,
             data_dir=self._config.data_dir,
             create_mirror=create_mirror,
-            stamp_slot=self._stamps and StampSlot(self._stamps, 0),
+            stamp_slot=None if self._stamps is None else StampSlot(self._stamps, 0),
         )
 
     def _create_recorder(self) -> Actor:

@@ -104,6 +104,8 @@ class Observed:
 
     owner_uid: str
     caches: dict[str, Cache] = field(repr=False)
+    referenced: Mapping[object, Sequence[View]] = field(default_factory=dict, repr=False, compare=False)
+    """The objects of each ``Reference`` of the controller, which its methods ``get`` and ``list`` return."""
 
     def of(self, resource: str) -> Sequence[View]:
         return self.caches[resource].by_owner(self.owner_uid)

@@ -27,6 +27,7 @@ from orchestrator.controllers.framework.keys import WatchedKind, own_keys, owner
 from orchestrator.controllers.framework.outcome import DONE, Outcome, list_failed_writes, requeue_after, retry
 from orchestrator.controllers.framework.ownership import build_controller_reference
 from orchestrator.controllers.framework.reconciler import Reconciler
+from orchestrator.controllers.framework.references import ReferenceTracker, find_references
 
 MIN_REQUEUE_SECONDS = 1.0
 """The delay for a ``RequeueAt`` whose time has already passed, so that a faulty plan does not cause a busy loop."""
@@ -66,13 +67,21 @@ class Controller(Reconciler):
         if not self.finalizer and type(self).cleanup is not Controller.cleanup:
             self.context.log.warning("cleanup is never called without a finalizer", controller=type(self).__name__)
         await super().start()
+        if self.__references is not None and self.__references.added_labels is None:
+            raise TypeError(f"{type(self).__name__} has a Reference, so its watches must include super().watches()")
+
+    @cached_property
+    def __references(self) -> ReferenceTracker | None:
+        references = find_references(type(self))
+        return ReferenceTracker(references, self.caches) if references else None
 
     def watches(self) -> Sequence[WatchedKind]:
-        """The controller's own kind and the kinds in ``owns``."""
+        """The controller's own kind, the kinds in ``owns``, and the kinds of its ``Reference`` attributes."""
         owns = [self.owns] if isinstance(self.owns, str) else self.owns
         owned = [parse_kind(kind) if isinstance(kind, str) else kind for kind in owns]
         keys = owner_keys(self.kind) if self.kind.kind else self._list_owner_keys
-        return [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, keys) for kind in owned)]
+        watched = [WatchedKind(self.kind, own_keys), *(WatchedKind(kind, keys) for kind in owned)]
+        return watched if self.__references is None else [*watched, *self.__references.watch(watched)]
 
     def _list_owner_keys(self, old: View | None, new: View | None) -> list[str]:
         """A kind that was given as text does not tell its scope, but the keys of its objects do."""
@@ -92,14 +101,14 @@ class Controller(Reconciler):
         view = self.cache(self.kind).get_key(key)
         if view is None or (view.deleting and self.finalizer not in view.meta.finalizers):
             self._reported_generations.pop(key, None)
+            if self.__references is not None:
+                self.__references.forget(key)
             if type(self).reconcile is Controller.reconcile:  # A subclass may count on its own delays.
                 self.queue.cancel_delay(key)
             return DONE
         if not view.deleting and self.finalizer and self.finalizer not in view.meta.finalizers:
             return await self._set_finalizers(key, view, [*view.meta.finalizers, self.finalizer])
-        observed = actions.Observed(
-            view.uid, {cache.kind.resource: cache for cache in self.caches.values() if cache.kind != self.kind}
-        )
+        observed = self.__observe(view)
         now = self.now()
         decide = self.cleanup if view.deleting else self.plan
         planned = decide(view, observed, datetime.fromtimestamp(now, UTC))
@@ -115,6 +124,13 @@ class Controller(Reconciler):
             other_finalizers = [name for name in view.meta.finalizers if name != self.finalizer]
             return await self._set_finalizers(key, view, other_finalizers)
         return outcome
+
+    def __observe(self, view: View) -> actions.Observed:
+        references = self.__references
+        unowned = (references and references.added_labels) or ()
+        caches = [cache for label, cache in self.caches.items() if cache.kind != self.kind and label not in unowned]
+        referenced = {} if references is None else references.read(view)
+        return actions.Observed(view.uid, {cache.kind.resource: cache for cache in caches}, referenced)
 
     async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
         change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}

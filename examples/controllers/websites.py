@@ -1,0 +1,34 @@
+"""A controller that follows references: a Site names a Secret, and selects the ConfigMaps that hold its pages."""
+
+from datetime import datetime
+from typing import Any
+
+from podium import Controller, Observed, Reference, SetCondition, SetStatus
+
+DEFINITION = """
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: sites.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: sites, kind: Site}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+"""
+
+
+class Sites(Controller, kind="sites.example.com/v1"):
+    login = Reference("secrets", name=lambda site: site.spec.get("secretName"))
+    pages = Reference("configmaps", selector=lambda site: site.spec.get("pages"))
+
+    def plan(self, obj: Any, observed: Observed, now: datetime) -> Any:
+        yield SetStatus({"pages": [page.name for page in self.pages.list(observed)]})
+        if self.login.get(observed) is None:
+            yield SetCondition("Ready", False, "SecretMissing")
+        else:
+            yield SetCondition("Ready", True, "SecretFound")
