@@ -138,7 +138,7 @@ async def test_a_deleted_object_is_no_longer_woken_by_its_references():
 @pytest.mark.parametrize(
     ("kind", "arguments", "message"),
     [
-        ("configmaps", {"name": lambda obj: 7}, "target: expected a name"),
+        ("configmaps", {"name": lambda obj: 7}, "target: expected None, a name"),
         ("configmaps", {"selector": lambda obj: {"tier": {"in": "web"}}}, "target: expected a label selector"),
         ("namespaces", {"name": lambda obj: "login"}, "its Reference to secrets needs namespace="),
     ],
