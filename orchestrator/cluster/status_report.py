@@ -58,7 +58,7 @@ class ReportDegradations(Ask[DegradationsByName], wire_name="orchestrator.cluste
     """Asks for the degradations of the receiver's process and its worker processes."""
 
 
-class CountRequests(Ask[int], wire_name="orchestrator.cluster.CountRequests"):
+class ReportRequestCount(Ask[int], wire_name="orchestrator.cluster.ReportRequestCount"):
     """Asks how many messages the API server of a worker process has handled; 0 if the process has no API server."""
 
 
@@ -74,8 +74,8 @@ class WorkerReporter(Actor):
     def __init__(self, group_degradations: Callable[[], DegradationsByName] = dict) -> None:
         self._group_degradations = group_degradations
 
-    async def receive(self, message: ReportMetrics | ReportDegradations | CountRequests | RecordProfile) -> Any:
-        if isinstance(message, CountRequests):
+    async def receive(self, message: ReportMetrics | ReportDegradations | ReportRequestCount | RecordProfile) -> Any:
+        if isinstance(message, ReportRequestCount):
             nodes = _flatten_tree(self.context.system.tree())
             return sum(node.statistics.handled for node in nodes if node.path == API_SERVER_PATH)
         if isinstance(message, ReportDegradations):
@@ -199,9 +199,9 @@ class StatusReportBuilder:
         """The messages that the API servers of worker processes have handled since the previous call."""
 
         async def count(worker: str) -> int:
-            reporter: Ref[CountRequests] = self._system.ref(WORKER_REPORTER, worker)
+            reporter: Ref[ReportRequestCount] = self._system.ref(WORKER_REPORTER, worker)
             try:
-                total = await reporter.ask(CountRequests(), WORKER_SECONDS)
+                total = await reporter.ask(ReportRequestCount(), WORKER_SECONDS)
             except ActorError:
                 return 0
             before, self._worker_requests[worker] = self._worker_requests.get(worker, 0), total
