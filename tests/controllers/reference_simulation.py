@@ -6,6 +6,7 @@ from random import Random
 from orchestrator.client.kinds import CONFIGMAPS, SECRETS
 from orchestrator.embedding.faults import Lag
 from orchestrator.testing import run
+from orchestrator.testing.swarm.exploring import prepare_process as prepare_process
 from podium import Apply, Cluster, Controller, Reference
 
 NAMES, NAMESPACES, TIERS = ("a", "b", "c"), ("default", "kube-public"), ("web", "db")
