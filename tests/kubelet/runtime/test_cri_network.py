@@ -4,13 +4,17 @@ from __future__ import annotations
 
 import json
 import socket
+import subprocess
+import sys
 from ipaddress import IPv4Network, IPv6Network
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.kubelet.runtime.cri.address import find_socket
+from orchestrator.kubelet.runtime.cri.bridges import prepare_bridge
 from orchestrator.kubelet.runtime.cri.network import (
     CONFIG_FILE,
     DISABLING_FILE,
@@ -123,3 +127,12 @@ def test_only_the_file_that_the_runtime_uses_replaces_the_network(folders, name,
     own = (folders.configuration / CONFIG_FILE).read_text()
     (folders.configuration / name).write_text(f'{{"delegates": [{own * delegates}]}}')
     assert has_foreign_configuration(folders) is is_foreign
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not may_change_network(), reason="namespaces need root")
+def test_a_node_forwards_even_if_its_bridge_exists_already() -> None:
+    program = f"from {prepare_bridge.__module__} import *; prepare_bridge('pdc0', IPv4Network('10.9.0.0/24'), None)"
+    switch = "/proc/sys/net/ipv4/ip_forward"
+    script = f'ip link add pdc0 type bridge; echo 0 >{switch}; "$0" -c "$1"; cat {switch}'
+    assert subprocess.check_output(["unshare", "--net", "sh", "-ec", script, sys.executable, program]) == b"1\n"

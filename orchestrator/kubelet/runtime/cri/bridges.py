@@ -40,9 +40,9 @@ def prepare_bridge(name: str, ipv4: IPv4Network, ipv6: IPv6Network | None) -> No
     from pyroute2 import IPRoute
     from pyroute2.netlink.exceptions import NetlinkError
 
+    enable_ipv4_forwarding()
     if name in dict(socket.if_nameindex()).values():
         return
-    enable_ipv4_forwarding()
     try:
         with IPRoute() as netlink:
             # Without its own MAC address, a bridge changes that address when pods come and go.
