@@ -101,6 +101,22 @@ async def test_a_budget_reads_the_scale_of_a_custom_owner(cluster: Cluster) -> N
     assert (await cluster.wait("pdb/web", "DisruptionAllowed")).status.expectedPods == 2
 
 
+async def test_a_budget_follows_the_scale_of_a_custom_owner_whose_pods_do_not_change(cluster: Cluster) -> None:
+    _, owner = await cluster.apply([build_scalable_definition(), build_object("example.com/v1", "Proxy", replicas=1)])
+    reference = {"apiVersion": "example.com/v1", "kind": "Proxy", "name": "web", "uid": owner.metadata.uid}
+    await cluster.apply(
+        build_pod() | {"metadata": {"name": "a", "ownerReferences": [reference | {"controller": True}]}}
+    )
+    await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", maxUnavailable=1, selector={}))
+    await cluster.wait("pdb/web", "DisruptionAllowed")
+    await cluster.advance(seconds=60)
+    await cluster.apply(build_object("example.com/v1", "Proxy", replicas=3))
+    await cluster.advance(seconds=16)
+    await cluster.settle()
+    status = (await cluster.get("pdb/web")).status
+    assert (status.expectedPods, status.disruptionsAllowed) == (3, 0)
+
+
 async def test_a_relative_budget_fails_for_an_owner_without_a_scale(cluster: Cluster) -> None:
     await cluster.apply([build_job(), build_object("policy/v1", "PodDisruptionBudget", maxUnavailable=1, selector={})])
     await cluster.advance(seconds=5)

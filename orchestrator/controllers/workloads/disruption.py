@@ -41,6 +41,8 @@ DELETION_SECONDS = 120.0
 """If an evicted pod is not deleted within this time, it counts as healthy again."""
 RETRY_SECONDS = 15.0
 """The delay before a budget is computed again if the size of a workload could not be read."""
+POLL_SECONDS = 15.0
+"""How often the size of a custom workload is read. The controller may read its scale, but may not watch it."""
 
 
 class DisruptionPlan(msgspec.Struct, frozen=True):
@@ -188,6 +190,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         super().__init__(*args, **options)
         self._pods_by_budget: dict[str, BudgetPods] = {}
         self._workloads = Lookups()
+        self._polled_budgets: set[str] = set()
 
     def watches(self) -> list[WatchedKind]:
         return [
@@ -242,6 +245,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
                 raise LookupError(f"{kind.label} does not implement the scale subresource") from error
         else:
             if scale["metadata"].get("uid") == reference["uid"]:
+                self._polled_budgets.add(budget.key)
                 return reference["uid"], parse_scale(scale).replicas
         raise LookupError(f'found no controllers for pod "{pod.name}"')
 
@@ -258,7 +262,10 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             replicas = await self._sum_workload_sizes(budget, pods)
         except LookupError as error:
             return DisruptionPlan(_build_sync_failed_status(budget, str(error), self.now()), RETRY_SECONDS)
-        return plan_budget_status(budget, pods, replicas, self.now())
+        plan = plan_budget_status(budget, pods, replicas, self.now())
+        if budget.key not in self._polled_budgets:
+            return plan
+        return DisruptionPlan(plan.status, min(plan.requeue_seconds or POLL_SECONDS, POLL_SECONDS))
 
     def _record_events(self, budget: View, pods: BudgetPods, status: Object) -> None:
         """Record the Events that explain a status."""
@@ -291,6 +298,7 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
 
     async def reconcile(self, key: str) -> Outcome:
         self._workloads.forget(key)
+        self._polled_budgets.discard(key)
         budget = self.cache(PODDISRUPTIONBUDGETS).get_key(key)
         if budget is None:
             return DONE
@@ -300,7 +308,8 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
             pods = self._pods_by_budget[key] = BudgetPods(selected)
         pods.refresh(budget, self.cache(PODS))
         planned = await self._plan_status(budget, pods)
-        self._record_events(budget, pods, planned.status)
+        if planned.status != budget.status or key not in self._polled_budgets:
+            self._record_events(budget, pods, planned.status)
         if planned.status != budget.status:
             self._record_pod_events(budget, pods, planned.status)
             writes = [update_status(PODDISRUPTIONBUDGETS, budget, planned.status)]
