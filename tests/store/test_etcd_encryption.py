@@ -1,5 +1,8 @@
 """Encrypted Secrets in a real etcd, and in Podium's own gateway."""
 
+import json
+from pathlib import Path
+
 import pytest
 
 from actors import Refused, StartFailed, System, child
@@ -11,13 +14,17 @@ from orchestrator.store.etcd_backend.client import EtcdClient
 from orchestrator.store.etcd_backend.encoding import encode_key, read_kv_bytes
 from orchestrator.store.etcd_backend.encryption import EncryptionRecord, GetKeysInUse, read_key_name
 from orchestrator.store.etcd_backend.mirror import EtcdMirror
+from orchestrator.store.etcd_backend.store import EtcdStore
 from orchestrator.store.log.encryption import rotate_keys
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.protocol import Batch, Change, ChangeOutcome, Get, Txn
 from orchestrator.store.store import Store
 from tests.store.etcd_stores import call_etcd, put, start_store
+from tests.support.archives import extract_archive
 
 SECRET = "core/secrets/default/a"
+RELEASED = Path(__file__).with_name("released") / "encryption-record.tar.xz"
+"""What release 0.6.0 left in etcd after it had stored ``SECRET`` and changed the key, and its key file."""
 
 
 async def read_stored(url):
@@ -117,3 +124,20 @@ async def test_a_replaced_key_is_used_again_only_with_consent(tmp_path):
             assert (await ENCRYPTION.read(store)).key == name
         await switch_key(store, old, system.clock, allow_retired=True)
         assert (await ENCRYPTION.read(store)).list_used_keys() == (new, old)
+
+
+@pytest.mark.real_loop
+async def test_the_key_in_a_released_record_opens_its_secrets_and_is_retired_by_the_next_key(url, tmp_path):
+    extract_archive(RELEASED, tmp_path)
+    for entry in json.loads((tmp_path / "etcd.json").read_text()):
+        await call_etcd(url, "kv/put", entry)
+    keys, old = tmp_path / "keys", read_key_name(read_kv_bytes(await read_stored(url)))
+    async with System() as system:
+        store = await system.spawn(child(lambda: EtcdStore([url], key_file=keys), name="store"))
+        await system.spawn(child(EncryptionGate, store, 0, keys, name="gate"))
+        assert await ENCRYPTION.read(store) == EncryptionRecord(old)
+        assert (await store.ask(Get([SECRET]))).values[0].parts == (b"password",)
+        await switch_key(store, new := rotate_keys(keys), system.clock)
+        with pytest.raises(Refused, match=f"key {old} is retired"):
+            await switch_key(store, old, system.clock)
+        assert await ENCRYPTION.read(store) == EncryptionRecord(new, earlier_keys=(old,))
