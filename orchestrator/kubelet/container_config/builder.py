@@ -194,12 +194,15 @@ class ConfigBuilder:
             termination_message_path=message_path,
             termination_message_policy=container.get("terminationMessagePolicy") or "File",
             log_rotation=self._config.settings.log_rotation,
-            cdi_devices=self._list_cdi_devices(pod, name, grants),
+            cdi_devices=await self._list_cdi_devices(pod, name, grants),
         )
 
-    def _list_cdi_devices(self, pod: Pod, name: str, grants: list[DeviceAllocation]) -> tuple[str, ...]:
+    async def _list_cdi_devices(self, pod: Pod, name: str, grants: list[DeviceAllocation]) -> tuple[str, ...]:
         claimed = self.claims.list_cdi_devices(pod.uid, name) if self.claims is not None else ()
-        return tuple(dict.fromkeys((*claimed, *(device for grant in grants for device in grant.cdi_devices))))
+        names = tuple(dict.fromkeys((*claimed, *(device for grant in grants for device in grant.cdi_devices))))
+        if not names or self.claims is None:
+            return names
+        return await asyncio.to_thread(self.claims.cdi.translate_devices, pod.uid, names)
 
     async def _allocate_devices(self, pod: Pod, name: str, limits: Object) -> list[DeviceAllocation]:
         """The devices of a container. Resources with a slash in their name may come from a plugin."""

@@ -20,6 +20,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import RESOURCECLAIMS
 from orchestrator.health import BackgroundWork
+from orchestrator.kubelet.csi.root import KubeletRoot
+from orchestrator.kubelet.dra.cdi import CdiSpecs
 from orchestrator.kubelet.dra.drivers import DraDriverRegistry
 from orchestrator.kubelet.dra.ledger import ClaimLedger, ClaimRecord, PreparedDevice
 from orchestrator.kubelet.dra.plugin import DraPlugin
@@ -47,6 +49,7 @@ class ClaimManager:
         self.notify: Notify = lambda uid: None
         """Called with the UID of a pod whose status may have changed."""
         self.drivers = DraDriverRegistry(client, node, clock, folder / "dra-drivers.json", self._notify_all)
+        self.cdi = CdiSpecs(KubeletRoot(folder))
         self._client = client
         self._clock = clock
         self._file = folder / "dra-claims.json"

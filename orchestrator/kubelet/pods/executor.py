@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -74,6 +74,9 @@ from orchestrator.kubelet.volumes.desired_state import list_volume_names, select
 from orchestrator.kubelet.volumes.mount_options import describe_ignored_options
 from orchestrator.kubelet.volumes.volume_manager import DeviceProvider, MountProvider, VolumeManager
 from orchestrator.occurrences import log_occurrence
+
+if TYPE_CHECKING:
+    from orchestrator.kubelet.dra.claims import ClaimManager
 
 MAX_RETRIES_PER_EVENT = 64
 RETRY_SECONDS = 2.0
@@ -397,6 +400,8 @@ class ActionExecutor:
             if local_state is not None:
                 local_state.post_start = False
             self._reporter.warning(pod_state, "Failed", f"Error: {start_error}", action.name)
+            if config.cdi_devices:
+                self._report_cdi_remedy(pod_state, config, start_error)
             return
         if resize is not None and size is not None:
             self._resizer.record_actuated(pod_state, resize, action.name, size)
@@ -411,6 +416,11 @@ class ActionExecutor:
         text = f"The container does not get {', '.join(config.cdi_devices)}: {reason}"
         self._reporter.warning(pod_state, "CDIDevicesIgnored", text, config.name)
         return replace(config, cdi_devices=())
+
+    def _report_cdi_remedy(self, pod_state: PodState, config: ContainerConfig, start_error: str) -> None:
+        claims: ClaimManager | None = getattr(self._volume_manager, "claims", None)
+        if claims is not None and (remedy := claims.cdi.find_remedy(start_error)):
+            self._reporter.warning(pod_state, "CDIFileUnavailable", remedy, config.name)
 
     async def _confirm_start(self, pod_state: PodState, action: ConfirmStart) -> None:
         container, current = pod_state.pod().container(action.name), pod_state.observed.containers[action.name]

@@ -165,4 +165,5 @@ class HostVolumeManager:
         await self.release(pod_uid)
         if self.claims is not None:
             await self.claims.release(pod_uid)
+            await asyncio.to_thread(self.claims.cdi.remove_copies, pod_uid)
         await self._volumes.remove_pod_volumes(pod_uid)
