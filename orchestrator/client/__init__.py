@@ -15,6 +15,7 @@ In reading order:
   (updates one cache), ``informers`` (one cache of each kind per process)
 - ``definitions`` (CustomResourceDefinitions without their schemas), ``served_kinds`` (all built-in and custom kinds)
 - ``workqueue``, ``recorder`` (Events), ``boundary`` (keeps a failure within one object), ``election``, ``metrics/``
+- ``reporters`` (the Events that end warnings)
 - ``nodes/`` (the protocols between the API server and nodes)
 
 The next package on the path of a request is ``controllers``.

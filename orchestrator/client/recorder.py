@@ -129,6 +129,10 @@ class EventRecorder:
         recorder._component, recorder._host = component, host
         return recorder
 
+    @property
+    def host(self) -> str:
+        return self._host
+
     def take_timestamp(self) -> int:
         """The ``time`` for a record that is reported later."""
         return 0 if self._clock is None else self._clock.take_timestamp()

@@ -362,6 +362,7 @@ class ComponentFactory:
             "assigns_addresses": self.config.load_balancer_addresses != NO_ADDRESSES,
             "on_loopback": self.network.balancers_on_loopback,
             "first_port": self.network.read_lowest_bindable_port,
+            "has_real_pods": self.config.runtime != "simulated",
             "has_router": self.network.contained is not None,
             "enforced": lambda: self.get_factory("policies") is not None and not self._find_policy_gap(),
         }

@@ -174,7 +174,7 @@ CONTROLLERS: list[ControllerEntry] = [
         "network-policy",
         "services.network_policy:NetworkPolicyWarningController",
         "network-policy-controller",
-        ("enforced", "has_router", "started_at"),
+        ("enforced", "has_router", "started_at", "has_real_pods"),
         triggers=(kinds.NETWORKPOLICIES,),
     ),
     ControllerEntry("service-cidr", "services.service_ranges:ServiceCidrController", "service-cidrs-controller"),

@@ -151,7 +151,9 @@ def _explain_failed_setup(pod: Object) -> Search[RootCause | None]:
     prefix = f"{object_title(PODS, pod)} cannot start"
     if missing := (yield from explain_missing_source(iter_volume_sources(pod), pod["metadata"]["namespace"])):
         return RootCause(f"{prefix}: {missing.clause}", missing.remedy, culprit=missing.awaited)
-    event = yield from find_latest_event(pod, *SETUP_EVENTS)
+    last_runs = ((status.get("lastState") or {}).get("terminated") or {} for _, status in iter_containers(pod))
+    last_start = max((run.get("startedAt") or "" for run in last_runs), default="")
+    event = yield from find_latest_event(pod, *SETUP_EVENTS, since=last_start)  # A start has overcome earlier failures.
     if event is None:
         return None
     if event.get("message", "").endswith(" is not bound"):

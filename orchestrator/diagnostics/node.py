@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.client.kinds import EVENTS, NODES
+from orchestrator.client.recorder import MAX_MESSAGE_CHARACTERS
+from orchestrator.client.reporters import CORRECTED_PREFIX, STATIC_POD_CORRECTED
 from orchestrator.diagnostics.search import RootCause, Search, State, get_object, list_objects
 from orchestrator.diagnostics.text import (
     WARNINGS_ONLY,
@@ -12,6 +16,7 @@ from orchestrator.diagnostics.text import (
     find_condition,
     format_taint,
     is_condition_true,
+    is_newer,
     object_title,
     to_clause,
 )
@@ -32,11 +37,11 @@ def explain_static_pods(node: Object) -> Search[RootCause | None]:
     """The newest event about a static pod that the node ignored or could not show. Events are kept for an hour."""
     field_selector = f"{WARNINGS_ONLY},involvedObject.uid={node['metadata']['name']}"  # as a kubelet names its node
     events = yield from list_objects(EVENTS, "default", fields=field_selector)
-    event = max(
-        (candidate for candidate in events if candidate.get("reason") in STATIC_POD_REASONS),
-        key=event_timestamp,
-        default=None,
-    )
+    if not (warnings := [event for event in events if event.get("reason") in STATIC_POD_REASONS]):
+        return None
+    field_selector = f"involvedObject.uid={node['metadata']['name']},reason={STATIC_POD_CORRECTED}"
+    ends = yield from list_objects(EVENTS, "default", fields=field_selector)
+    event = max((event for event in warnings if not _is_corrected(event, ends)), key=event_timestamp, default=None)
     if event is None:
         return None
     return RootCause(
@@ -44,6 +49,11 @@ def explain_static_pods(node: Object) -> Search[RootCause | None]:
         f"{to_clause(event.get('message', ''))}",
         "Correct the manifest, unless that is done; the node reads it again by itself.",
     )
+
+
+def _is_corrected(warning: Object, ends: Iterable[Object]) -> bool:
+    message = f"{CORRECTED_PREFIX}{warning.get('message', '')}"[:MAX_MESSAGE_CHARACTERS]
+    return any(end.get("message") == message and is_newer(end, warning) for end in ends)
 
 
 def explain_node(node: Object) -> RootCause | None:

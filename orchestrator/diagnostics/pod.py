@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from orchestrator.apimachinery.encoded import Object
+from orchestrator.apimachinery.timestamps import parse_time, rfc3339
 from orchestrator.client.kinds import NODES, PODS
 from orchestrator.diagnostics.containers import explain_not_ready, explain_not_running, explain_restarts
 from orchestrator.diagnostics.deletions.finalizers import explain_pending_deletion
@@ -143,19 +144,20 @@ def _explain_termination(name: str, pod: Object) -> Search[RootCause]:
         )
     if unmount := (yield from _explain_mounted_volume(name, pod)):
         return unmount
-    if (failure := (yield from find_latest_event(pod, "FailedKillPod"))) is not None:
+    grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)
+    since = rfc3339(parse_time(pod["metadata"]["deletionTimestamp"]) - grace)  # Restarts stop containers too.
+    if (failure := (yield from find_latest_event(pod, "FailedKillPod", since=since))) is not None:
         return RootCause(
             f"{name} is being deleted, but the container runtime did not stop it: {quote_event(failure)}",
             "The node keeps trying. If the pod stays, check the container engine and its log.",
             state=(yield from judge_wait(pod["metadata"]["deletionTimestamp"])),
         )
-    hook = yield from find_latest_event(pod, "FailedPreStopHook")
+    hook = yield from find_latest_event(pod, "FailedPreStopHook", since=since)
     if hook is not None:
         return RootCause(
             f"{name} is being deleted; its preStop hook failed: {quote_event(hook)}",
             "Correct lifecycle.preStop; the pod ends without it.",
         )
-    grace = pod["metadata"].get("deletionGracePeriodSeconds", 30)
     return RootCause(
         f"{name} is being deleted; its containers have {grace} s to end (terminationGracePeriodSeconds)",
         f"Wait, or end it at once: kubectl delete{format_namespace_flag(pod)} {name} --grace-period=1",

@@ -7,12 +7,14 @@ from collections.abc import Sequence
 from orchestrator.api.reason import format_names
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.selectors import from_label_selector
-from orchestrator.client.kinds import NETWORKPOLICIES, NODES, PODS
+from orchestrator.client.kinds import EVENTS, NETWORKPOLICIES, NODES, PODS
+from orchestrator.client.reporters import ENFORCER_START
+from orchestrator.diagnostics.freshness import get_event_host, is_abandoned
 from orchestrator.diagnostics.indexes import find_selecting
 from orchestrator.diagnostics.node import NETWORK_REMEDY, is_simulated
 from orchestrator.diagnostics.search import RootCause, Search, State, list_objects
 from orchestrator.diagnostics.text import (
-    find_latest_event,
+    event_timestamp,
     format_labels,
     get_labels,
     is_newer,
@@ -30,14 +32,30 @@ def explain_network_policy(policy: Object) -> Search[RootCause | None]:
             f"{format_labels(selector.get('matchLabels') or {})}".rstrip(),
             "Correct spec.podSelector, or the labels of the pods.",
         )
-    event = yield from find_latest_event(policy, "NotEnforced")
-    end = event and (yield from find_latest_event(policy, "Enforced"))
-    if event is not None and not (end and is_newer(end, event)):
-        nodes = yield from list_objects(NODES, "")
-        sentence = f"{name} has no effect: {quote_event(event)}"
-        if nodes and all(map(is_simulated, nodes)):  # There is no traffic that the policy would have to block.
-            return RootCause(sentence, NETWORK_REMEDY, state=State.NOTE)
-        return RootCause(sentence, "Run the nodes as root, with nft.")
+    if (event := (yield from _find_current_failure(policy))) is None:
+        return None
+    nodes = yield from list_objects(NODES, "")
+    place = f" on the machine of node/{host}" if (host := get_event_host(event)) else ""
+    sentence = f"{name} has no effect{place}: {quote_event(event)}"
+    if nodes and all(map(is_simulated, nodes)):  # There is no traffic that the policy would have to block.
+        return RootCause(sentence, NETWORK_REMEDY, state=State.NOTE)
+    return RootCause(sentence, "Install nft, and run the nodes as root, or on Docker or Podman.")
+
+
+def _find_current_failure(policy: Object) -> Search[Object | None]:
+    """The control plane and the enforcer of each machine report separately, and each withdraws only its own warning."""
+    metadata = policy["metadata"]
+    fields = f"involvedObject.uid={metadata.get('uid', '')}"
+    events = yield from list_objects(EVENTS, metadata["namespace"], fields=fields, optional=True)
+    ends = [event for event in events if event.get("reason") == "Enforced"]
+    for event in sorted(events, key=event_timestamp, reverse=True):
+        host = get_event_host(event)
+        if event.get("reason") != "NotEnforced" or any(
+            get_event_host(end) == host and is_newer(end, event) for end in ends
+        ):
+            continue
+        if not host or not (yield from is_abandoned(event, ENFORCER_START)):
+            return event
     return None
 
 

@@ -70,7 +70,7 @@ def explain_service(service: Object) -> Search[RootCause | None]:
         return port_reason
     if any(is_condition_true(pod, "Ready") for pod in pods) or spec.get("publishNotReadyAddresses"):
         return (yield from explain_isolated_service(name, service, pods)) or (
-            yield from _explain_missing_address(name, service)
+            yield from explain_missing_address(name, service)
         )
     reason = yield from explain_unready_pods(pods)
     if reason is None:
@@ -78,14 +78,15 @@ def explain_service(service: Object) -> Search[RootCause | None]:
     return reason.explain(name, f"{name} has no endpoints, because ")
 
 
-def _explain_missing_address(name: str, service: Object) -> Search[RootCause | None]:
+def explain_missing_address(name: str, service: Object) -> Search[RootCause | None]:
     spec = service["spec"]
     if spec.get("type") != "LoadBalancer":
         return None
     if ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress"):
         return None
     prefix = f"{name} has no external address"
-    if event := (yield from find_latest_event(service, DEFERRED_REASON)):
+    event = yield from find_latest_event(service, DEFERRED_REASON, "NoAddress")
+    if event is not None and event["reason"] == DEFERRED_REASON:
         return RootCause(
             f"{prefix}: Podium leaves the Service to another load balancer, because {event['message']}",
             "Check that the other load balancer runs and has free addresses, such as an IPAddressPool of MetalLB.",

@@ -7,11 +7,12 @@ from collections.abc import Iterable, Iterator
 
 from orchestrator.api.reason import MAX_LISTED, format_names
 from orchestrator.apimachinery.encoded import Object
-from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client import boundary
 from orchestrator.client.kinds import EVENTS, INGRESSES, JOBS, NODES, PODS, SECRETS, SERVICES, Kind
+from orchestrator.client.reporters import PROXY_START
+from orchestrator.diagnostics.freshness import get_event_host, is_abandoned
 from orchestrator.diagnostics.node import STATIC_POD_REASONS
-from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects, list_views, read_time, to_view
+from orchestrator.diagnostics.search import RootCause, Search, get_object, list_objects, list_views, to_view
 from orchestrator.diagnostics.surprises import list_ingress_routes
 from orchestrator.diagnostics.text import (
     event_timestamp,
@@ -42,8 +43,6 @@ JUDGED_FOR_POLICY = ("NetworkPolicy", "NotEnforced")
 LISTEN_FAILURE = re.compile(r"cannot listen on \w+ (?P<address>\S+):(?P<port>\d+)(?=: )")
 LOOPBACK_CLUSTER_IP = re.compile(r"127\.(9[6-9]|10\d|11[01])\.")
 """The addresses in 127.96.0.0/12."""
-LISTEN_FAILURE_SECONDS = 660.0
-"""The proxy repeats the Event every five minutes while the port stays closed."""
 
 
 def explain_warnings(kind: Kind, obj: Object) -> Search[RootCause | None]:
@@ -138,13 +137,13 @@ def is_harmless_port_limit(service: Object, event: Object) -> bool:
 
 def _has_listen_failure_ended(service: Object, failure: Object, text: str) -> Search[bool]:
     """Whether the proxy has not repeated the warning, or has withdrawn it."""
-    if (yield from read_time()) - parse_time(event_timestamp(failure)) > LISTEN_FAILURE_SECONDS:
+    if (yield from is_abandoned(failure, PROXY_START)):
         return True
     meta = service["metadata"]
     fields = f"involvedObject.uid={meta['uid']},reason=ListenFailureEnded"
     ends = yield from list_objects(EVENTS, meta["namespace"], fields=fields, optional=True)
     ends = [event for event in ends if event.get("message", "").endswith(text.removeprefix("cannot listen on"))]
-    return any(is_newer(event, failure) for event in ends)
+    return any(is_newer(event, failure) and get_event_host(failure) in ("", get_event_host(event)) for event in ends)
 
 
 def _explain_bad_certificate(ingress: Object, event: Object) -> Search[RootCause | None]:

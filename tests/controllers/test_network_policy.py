@@ -40,3 +40,11 @@ async def test_a_warning_is_followed_by_an_event_when_the_router_begins_to_enfor
             await asyncio.sleep(20)
         events = [(event["involvedObject"]["name"], event["reason"]) for event in await harness.objects(EVENTS)]
         assert events == [("before", "NotEnforced"), ("before", "Enforced")]
+
+
+async def test_the_warning_about_real_pods_is_renewed_before_it_expires() -> None:
+    async with ControllerHarness.start() as harness:
+        await harness.start_controller(NetworkPolicyWarningController, has_real_pods=True)
+        await harness.client.create(NETWORKPOLICIES, {"metadata": {"name": "deny"}, "spec": {}}, "default")
+        await asyncio.sleep(3500)
+        assert [(event["reason"], event["count"]) for event in await harness.objects(EVENTS)] == [("NotEnforced", 2)]

@@ -6,17 +6,19 @@ Kubernetes accepts policies without a network that enforces them, and their auth
 from __future__ import annotations
 
 from collections.abc import Callable
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Any
 
 from orchestrator.apimachinery.timestamps import parse_time
 from orchestrator.client.kinds import NETWORKPOLICIES
 from orchestrator.client.view import View
-from orchestrator.controllers.framework.actions import Action, Emit
+from orchestrator.controllers.framework.actions import Actions, Emit, RequeueAfter
 from orchestrator.controllers.framework.controller import Controller
 
 NOT_ENFORCED_MESSAGE = "the policy is stored, but this cluster's network does not enforce it: all traffic stays allowed"
 CHECK_SECONDS = 5.0
+REPEAT_INTERVAL = timedelta(minutes=30)
+"""An Event expires after an hour, and ``podium why`` would then report real pods as protected."""
 
 
 class NetworkPolicyWarningController(Controller, kind=NETWORKPOLICIES):
@@ -31,10 +33,12 @@ class NetworkPolicyWarningController(Controller, kind=NETWORKPOLICIES):
         enforced: Callable[[], bool] = lambda: False,
         has_router: bool = False,
         started_at: float = 0.0,
+        has_real_pods: bool = False,
         **options: Any,
     ) -> None:
         super().__init__(*args, **options)
         self._enforced = enforced
+        self._has_real_pods = has_real_pods
         self._has_router = has_router
         self._enforced_since = started_at
 
@@ -51,9 +55,10 @@ class NetworkPolicyWarningController(Controller, kind=NETWORKPOLICIES):
                 for key in list(self.cache(NETWORKPOLICIES).keys()):
                     self.queue.add(key)
 
-    def plan(self, obj: View, observed: Any, now: datetime) -> Action | None:
+    def plan(self, obj: View, observed: Any, now: datetime) -> Actions:
         if not self._enforced():
-            return Emit("NotEnforced", NOT_ENFORCED_MESSAGE, warning=True)
+            warning = Emit("NotEnforced", NOT_ENFORCED_MESSAGE, warning=True)
+            return (warning, RequeueAfter(REPEAT_INTERVAL)) if self._has_real_pods else warning
         if self._enforced_since and parse_time(obj.metadata["creationTimestamp"]) <= self._enforced_since:
             return Emit("Enforced", "the policy is enforced")
         return None

@@ -17,7 +17,8 @@ from orchestrator.client.client import Client
 from orchestrator.client.errors import TransportError
 from orchestrator.client.kinds import PODS
 from orchestrator.client.nodes.usage import PodUsage
-from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject
+from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject
+from orchestrator.client.reporters import CORRECTED_PREFIX, STATIC_POD_CORRECTED
 from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.node.reporter import NodeReporter
 from orchestrator.kubelet.pods.boundary import PodBoundary
@@ -155,10 +156,10 @@ class MirrorPodManager:
         except StatusError as error:
             # A conflict is not reported: the next watch event resolves it.
             if error.code != 409 and self._last_errors.get(title) != error.message:
+                self._withdraw_error(title)
                 self._last_errors[title] = error.message
                 log.warning("a mirror pod was not written", pod=title, reason=error.message)
-                involved = InvolvedObject("v1", "Node", "", self._node.config.name, uid=self._node.config.name)
-                self._recorder.event(involved, WARNING, "FailedMirrorPod", f"{title}: {error.message}")
+                self._recorder.event(self._describe_node(), WARNING, "FailedMirrorPod", f"{title}: {error.message}")
             if error.code != 409:
                 MIRROR_WRITING.report_failure(error.message, subject=title)
             return False
@@ -170,8 +171,19 @@ class MirrorPodManager:
         if pod_state is not None:
             self._boundary.report_success(pod_state, "mirror")
         MIRROR_WRITING.report_success(subject=title)
-        self._last_errors.pop(title, None)
+        self._withdraw_error(title)
         return True
+
+    def _withdraw_error(self, title: str) -> None:
+        if (message := self._last_errors.pop(title, None)) is not None:
+            self.report_correction(f"{title}: {message}")
+
+    def report_correction(self, warning: str) -> None:
+        """Record that the node's warning about a static pod no longer applies."""
+        self._recorder.event(self._describe_node(), NORMAL, STATIC_POD_CORRECTED, CORRECTED_PREFIX + warning)
+
+    def _describe_node(self) -> InvolvedObject:
+        return InvolvedObject("v1", "Node", "", self._node.config.name, uid=self._node.config.name)
 
     async def _reconcile_mirror(self, title: str) -> None:
         static, mirror = self._static.get(title), self._mirror_pods.get(title)

@@ -83,6 +83,8 @@ class StaticPodManager:
         for error in sorted(scan.errors - self._errors):
             log.warning("a manifest of a static pod is ignored", reason=error)
             self._warn("InvalidStaticPod", error)
+        for error in sorted(self._errors - scan.errors):
+            self.mirrors.report_correction(error)
         if scan.errors:
             MANIFEST_READING.report_failure("; ".join(sorted(scan.errors)), subject=manifests.node)
         else:

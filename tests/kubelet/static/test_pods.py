@@ -161,6 +161,9 @@ async def test_why_names_the_manifests(cluster: ClusterRuntime, tmp_path: Path) 
     await asyncio.sleep(30)
     assert "It was a static pod, and its node has no valid manifest" in await explain(PODS, NAME, "default")
     assert "broken.yaml: expected an object with apiVersion v1" in await explain(NODES, "node-1")
+    (tmp_path / "broken.yaml").unlink()
+    await asyncio.sleep(3)
+    assert await explain(NODES, "node-1") == ""
 
 
 async def test_a_node_without_manifests_deletes_a_mirror_and_does_not_run_it() -> None:
