@@ -28,6 +28,8 @@ class RouterState(msgspec.Struct, frozen=True):
     """Whether a sandbox has routes, if they were added or removed after its start."""
     has_node_alias: bool = False
     """Whether the nodes on a rootless engine have moved from 127.0.0.1 to an address that pods can reach."""
+    has_egress_hook: bool = False
+    """Whether the kernel lets a pod change the hardware address to which a packet is sent."""
 
     @property
     def routes_pods(self) -> bool:

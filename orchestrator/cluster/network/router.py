@@ -12,7 +12,7 @@ from orchestrator.health import BackgroundWork
 from orchestrator.kubelet.runtime.docker.network.sandbox_routes import SandboxRoutes
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
 from orchestrator.machine_network.router_state import RouterMode, read_router_state, write_router_state
-from orchestrator.network.router.checks import find_router_problem
+from orchestrator.network.router.checks import find_router_problem, supports_egress_hook
 from orchestrator.network.router.client import RouterClient
 from orchestrator.network.router.program import LOAD_POLICIES
 from orchestrator.network.routes.socket_server import END_WITH_CLIENT, NOTIFY_WATCHERS
@@ -81,7 +81,9 @@ class RouterSetup:
             self._lifeline = self._client.sockets.connect_to_server()
             self._lifeline.send(END_WITH_CLIENT)
         if self._problem is None:
-            self._problem = await find_router_problem(self._client)
+            if not (problem := await find_router_problem(self._client)):
+                self.save_state(has_egress_hook=await supports_egress_hook(self._client))
+            self._problem = problem
         if self._problem:
             await self._set_mode(RouterMode.UNAVAILABLE)
         elif not self.state.routes_pods:

@@ -38,6 +38,7 @@ def build_sandbox_config(
     meta = pod.metadata
     hostname, domain = hostname_and_domain(pod, cluster_domain)
     security = spec.get("securityContext") or {}
+    containers = [container for kind in CONTAINER_GROUPS for container in spec.get(kind) or ()]
     return SandboxConfig(
         meta.uid,
         meta.namespace,
@@ -58,14 +59,20 @@ def build_sandbox_config(
         dns_searches=resolver.searches,
         dns_options=resolver.options,
         sysctls={normalize_sysctl_name(sysctl["name"]): sysctl["value"] for sysctl in security.get("sysctls") or ()},
-        privileged=any(_is_privileged(container) for kind in CONTAINER_GROUPS for container in spec.get(kind) or ()),
+        privileged=any(map(_is_privileged, containers)),
         selinux=read_selinux_options(security),
         host_users=spec.get("hostUsers") is not False,
+        may_change_routes=any(map(_may_change_routes, containers)),
     )
 
 
 def _is_privileged(container: Object) -> bool:
     return bool((container.get("securityContext") or {}).get("privileged"))
+
+
+def _may_change_routes(container: Object) -> bool:
+    added = ((container.get("securityContext") or {}).get("capabilities") or {}).get("add") or ()
+    return _is_privileged(container) or any(name.upper().removeprefix("CAP_") in ("NET_ADMIN", "ALL") for name in added)
 
 
 def hostname_and_domain(pod: Pod, cluster_domain: str) -> tuple[str, str]:

@@ -192,6 +192,8 @@ class SandboxConfig(msgspec.Struct, frozen=True):
     selinux: tuple[str, ...] = ()
     """The SELinux options of the pod, in the format of ``Confinement.selinux``."""
     host_users: bool = True
+    may_change_routes: bool = False
+    """Whether one of the pod's containers has the capability NET_ADMIN."""
 
     @property
     def kernel_hostname(self) -> str:

@@ -14,6 +14,19 @@ from orchestrator.network.router.client import RouterClient
 from orchestrator.network.router.policies import adapt_fragment
 from orchestrator.network.router.program import LOAD
 
+EGRESS_SAMPLE = """add table netdev sample
+add chain netdev sample egress { type filter hook egress device eth0 priority 0; }
+add rule netdev sample egress ip daddr 192.0.2.0/25 ether daddr set 02:00:00:00:00:00
+"""
+
+
+async def supports_egress_hook(client: RouterClient) -> bool:
+    """Whether pods can have ``Safeguard.EGRESS_HOOK``. Raises ``OSError``.
+
+    It needs Linux 5.16, and recent kernels refuse the rule in a user namespace.
+    """
+    return not await client.send_request(LOAD, (DRY_RUN + EGRESS_SAMPLE).encode())
+
 
 async def find_router_problem(client: RouterClient) -> str:
     """Why the container cannot be the router; "" if it can. Raises ``OSError`` if the container does not answer."""

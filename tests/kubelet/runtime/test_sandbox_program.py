@@ -12,7 +12,12 @@ import pytest
 from orchestrator.cluster.host.privileges import may_change_network
 from orchestrator.kubelet.runtime.docker.network.sandbox_program import build_prologue, encode_messages
 from orchestrator.kubelet.runtime.docker.pause import build_pause_executable
-from orchestrator.machine_network.pod_routes import RouterAddresses, build_route_messages
+from orchestrator.machine_network.pod_routes import (
+    RouterAddresses,
+    Safeguard,
+    build_removal_messages,
+    build_route_messages,
+)
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(not may_change_network(), reason="namespaces need root")]
 
@@ -60,3 +65,25 @@ def test_the_program_adds_the_routes_and_gives_up_its_capabilities(command):
 
 def test_the_program_ends_with_the_error_of_the_kernel(command):
     assert subprocess.run(["unshare", "--net", *command], timeout=30).returncode == errno.ENETUNREACH
+
+
+@pytest.mark.parametrize("safeguard", [Safeguard.EGRESS_HOOK, Safeguard.MAIN_ROUTES])
+def test_a_safeguard_can_be_added_and_removed_twice(safeguard, tmp_path):
+    architecture = {"x86_64": "amd64", "aarch64": "arm64"}[platform.machine()]
+    (program := tmp_path / "pause").write_bytes(build_pause_executable(architecture, build_prologue(architecture)))
+    program.chmod(0o755)
+    steps = [build_route_messages(ADDRESSES, [], safeguard)] * 2 + [build_removal_messages(ADDRESSES, safeguard)] * 2
+    command = ["unshare", "--net", "sh", "-ec", CONNECT, "sh", "sh", "-c", "echo; cat"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as pod:
+        pod.stdout.readline()
+        enter, states = ["nsenter", "-t", str(pod.pid), "-n"], []
+        for messages in steps:
+            environment = ["env", "-i", *encode_messages(messages)]
+            with subprocess.Popen([*enter, *environment, program], stdout=subprocess.PIPE) as pause:
+                result = pause.stdout.readline()
+                pause.kill()
+            assert result == b"ok\n"
+            state = subprocess.check_output([*enter, "sh", "-c", "ip route; nft list tables"], text=True)
+            states.append(("10.9.1.0/24 via 10.9.0.1" in state, "table netdev podium" in state))
+    added = (safeguard is Safeguard.MAIN_ROUTES, safeguard is Safeguard.EGRESS_HOOK)
+    assert states == [added, added, (False, False), (False, False)]

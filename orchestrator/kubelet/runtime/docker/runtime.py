@@ -322,6 +322,10 @@ class DockerRuntime:
             self._messages[key] = text.decode(errors="replace")
         return self._messages[key]
 
+    @property
+    def _remaps_users(self) -> bool:
+        return "name=userns" in (self._info.get("SecurityOptions") or ())
+
     async def create_sandbox(self, config: SandboxConfig) -> Sandbox:
         name = specification.engine_container_name(specification.SANDBOX_NAME, config, config.attempt)
         if self._network and not config.host_network:
@@ -333,7 +337,7 @@ class DockerRuntime:
         routes = None if config.host_network else self._routes
         with translate_engine_errors("SandboxFailed"):
             if routes is not None:
-                await routes.extend_spec(spec)
+                await routes.extend_spec(spec, config, remaps_users=self._remaps_users)
             if self._is_podman:
                 podman_host = await self._engine.fetch_podman_host(self._docker_client)
                 podman_defaults.override_sandbox_defaults(spec, config, podman_host)
@@ -429,8 +433,7 @@ class DockerRuntime:
     @property
     def sets_owners(self) -> bool:
         """Whether the daemon needs the engine to set the owners of files, and containers would see these owners."""
-        remaps_users = "name=userns" in (self._info.get("SecurityOptions") or ())
-        is_needed = os.geteuid() != 0 and not remaps_users and self._shares_files
+        is_needed = os.geteuid() != 0 and not self._remaps_users and self._shares_files
         return is_needed and shutil.which("chown", path="/usr/bin:/bin") is not None
 
     async def set_owners(

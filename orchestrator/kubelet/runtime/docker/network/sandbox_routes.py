@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +15,13 @@ from orchestrator.kubelet.runtime.docker.network.sandbox_program import SANDBOX_
 from orchestrator.kubelet.runtime.docker.parsing import is_sandbox, network_names
 from orchestrator.kubelet.runtime.docker.specification import OWNER_LABEL, POD_UID
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
-from orchestrator.machine_network.pod_routes import RouterAddresses, build_removal_messages, build_route_messages
+from orchestrator.kubelet.runtime.runtime import SandboxConfig
+from orchestrator.machine_network.pod_routes import (
+    RouterAddresses,
+    Safeguard,
+    build_removal_messages,
+    build_route_messages,
+)
 from orchestrator.machine_network.router_state import RouterMode, read_router_state
 
 if TYPE_CHECKING:
@@ -23,6 +29,7 @@ if TYPE_CHECKING:
     from aiodocker.containers import DockerContainer
 
 ROUTED_LABEL = "podium.dev/routed"
+SAFEGUARD_LABEL = "podium.dev/route-safeguard"
 DECISION_SECONDS = 15.0
 """How long a sandbox waits for the first check of the router. Afterwards it starts, and gets its routes later."""
 PROGRAM_SECONDS = 30.0
@@ -40,14 +47,18 @@ class SandboxRoutes:
         self._folder = folder
         self._get_addresses = get_addresses
 
-    async def extend_spec(self, spec: dict[str, Any]) -> None:
-        """Make a new sandbox add its routes, if the cluster has a router."""
+    async def extend_spec(self, spec: dict[str, Any], config: SandboxConfig, *, remaps_users: bool) -> None:
+        """Make a new sandbox add its routes, if the cluster has a router. ``remaps_users`` describes the engine."""
         now = asyncio.get_running_loop().time
         deadline = now() + DECISION_SECONDS
         while (state := read_router_state(self._folder)).mode is RouterMode.UNDECIDED and now() < deadline:  # noqa: ASYNC110
             await asyncio.sleep(POLL_SECONDS)
         if state.routes_pods:
-            _add_program(spec, self._build_messages(spec["HostConfig"].get("PortBindings") or ()))
+            if config.may_change_routes:
+                # The router has checked the hook without a RuntimeClass, and outside the user namespace of pods.
+                has_hook = state.has_egress_hook and not remaps_users and not config.sharing.handler
+                spec["Labels"][SAFEGUARD_LABEL] = (Safeguard.EGRESS_HOOK if has_hook else Safeguard.MAIN_ROUTES).value
+            _add_program(spec, self._build_messages(spec, spec["HostConfig"], wanted=True))
             spec["Labels"][ROUTED_LABEL] = "true"
 
     async def confirm_start(self, sandbox: DockerContainer, spec: Mapping[str, Any]) -> None:
@@ -75,16 +86,20 @@ class SandboxRoutes:
         spec: dict[str, Any] = {"Labels": {OWNER_LABEL: f"{self._owner}-"}, "HostConfig": host}
         try:
             with translate_engine_errors("NetworkFailed"):
-                ports = (await docker.containers.container(sandbox_id).show())["HostConfig"].get("PortBindings") or ()
-                _add_program(spec, self._build_messages(ports) if wanted else build_removal_messages())
+                sandbox = await docker.containers.container(sandbox_id).show()
+                _add_program(spec, self._build_messages(sandbox["Config"], sandbox["HostConfig"], wanted=wanted))
                 helper = await create_pause_container(docker, spec, name)
                 await helper.start()
                 await _wait_for_program(helper)
         finally:  # This also removes the helper of a killed daemon, so the next attempt gets the name.
             await self._engine.remove_sandbox(docker, name, ())
 
-    def _build_messages(self, port_bindings: Iterable[str]) -> dict[int, bytes]:
-        return build_route_messages(self._get_addresses(), {int(key.partition("/")[0]) for key in port_bindings})
+    def _build_messages(self, spec: Mapping[str, Any], host: Mapping[str, Any], *, wanted: bool) -> dict[int, bytes]:
+        safeguard = Safeguard(spec["Labels"].get(SAFEGUARD_LABEL, ""))
+        if not wanted:
+            return build_removal_messages(self._get_addresses(), safeguard)
+        ports = {int(key.partition("/")[0]) for key in host.get("PortBindings") or ()}
+        return build_route_messages(self._get_addresses(), ports, safeguard)
 
 
 def _add_program(spec: dict[str, Any], messages: Mapping[int, bytes]) -> None:
