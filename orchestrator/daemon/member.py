@@ -17,6 +17,7 @@ from actors import Actor
 from actors.log import Log
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError, StartError
+from orchestrator.cluster.host.addresses import find_external_ipv6_address
 from orchestrator.cluster.incarnation.fence import REJOIN_HINT
 from orchestrator.cluster.incarnation.record import read_incarnation_record, read_refusal
 from orchestrator.cluster.members.location import locate_member, select_dial_addresses
@@ -233,6 +234,9 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
     if listens_on_all_addresses(config):
         address = cluster.components.server_config.advertise_address
         await spawn(build_component_spec(partial(AddressWatcher, address, control.request_restart), "address"))
+        if config.service_ipv6 is not None and (ipv6 := find_external_ipv6_address()):
+            watcher = partial(AddressWatcher, ipv6, control.request_restart, find_external_ipv6_address)
+            await spawn(build_component_spec(watcher, "ipv6-address"))
 
 
 async def spawn_incarnation_actors(cluster: ClusterRuntime, data_dir: Path) -> None:

@@ -2,5 +2,5 @@
 
 In reading order: ``netlink`` (reads routes, rules and addresses), ``usage`` (the networks that they stand for),
 ``ranges`` (chooses the ranges of Services, pods and nodes). ``pod_routes`` and ``router_state`` are what the kubelet
-and the network share about the router of a cluster without root.
+and the network share about the router of a cluster without root. ``address_changes`` follows the machine's addresses.
 """

@@ -25,6 +25,7 @@ from orchestrator.cluster.network.dual_stack import (
     get_pod_ipv6_range,
 )
 from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout
+from orchestrator.cluster.network.machine_name import CurrentExternalAddress
 from orchestrator.cluster.network.nftables_rules import (
     POLICY_RULES,
     SERVICE_RULES,
@@ -108,6 +109,7 @@ class NetworkBuilder:
         if not self._has_real_nodes:
             return None
         from orchestrator.cluster.network.kernel_forwarding import create_kernel_forwarding, describe_pod_origin
+        from orchestrator.machine_network.address_changes import watch_machine_addresses
         from orchestrator.network.proxy.actor import (
             ServiceProxy,  # imported late, because simulated clusters need none of it
         )
@@ -116,7 +118,7 @@ class NetworkBuilder:
         from orchestrator.network.proxy.userspace.dataplane import UserspaceDataplane
         from orchestrator.network.router.services import RouterForwarding
 
-        names = list_node_names(self._config)
+        names, recorder = list_node_names(self._config), self._name_machine(recorder)
         nodes = [(name, self.get_node_address(name)) for name in names]
         if self._config.service_ipv6 is not None:
             nodes += [(name, self.get_node_ipv6(name)) for name in names]
@@ -149,6 +151,7 @@ class NetworkBuilder:
                 StatusPorts(mode=metrics_port, mode_host=metrics_host)
                 if self._config.kubelet_ports or self._config.node_name
                 else None,
+                watch_machine_addresses,
             )
 
         return create_proxy
@@ -197,7 +200,11 @@ class NetworkBuilder:
         from orchestrator.network.proxy.policy.announcements import Announcements
         from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 
-        return partial(NetworkPolicyEnforcer, informers, recorder, filter_, Announcements(), router)
+        return partial(NetworkPolicyEnforcer, informers, self._name_machine(recorder), filter_, Announcements(), router)
+
+    def _name_machine(self, recorder: EventRecorder) -> EventRecorder:
+        """Each machine has a proxy and an enforcer, whose Events name the machine's first node."""
+        return recorder.with_source(host=next(iter(list_node_names(self._config)), ""))
 
     def find_policy_gap(self) -> str:
         """Why NetworkPolicies have no effect on the real pods of this machine; "" if they have."""
@@ -249,8 +256,9 @@ class NetworkBuilder:
 
         def create_router() -> IngressRouter:
             from orchestrator.network.ingress.router import IngressRouter
+            from orchestrator.network.router.entrance import RouterEntrance
 
-            config = self._config
+            config, contained = self._config, self._contained
             return IngressRouter(
                 client,
                 informers,
@@ -262,9 +270,16 @@ class NetworkBuilder:
                 ports=config.ingress.ports,
                 is_fallback=config.ingress.fallback,
                 names=self._build_cluster_names(),
+                entrance=RouterEntrance(contained.router) if contained and self._pods_reach_alias else None,
             )
 
         return create_router
+
+    @property
+    def _pods_reach_alias(self) -> bool:
+        """Whether pods translate the address of the nodes. A named cluster has that address from the beginning."""
+        alias = self._contained.router.get_addresses().node_alias if self._contained else ""
+        return alias in self.list_external_addresses()
 
     def create_port_forwarder_factory(self) -> Callable[[], PortForwarder] | None:
         """The factory of the actor for ``portMappings``. Raises ``ConfigError``."""
@@ -328,7 +343,7 @@ class NetworkBuilder:
         zones = tuple(self._config.dns.get("forward", ()))
         return ClusterNames(self._config.cluster_domain, self._list_custom_hosts(), zones)
 
-    def _list_custom_hosts(self) -> dict[str, list[str]]:
+    def _list_custom_hosts(self) -> dict[str, Sequence[str]]:
         return {MACHINE_NAME: self._list_machine_addresses(), **self._config.dns.get("hosts", {})}
 
     def list_external_addresses(self) -> tuple[str, ...]:
@@ -366,13 +381,13 @@ class NetworkBuilder:
             recorder=recorder,
         )
 
-    def _list_machine_addresses(self) -> list[str]:
+    def _list_machine_addresses(self) -> Sequence[str]:
         """The address at which pods reach the programs of this machine; empty if there is none."""
-        if self._contained is not None:  # A rootless engine has no gateway, but connects to the machine as a client.
-            address = self._contained.gateway or addresses.external_address()
-        else:
-            address = next(map(self.get_node_address, list_node_names(self._config)), "")
-        return list(filter(None, [os.environ.get(OUTER_MACHINE_VARIABLE) or address]))
+        if outer := os.environ.get(OUTER_MACHINE_VARIABLE):
+            return [outer]
+        if self._contained is not None:
+            return [self._contained.gateway] if self._contained.gateway else CurrentExternalAddress()
+        return [self.get_node_address(name) for name in list_node_names(self._config)[:1]]
 
 
 def _choose_loopback_address(config: ClusterConfig) -> str:

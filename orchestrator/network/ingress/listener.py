@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import asyncio
+import socket
 import ssl
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
+from typing import Protocol
 
 from orchestrator.http.limits.listener import Listener, bind_sockets
 from orchestrator.http.proxying import RequestHandler
@@ -14,6 +18,17 @@ HTTP_PORTS, HTTPS_PORTS = (80, 8080), (443, 8443)
 """The ports to try, in order. After them, the kernel chooses a free port."""
 STOP_SECONDS = 5.0
 """How long open requests may still run when the router stops."""
+FIRST_RETRY_SECONDS, LAST_RETRY_SECONDS = 0.1, 5.0
+
+
+class PodEntrance(Protocol):
+    """Another network namespace, in which pods reach the Ingresses."""
+
+    async def watch_restarts(self, on_started: Callable[[], object]) -> None:
+        """Call ``on_started`` for each new namespace, including the first."""
+
+    async def bind(self, port: int) -> socket.socket | None:
+        """None while the namespace is not ready. Raises ``OSError``."""
 
 
 async def listen_at(server: DualProtocolServer, address: str, port: int, tls: ssl.SSLContext | None) -> Listener:
@@ -40,6 +55,29 @@ class IngressListener:
         https_ports = [port for port in (chosen[1], *previous[1:], *HTTPS_PORTS) if port]
         self.http = await self._listen_on_first_free(http_ports, None)
         self.https = await self._listen_on_first_free(https_ports, self._tls)
+
+    async def serve_pods(self, entrance: PodEntrance) -> None:
+        """Listen at ``entrance`` too, until cancelled. Call it after ``open``, and cancel it before ``close``."""
+        has_restarted = asyncio.Event()
+        listeners: list[Listener] = []
+        async with asyncio.TaskGroup() as tasks:
+            tasks.create_task(entrance.watch_restarts(has_restarted.set))
+            while True:
+                await has_restarted.wait()
+                has_restarted.clear()
+                while listeners:
+                    await self._server.stop_listening(listeners.pop())
+                listeners.append(await self._listen_at_entrance(entrance, self.http, None))
+                listeners.append(await self._listen_at_entrance(entrance, self.https, self._tls))
+
+    async def _listen_at_entrance(self, entrance: PodEntrance, port: int, tls: ssl.SSLContext | None) -> Listener:
+        delay = FIRST_RETRY_SECONDS
+        while True:
+            with suppress(OSError):  # The keeper of the network container reports why it does not answer.
+                if (bound := await entrance.bind(port)) is not None:
+                    return self._server.listen([bound], tls)
+            await asyncio.sleep(delay)
+            delay = min(2 * delay, LAST_RETRY_SECONDS)
 
     async def _listen_on_first_free(self, ports: Sequence[int], tls: ssl.SSLContext | None) -> int:
         for port in ports:

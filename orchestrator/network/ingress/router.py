@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import ssl
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial
@@ -30,7 +31,7 @@ from orchestrator.network.ingress.backends import BackendResolver, ClusterNames
 from orchestrator.network.ingress.certificates import CertificateSelector, make_server_context
 from orchestrator.network.ingress.guard import Network
 from orchestrator.network.ingress.host_certificates import SECRET_PREFIX, HostCertificates
-from orchestrator.network.ingress.listener import IngressListener
+from orchestrator.network.ingress.listener import IngressListener, PodEntrance
 from orchestrator.network.ingress.requests import RequestHandler
 from orchestrator.network.ingress.routing import IngressRouting, compute_routing
 from orchestrator.network.ingress.statuses import StatusWriter, choose_published_addresses, find_published_ports
@@ -80,7 +81,7 @@ class IngressRouter(Actor):
     certificate and key for hosts without a Secret. With ``keeps_ports`` the router first tries the ports in the
     status of the Ingresses, so that the clusters of one machine keep their ports in whatever order they start.
     ``ports`` are the HTTP port and the HTTPS port that the user has chosen, or 0. ``is_fallback`` is the setting
-    ``ingress.fallback``.
+    ``ingress.fallback``. ``entrance`` is given if pods reach none of ``addresses``.
     """
 
     def __init__(
@@ -96,7 +97,10 @@ class IngressRouter(Actor):
         ports: tuple[int, int] = (0, 0),
         names: ClusterNames | None = None,
         is_fallback: bool = False,
+        entrance: PodEntrance | None = None,
     ) -> None:
+        self._entrance = entrance
+        self._entrance_task: asyncio.Task[None] | None = None
         self._is_fallback = is_fallback
         self._names = names
         self._ports = ports
@@ -149,6 +153,8 @@ class IngressRouter(Actor):
         await self._close_listener()
 
     async def _close_listener(self) -> None:
+        if self._entrance_task is not None:
+            self._entrance_task.cancel()
         if self._listener is not None:
             await self._listener.close()
             self._statuses.ports = []
@@ -279,6 +285,8 @@ class IngressRouter(Actor):
         self._selector.hosts = self._context_by_host
         self._listener = IngressListener(self._requests.handle, self._addresses, self._selector.default_context)
         await self._listener.open(self._ports, published_ports)
+        if self._entrance is not None:
+            self._entrance_task = self.context.task(self._listener.serve_pods(self._entrance), "entrance for pods")
         self._requests.https_port = self._listener.https
         self._statuses.ports = [self._listener.http, self._listener.https]
         for wanted, port in zip(self._ports, self._statuses.ports, strict=True):

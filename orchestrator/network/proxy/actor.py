@@ -8,7 +8,7 @@ addresses that a change affects. The first sync and the retries have no scope, a
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Coroutine, Iterable, Mapping, Sequence
 from contextlib import AsyncExitStack
 from dataclasses import dataclass, replace
 from ipaddress import IPv4Network
@@ -24,6 +24,7 @@ from orchestrator.client.informers import Informers
 from orchestrator.client.kinds import ENDPOINTSLICES, NETWORKPOLICIES, NODES, PODS, SERVICES
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.recorder import WARNING, EventRecorder, InvolvedObject, build_involved_object
+from orchestrator.client.reporters import PROXY_START, report_start
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
 from orchestrator.network.changes import select_entries
@@ -80,6 +81,8 @@ log = Log(name="orchestrator.proxy")
 
 DataplaneFactory = Callable[[random.Random, Clock], Dataplane]
 PortsByService = Mapping[str, Mapping[Frontend, ServicePort]]
+AddressWatch = Callable[[Callable[[object], object]], Coroutine[Any, Any, None]]
+"""Calls its argument whenever the machine's addresses change."""
 
 
 class RetryListeners(Tell, wire_name="orchestrator.proxy.actor.Retry"):
@@ -88,6 +91,10 @@ class RetryListeners(Tell, wire_name="orchestrator.proxy.actor.Retry"):
 
 class ReopenListeners(Tell, wire_name="orchestrator.proxy.actor.Reopen"):
     """The network container has started: open new listeners, because those in the previous one receive nothing."""
+
+
+class FollowAddresses(Tell, wire_name="orchestrator.proxy.actor.FollowAddresses"):
+    """The machine has other addresses, so another set of frontends and endpoints belongs to the machine."""
 
 
 class GetProxyStatistics(Ask[DataplaneStatistics], wire_name="orchestrator.proxy.actor.ProxyStatus"):
@@ -120,6 +127,7 @@ class ServiceProxy(Actor):
         pool: Sequence[IPv4Network] = (),
         sockets: ContainerSockets | None = None,
         status_ports: StatusPorts | None = None,
+        watch_addresses: AddressWatch | None = None,
     ) -> None:
         """Without ``forwarding``, each service port gets a listener.
 
@@ -128,6 +136,7 @@ class ServiceProxy(Actor):
         listening sockets in the network container. Without ``status_ports``, the proxy does not serve its status.
         """
         self._status_ports = status_ports
+        self._watch_addresses = watch_addresses
         self._status: ProxyStatusServer | None = None
         self._sockets = sockets
         self._informers = informers
@@ -161,6 +170,7 @@ class ServiceProxy(Actor):
         self._slices: Cache
 
     async def start(self) -> None:
+        report_start(self._recorder, PROXY_START)
         self._dataplane = self._make_dataplane(self.context.random, self.context.clock)
         self._local = LocalAddresses(self._table, self._addresses, self._pool, self.context.clock, self._schedule_retry)
         self._boundary = ObjectBoundary(self.context, self._recorder, "the proxy", self._retry_service)
@@ -181,8 +191,13 @@ class ServiceProxy(Actor):
             self.context.task(
                 self._sockets.watch_restarts(lambda: self.context.send_after(0, ReopenListeners())), "network container"
             )
+        if self._watch_addresses is not None and self._forwarding is not None:
+            watch = self._watch_addresses(lambda _: self.context.send_after(0, FollowAddresses()))
+            self.context.task(watch, "addresses")
 
-    async def receive(self, message: Enqueue | RetryListeners | ReopenListeners | GetProxyStatistics) -> Any:
+    async def receive(
+        self, message: Enqueue | RetryListeners | ReopenListeners | FollowAddresses | GetProxyStatistics
+    ) -> Any:
         match message:
             case Enqueue(kind=NETWORKPOLICIES.label) if not self._has_synced:
                 pass  # The Services may not be known yet.
@@ -206,6 +221,9 @@ class ServiceProxy(Actor):
                         if self._sockets.owns_address(frontend.address)
                     )
                     await self._dataplane.apply(DataplanePlan(close=tuple(stale_frontends)))
+                    await self._sync_dataplane()
+            case FollowAddresses():
+                if self._has_synced:
                     await self._sync_dataplane()
             case GetProxyStatistics():
                 return self._dataplane.get_statistics()

@@ -12,7 +12,8 @@ from threading import Lock
 
 from orchestrator.machine_network.pod_routes import RouterAddresses
 from orchestrator.network.proxy.nftables.loader import COMMAND_SECONDS
-from orchestrator.network.proxy.nftables.worker import HEADER_BYTES
+from orchestrator.network.proxy.nftables.worker import DRY_RUN, HEADER_BYTES
+from orchestrator.network.router.program import LOAD
 from orchestrator.network.routes.sockets import ContainerSockets
 
 OWN_RULES = """table ip podium-router {{
@@ -22,6 +23,8 @@ OWN_RULES = """table ip podium-router {{
     }}
 }}"""
 """The machine would deliver the replies to a pod's own address directly, past the connection tracking of policies."""
+POLICIES_MARKER = "table ip podium-has-policies"
+"""An empty table that is loaded together with the policies."""
 
 
 def build_program(pods: IPv4Network) -> tuple[str, dict[str, str]]:
@@ -47,6 +50,10 @@ class RouterClient:
     async def send_request(self, verb: bytes, body: bytes) -> bytes:
         """Raises ``OSError``."""
         return await asyncio.to_thread(self._exchange, verb, body)
+
+    async def has_policies(self) -> bool:
+        """Whether the enforcer has loaded its rules into the current router. Raises ``OSError``."""
+        return not await self.send_request(LOAD, f"{DRY_RUN}delete {POLICIES_MARKER}\n".encode())
 
     def _exchange(self, verb: bytes, body: bytes) -> bytes:
         with self._lock, self.sockets.connect_to_server() as server:

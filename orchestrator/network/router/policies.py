@@ -3,21 +3,25 @@
 The tables are those of a daemon with root, with two additions. Traffic with the machine is forwarded here, so the
 rules must allow it explicitly. And Podman masquerades packets for other networks while they cross its bridge, before
 the router sees them, so only the hardware address tells which pod has sent them.
+
+On a rootless engine, the Ingresses listen in the router (``entrance``). Egress policies apply to that traffic too.
 """
 
 from __future__ import annotations
 
 import asyncio
+import re
 import socket
 import struct
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
+from ipaddress import IPv4Address, IPv4Network
 
-from orchestrator.machine_network.netlink import read_interface_addresses
+from orchestrator.machine_network.address_changes import read_machine_addresses, watch_machine_addresses
 from orchestrator.machine_network.pod_routes import RouterAddresses
 from orchestrator.network.proxy.errors import RulesError
-from orchestrator.network.proxy.nftables.ruleset import NftLookup, Ruleset
+from orchestrator.network.proxy.nftables.ruleset import ChainHook, NftLookup, Ruleset
 from orchestrator.network.proxy.nftables.union import RulesUpdate
 from orchestrator.network.router.client import RouterClient, is_router_down
 from orchestrator.network.router.program import LOAD_POLICIES
@@ -29,12 +33,27 @@ ARP_REQUEST = struct.Struct("H2x4s10x6s8xi16x16s")
 """``struct arpreq``: family, address, hardware address, flags and interface."""
 ARP_DELAYS = (0, 0.01, 0.05, 0.2)
 """The kernel answers for a pod at once. An address that stays silent belongs to a pod that has ended."""
+DESTINATION_BLOCKS = re.compile(r"^ip daddr \{ ([^}]*) \}")
+"""Matches the rule of an ``ipBlock`` for egress."""
 
 
 class RouterPodFilter:
     def __init__(self, client: RouterClient) -> None:
         self._client = client
         self._table = RouterTable("podium-policies", client, LOAD_POLICIES)
+        self._machine: Collection[str] = ()
+        with suppress(OSError):
+            self._machine = read_machine_addresses()
+
+    async def watch_addresses(self, on_change: Callable[[], object]) -> None:
+        """Call ``on_change`` when the rules are outdated, because the machine has other addresses."""
+
+        def follow_addresses(addresses: Collection[str]) -> None:
+            if addresses != self._machine:
+                self._machine = addresses
+                on_change()
+
+        await watch_machine_addresses(follow_addresses)
 
     async def watch_restarts(self, on_started: Callable[[], object]) -> None:
         await self._client.sockets.watch_restarts(on_started)
@@ -47,7 +66,8 @@ class RouterPodFilter:
         isolated = {address for part in fragments.values() if part is not None for address in _get_jumps(part)}
         hardware, addresses = await self._resolve_addresses(isolated), self._client.get_addresses()
         adapted = {
-            key: None if part is None else adapt_fragment(part, addresses, hardware) for key, part in fragments.items()
+            key: None if part is None else adapt_fragment(part, addresses, hardware, self._machine)
+            for key, part in fragments.items()
         }
         await self._table.update_rules(RulesUpdate(adapted, is_complete))
 
@@ -89,17 +109,20 @@ def _get_jumps(fragment: Ruleset) -> Mapping[str, str]:
     return fragment.lookups[BY_ADDRESS].elements if BY_ADDRESS in fragment.lookups else {}
 
 
-def adapt_fragment(fragment: Ruleset, addresses: RouterAddresses, hardware: Mapping[str, str]) -> Ruleset:
+def adapt_fragment(
+    fragment: Ruleset, addresses: RouterAddresses, hardware: Mapping[str, str], machine: Collection[str] = ()
+) -> Ruleset:
+    """``machine`` has the machine's addresses."""
+    node = addresses.node_alias and addresses.translate_address(addresses.node_alias)
     if BY_ADDRESS not in fragment.lookups:
-        return fragment
+        return _add_node_to_blocks(fragment, IPv4Address(addresses.node_alias), node) if node else fragment
     jumps = {hardware[address]: jump for address, jump in _get_jumps(fragment).items() if address in hardware}
     fragment = replace(fragment, lookups={**fragment.lookups, BY_HARDWARE: NftLookup(HARDWARE_TYPE, jumps)})
     if not fragment.hooks:
         return fragment
-    gateway, machine = addresses.gateway, {str(addresses.gateway)}
-    with suppress(OSError):
-        machine.update(address for address in read_interface_addresses() if ":" not in address)
-    to_machine = f"ip daddr {{ {', '.join(sorted(machine))} }} accept"
+    gateway = addresses.gateway
+    own = {str(gateway), *(address for address in machine if ":" not in address)}
+    to_machine = f"ip daddr {{ {', '.join(sorted(own))} }} accept"
     egress = to_machine, *fragment.chains["egress"], f"ip saddr {gateway} ether saddr vmap @{BY_HARDWARE}"
     ingress = (
         to_machine,
@@ -108,4 +131,23 @@ def adapt_fragment(fragment: Ruleset, addresses: RouterAddresses, hardware: Mapp
         "ct state invalid ip saddr . ip saddr @ingress4/self drop",
         *fragment.chains["ingress"],
     )
-    return replace(fragment, chains={"egress": egress, "ingress": ingress})
+    if not node:
+        return replace(fragment, chains={"egress": egress, "ingress": ingress})
+    entrance = (f"ip daddr {node} ct state new meta l4proto tcp ip saddr vmap @{BY_ADDRESS}",)
+    hooks = {**fragment.hooks, "entrance": ChainHook("filter", "input", fragment.hooks["egress"].priority)}
+    return Ruleset(hooks, {"egress": egress, "ingress": ingress, "entrance": entrance}, fragment.lookups)
+
+
+def _add_node_to_blocks(fragment: Ruleset, alias: IPv4Address, node: str) -> Ruleset:
+    """Let each ``ipBlock`` that has the nodes' ``alias`` match ``node``, which the router sees instead."""
+
+    def extend_blocks(match: re.Match[str]) -> str:
+        blocks = list(map(IPv4Network, match[1].split(", ")))
+        has_alias, has_node = (any(address in block for block in blocks) for address in (alias, IPv4Address(node)))
+        return f"ip daddr {{ {match[1]}, {node} }}" if has_alias and not has_node else match[0]
+
+    chains = {
+        name: tuple(DESTINATION_BLOCKS.sub(extend_blocks, rule) for rule in rules)
+        for name, rules in fragment.chains.items()
+    }
+    return replace(fragment, chains=chains)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from orchestrator.machine_network.router_state import RouterMode, read_router_state
 from orchestrator.network.proxy.errors import RulesError
 from orchestrator.network.proxy.nftables.kernel import NftablesTable
-from orchestrator.network.router.client import RouterClient, is_router_down
+from orchestrator.network.router.client import POLICIES_MARKER, RouterClient, is_router_down
+from orchestrator.network.router.program import LOAD_POLICIES
 
 
 class RouterTable(NftablesTable):
@@ -25,6 +26,8 @@ class RouterTable(NftablesTable):
     async def _load_into_router(self, commands: str) -> None:
         if not self._is_loading:
             return
+        if self._verb == LOAD_POLICIES:
+            commands += f"add {POLICIES_MARKER}\n"
         try:
             if refusal := await self._client.send_request(self._verb, commands.encode()):
                 self.mark_lost()  # A large change is loaded in parts, some of which may have taken effect.

@@ -7,13 +7,18 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from dns.rdatatype import RdataType
 
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.host import addresses
 from orchestrator.cluster.network.builder import NetworkBuilder, get_advertise_address
 from orchestrator.cluster.network.dual_stack import NODES_SUBNET, derive_ipv6_subnet
 from orchestrator.cluster.network.machine import ClusterNetwork, MachineLayout, NetworkLayout, PodLayout
+from orchestrator.cluster.network.machine_name import CurrentExternalAddress
 from orchestrator.cluster.network.node_addresses import NodeAddresses
+from orchestrator.network.dns.messages import Question
+from orchestrator.network.dns.resolver import resolve_question
+from orchestrator.network.dns.zone import Zone
 
 
 def make_network(folder: Path, ranges: tuple[str, ...] = ("10.112.16.0/20",), **settings: Any) -> NetworkBuilder:
@@ -86,3 +91,11 @@ def test_a_node_gets_an_ipv6_address_that_programs_can_listen_at(tmp_path: Path)
     for wanted in ([str(node_range[1]), str(node_range[2])], [str(node_range[1])], []):
         nodes._sync_ipv6_addresses(kernel, wanted)
         assert kernel.held == {"::1", "fd00::7", *wanted}, "those of others stay"
+
+
+def test_the_name_of_the_machine_follows_its_address(monkeypatch: pytest.MonkeyPatch) -> None:
+    zone = Zone({"host.docker.internal": CurrentExternalAddress()})
+    for address in "192.0.2.9", "", "198.51.100.9":
+        monkeypatch.setattr(addresses, "external_address", lambda address=address: address)
+        reply = resolve_question(Question("host.docker.internal", RdataType.A), zone, "cluster.local")
+        assert [record.data for record in reply.answers] == address.split()

@@ -31,7 +31,7 @@ class RequestHandler(socketserver.StreamRequestHandler):
         self.wfile.write(connect(**json.loads(self.rfile.readline())).encode())
 
 
-def connect(host, port, udp=False, keep="", ignores_routes=False):
+def connect(host, port, udp=False, keep="", ignores_routes=False, message="?"):
     """Calls with the same ``keep`` share a socket."""
     try:
         if not (client := kept_sockets.get(keep)):
@@ -41,7 +41,7 @@ def connect(host, port, udp=False, keep="", ignores_routes=False):
             client.connect((host, port))
         if keep:
             kept_sockets[keep] = client
-        client.send(b"?")
+        client.send(message.encode())
         return client.recv(100).decode()
     except OSError as error:
         return type(error).__name__

@@ -1,5 +1,6 @@
 """Who reaches whom, and with which source address."""
 
+import json
 import os
 
 import pytest
@@ -88,6 +89,57 @@ def test_an_egress_policy_restricts_other_machines_but_not_the_own_machine(site,
     site.expect("machine", "client", MACHINE, PORT)
     site.apply(build_policy("client", "Egress", egress=[{"to": [{"ipBlock": {"cidr": f"{NEIGHBOUR}/32"}}]}]))
     site.expect("neighbour", "client", NEIGHBOUR, PORT)
+
+
+def test_an_egress_policy_follows_the_addresses_of_the_machine(site, policies):
+    old, new = "192.0.2.20", "192.0.2.21"
+    site.apply(build_policy("client", "Egress"))
+    site.expect(DROPPED, "client", NEIGHBOUR, PORT)
+    site.run_as_root(f"ip address add {old}/24 dev eth0")
+    site.expect("machine", "client", old, PORT)
+    site.run_as_root(f"""
+        ip address del {old}/24 dev eth0; ip address add {new}/24 dev eth0
+        ip -n neighbour address add {old}/24 dev eth0""")
+    site.expect("machine", "client", new, PORT)
+    site.expect("neighbour", "server", old, PORT)
+    assert site.connect("client", old, PORT) == DROPPED
+
+
+def test_a_pod_with_its_own_routing_rules_answers_through_its_service(site):
+    ports = [{"name": name, "port": 80, "targetPort": PORT, "protocol": name.upper()} for name in ("tcp", "udp")]
+    pod = site.build_pod("vpn", securityContext={"capabilities": {"add": ["NET_ADMIN"]}})
+    site.apply(pod, workloads.service("vpn", ports=ports))
+    cluster_ip = site.get("service/vpn")["spec"]["clusterIP"]
+    site.expect("vpn", "client", cluster_ip, 80)
+    site.run_as_root(f"""nsenter -n -t $(pgrep -of 'agent.py [v]pn') sh -e <<'END'
+        ip route add 198.51.100.0/24 via $(ip route show default | cut -d' ' -f3)
+        ip rule add lookup main suppress_prefixlength 0
+        ip rule add pref 98 to {site.client} lookup main
+        {"" if site.setup == "podman" else "ip route add $(ip route show default) table 128; ip rule add lookup 128"}
+END""")
+    for udp in (False, True):
+        assert site.connect("client", cluster_ip, 80, udp=udp) == f"vpn {site.client}"
+    site.expect("server", "vpn", site.cluster_ip, 80)
+    site.expect("machine", "vpn", MACHINE, PORT)
+    site.run("podium delete pod/vpn service/vpn --now")
+
+
+def test_pods_reach_ingresses_at_the_address_of_their_node(site, policies):
+    site.run("podium create ingress web --rule 'web.test/*=server:80'")
+    [entry] = json.loads(site.machine.wait("podium get ingress web -o jsonpath='{.status.loadBalancer.ingress}'"))
+    port = entry.get("ports", [{"port": 80}])[0]["port"]
+    request = "GET / HTTP/1.1\r\nHost: other.test\r\n\r\n"
+    site.expect("HTTP/1.1 404", "client", site.node, port, message=request)
+    if site.setup != "podman":
+        return
+    site.apply(build_policy("client", "Egress"))
+    site.expect(DROPPED, "client", site.node, port, message=request)
+    site.run(f"podman kill {site.router}")
+    site.expect("HTTP/1.1 404", "server", site.node, port, message=request)
+    assert site.connect("client", site.node, port, message=request) == DROPPED
+    site.apply(build_policy("client", "Egress", egress=[{"to": [{"ipBlock": {"cidr": f"{site.node}/32"}}]}]))
+    site.expect("HTTP/1.1 404", "client", site.node, port, message=request)
+    assert site.connect("client", site.server, PORT) == DROPPED
 
 
 @pytest.mark.nightly

@@ -17,6 +17,7 @@ from orchestrator.client.kinds import NAMESPACES, NETWORKPOLICIES, PODS
 from orchestrator.client.messages import Enqueue
 from orchestrator.client.nodes.isolation import IsolatePod
 from orchestrator.client.recorder import NORMAL, WARNING, EventRecorder, InvolvedObject, build_involved_object
+from orchestrator.client.reporters import ENFORCER_START, report_start
 from orchestrator.client.subscription import IdleFilteredKeys
 from orchestrator.client.view import View
 from orchestrator.health import BackgroundWork
@@ -37,7 +38,7 @@ DEBOUNCE_SECONDS = 0.01
 """The delay before the rules are updated, so that changes in quick succession are applied together."""
 RETRY_SECONDS = 5.0
 REPEAT_SECONDS = 300.0
-"""The warning about a lasting failure is repeated, because it expires, and another machine may report a success."""
+"""The warning about a lasting failure is repeated, because ``podium why`` ignores an old warning."""
 STARTING_SECONDS = 300.0
 """How long a starting pod is remembered before it appears in the pod cache, whose watch may have stalled."""
 UNWATCHED_STARTING_SECONDS = 5.0
@@ -79,6 +80,10 @@ class RetryRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Retry"):
 
 class ReloadRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Reload"):
     """A router has started or has changed its mode, and waits for all rules."""
+
+
+class RecomputeRules(Tell, wire_name="orchestrator.proxy.policy.enforcer.Recompute"):
+    """The machine has other addresses, which the rules of a router name."""
 
 
 class NetworkPolicyEnforcer(Actor):
@@ -126,8 +131,12 @@ class NetworkPolicyEnforcer(Actor):
         )
         if self._router is not None:
             self.context.task(self._router.watch_restarts(lambda: self.context.send_after(0, ReloadRules())), "router")
+            watch = self._router.watch_addresses(lambda: self.context.send_after(0, RecomputeRules()))
+            self.context.task(watch, "addresses")
 
-    async def receive(self, message: Enqueue | SyncRules | RetryRules | ReloadRules | IsolatePod) -> Any:
+    async def receive(
+        self, message: Enqueue | SyncRules | RetryRules | ReloadRules | RecomputeRules | IsolatePod
+    ) -> Any:
         match message:
             case Enqueue():
                 self._schedule_sync()
@@ -140,6 +149,9 @@ class NetworkPolicyEnforcer(Actor):
             case ReloadRules():
                 assert self._router is not None
                 self._router.follow_container()
+                self._changes.mark_all_changed()
+                await self._sync_rules()
+            case RecomputeRules():
                 self._changes.mark_all_changed()
                 await self._sync_rules()
             case IsolatePod():
@@ -230,6 +242,7 @@ class NetworkPolicyEnforcer(Actor):
 
     async def _watch_pods(self) -> Cache:
         if self._pods is None:
+            report_start(self._recorder, ENFORCER_START)
             for kind, keys in (
                 (PODS, self._changes.wrap_keys(self._list_pod_change_keys, POD_PREFIX)),
                 (NAMESPACES, self._changes.wrap_keys(_namespace_change_keys, NAMESPACE_PREFIX)),
