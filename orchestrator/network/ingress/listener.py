@@ -60,8 +60,8 @@ class IngressListener:
         """Listen at ``entrance`` too, until cancelled. Call it after ``open``, and cancel it before ``close``."""
         has_restarted = asyncio.Event()
         listeners: list[Listener] = []
-        async with asyncio.TaskGroup() as tasks:
-            tasks.create_task(entrance.watch_restarts(has_restarted.set))
+        async with asyncio.TaskGroup() as group:
+            group.create_task(entrance.watch_restarts(has_restarted.set))
             while True:
                 await has_restarted.wait()
                 has_restarted.clear()
