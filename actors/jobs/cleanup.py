@@ -37,7 +37,7 @@ class ProcessJobs:
         self.begun_count = 0
         self.cleanups: set[Cleanup] = set()
         self.tainting_pools: set[str] = set()
-        """The pools whose interrupted jobs have left something behind that can harm later jobs."""
+        """The pools that have reached ``jobs_per_process``, or whose interrupted jobs can harm later jobs."""
 
 
 class JobScope:

@@ -9,6 +9,7 @@ import select
 import socket
 import threading
 import time
+from collections import Counter
 from contextlib import suppress
 from typing import Any
 
@@ -23,6 +24,7 @@ from actors.jobs.cleanup import JobScope, ProcessJobs
 from actors.jobs.handler import JobHandler, was_waiting_for_thread
 from actors.jobs.ownership import current_job, track_programs
 from actors.jobs.timing import NOT_ADMITTED, Admission
+from actors.log import warn_once
 from actors.message import Progress
 from actors.remoting.placement import SPAWNER
 from actors.remoting.ref import MAX_WIRE_SECONDS
@@ -45,6 +47,8 @@ class JobMonitor:
         self.has_workers = False
         self.jobs = ProcessJobs()
         self.pools: dict[str, str] = {}
+        self.job_limits: dict[str, int] = {}
+        self._job_counts: Counter[str] = Counter()  # of the pools with a limit
         self._admission = Admission.OPEN
 
     def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None:
@@ -62,6 +66,15 @@ class JobMonitor:
     async def wait_for_programs(self, path: str | None = None) -> None:
         while any(path in (None, each.job.cell.path) and not each.has_killed for each in self.jobs.cleanups.copy()):
             await asyncio.tasks.sleep(SAMPLE_SECONDS)
+
+    def count_job(self, system: System, pool: str) -> None:
+        """Retire the process if the job that begins is the last one that ``pool`` allows."""
+        self._job_counts[pool] += 1
+        if self._job_counts[pool] >= self.job_limits[pool]:
+            self.jobs.tainting_pools.add(pool)
+            if self.report_admission(system) is not Admission.RETIRING:
+                event = "a worker process is not replaced after jobs_per_process jobs, because it runs other actors"
+                warn_once(event, pool, pool=pool, node=system.name, remedy="give the pool processes of its own")
 
     def report_admission(self, system: System) -> Admission:
         """Decide whether the process takes new jobs, and tell the parent of a change."""
@@ -136,6 +149,8 @@ class MonitoredHandler(JobHandler):
             raise Refused(NOT_ADMITTED, "the process takes no new jobs")
         self._job = JobScope(self._monitor.jobs, self.cell, self._monitor.pools[self.cell.path])
         current_job.set(self._job)
+        if self._job.pool in self._monitor.job_limits:
+            self._monitor.count_job(self._system, self._job.pool)
         self._monitor.send(channel.BEGIN, self.cell.path)
 
     def _has_timeout(self) -> bool:

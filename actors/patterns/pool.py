@@ -47,10 +47,17 @@ class PoolSize(msgspec.Struct, frozen=True):
     """
     intensity: Intensity = Intensity()
     """If idle workers end more often than this limit allows, they are replaced only after their back-off."""
+    jobs_per_process: int | None = None
+    """A worker process is replaced after this many jobs, which frees the memory that they have leaked.
+
+    The workers need ``node=``, and their processes must run no other actors.
+    """
 
     def __post_init__(self) -> None:
         if not 0 <= self.minimum <= self.maximum or self.maximum < 1:
             raise ValueError(f"expected 0 <= minimum <= maximum, found {self.minimum} and {self.maximum}")
+        if self.jobs_per_process is not None and (type(self.jobs_per_process) is not int or self.jobs_per_process < 1):
+            raise ValueError(f"expected an integer of at least 1 as jobs_per_process, found {self.jobs_per_process!r}")
 
 
 class PoolStatistics(Report, frozen=True):
@@ -88,7 +95,10 @@ class Pool(Actor):
         spec._check_arguments()  # Report wrong factory arguments now, not when the first worker starts.
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
-        # ``Placed`` reads these two attributes to describe a worker to its process.
+        # ``Placed`` reads these three attributes to describe a worker to its process.
+        self._pool_jobs_per_process = getattr(self._size, "jobs_per_process", None)
+        if self._pool_jobs_per_process is not None and not spec.nodes:
+            raise ValueError("jobs_per_process needs workers in worker processes, as in child(Worker, node=...)")
         self._pool_worker_factory = spec.factory
         self._pool_job_seconds = math.inf if self._size.job_seconds is None else self._size.job_seconds
         self._ledgers: dict[str, tuple[JobLedger, str]] = {}  # of each worker, with its path in the ledger

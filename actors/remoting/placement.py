@@ -73,6 +73,8 @@ class Place(Ask[Ref[Any]], wire_name="actors.remoting.placement.Place"):
     """For the worker of a pool, the time limit of its jobs."""
     pool: str = ""
     """For the worker of a pool that understands ``Admission``, the pool's path."""
+    jobs_per_process: int | msgspec.UnsetType = msgspec.UNSET
+    """For such a worker, the setting of its pool."""
 
 
 class Ready(Ask[None], wire_name="actors.remoting.placement.Ready"):
@@ -133,6 +135,11 @@ class Placed(Actor):
             getattr(pool, "_pool_job_seconds", None),
             cell.path.rpartition("/")[0] if getattr(pool, "_pool_worker_factory", None) is spec.factory else "",
         )
+        if (jobs := getattr(cell.parent and cell.parent.actor, "_pool_jobs_per_process", None)) is not None:
+            if pool is None:
+                raise Refused("not placed", f"jobs_per_process needs {self._node!r} to be a process of this system")
+            if place.pool:
+                place = msgspec.structs.replace(place, jobs_per_process=jobs)
         try:
             may_be_busy = peer.connection.session.silence_seconds == math.inf
             self._actor = await spawner.ask(place, timeout=None if may_be_busy else PLACE_SECONDS)
@@ -304,6 +311,8 @@ class JobObserver(Protocol):
 
     pools: dict[str, str]
     """``Place.pool`` of each placed actor, by the actor's path."""
+    job_limits: dict[str, int]
+    """``Place.jobs_per_process``, by the path of the pool."""
 
     def add_worker(self, system: System, cell: Cell, job_seconds: float) -> None: ...
 
@@ -414,6 +423,8 @@ class Spawner(Actor):
         self.context.system.state_keys[f"{self.context.path}/{name}"] = message.state
         if self._jobs is not None:
             self._jobs.pools[f"{self.context.path}/{name}"] = message.pool
+            if message.jobs_per_process is not msgspec.UNSET:
+                self._jobs.job_limits[message.pool] = message.jobs_per_process
         ref = self._placed[owner.address.decode()] = await self.context.spawn(
             find_factory(message.factory),
             *leading_args,

@@ -162,7 +162,7 @@ class NodeProcess(Actor):
         while jobs.admission is not Admission.RETIRING or jobs.stand_ins:
             await jobs.retiring.wait()
             await self.context.clock.sleep(RECHECK_SECONDS)
-        self.context.log.info("a worker process is replaced after an interrupted job", node=self._name)
+        self.context.log.info("a worker process is replaced", node=self._name)
         for task in set(self.context._cell.tasks or ()) - {asyncio.current_task()}:
             task.cancel()  # All other tasks guard or serve the old process.
         jobs.close()
