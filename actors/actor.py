@@ -19,6 +19,10 @@ class Actor:
     """
 
     context: Context
+    keep_replies_seconds: float = 86_400.0
+    """How long an actor with ``Durable`` fields keeps the reply to an ask with an ID, on the wall clock."""
+    _relays_frames = False
+    """Whether the actor stands in for one on another node, and forwards all messages there."""
     _starts = False
     """Whether the class defines ``start``; if not, the call is skipped. Set when a system first creates an instance."""
     _keeps_hook_task = False

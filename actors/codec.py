@@ -27,7 +27,18 @@ from actors.encoding.supplement import WRAPPED, split_extension
 from actors.encoding.typed import Formats, TypedCodec
 from actors.errors import Unpackable
 from actors.log import warn_once
-from actors.message import Ask, Message, Shared, Turn, find_type, register_type_table, reply_type, type_name
+from actors.message import (
+    ID_MARK,
+    Ask,
+    Identified,
+    Message,
+    Shared,
+    Turn,
+    find_type,
+    register_type_table,
+    reply_type,
+    type_name,
+)
 from actors.trace import Trace
 
 Frame = tuple[bytes, bytes, bytes]
@@ -56,6 +67,25 @@ class Route:
         self.asks = asks
 
 
+class MarkedRoute(Route):
+    """The route of an ask with a mark. Its ``decode`` raises ``MarkReached``, and ``decode_marked`` does the work."""
+
+    __slots__ = ("_decode_message", "mark")
+
+    def __init__(self, mark: str, route: Route) -> None:
+        super().__init__(route.type_name, None if route.decode is None else _raise_mark_reached, True)
+        self.mark = mark
+        self._decode_message: Any = route.decode
+
+    def decode_marked(self, body: bytes) -> tuple[str, Any]:
+        """The ID, which is empty for a stream, and the message."""
+        if self.mark != ID_MARK:
+            return "", self._decode_message(body)
+        identified = _decode_identified(body)
+        return identified.id, self._decode_message(identified.body)
+
+
+_decode_identified = msgspec.msgpack.Decoder(Identified).decode
 Routes = dict[bytes, Route]
 """Maps an encoded envelope to the ``Route`` that decodes its message type."""
 
@@ -226,7 +256,7 @@ class Codec:
         name: str = msgpack.unpackb(envelope)[0]
         cls = find_type(name)
         if cls is None:
-            return Route(name, None, False)
+            return self._resolve_marked_route(envelope, name)
         route = self._routes_by_type.get(cls)
         if route is None:
             try:
@@ -238,6 +268,16 @@ class Codec:
             self.routes.clear()
         self.routes[envelope] = route
         return route
+
+    def _resolve_marked_route(self, envelope: bytes, name: str) -> Route:
+        """The route for a ``name`` that no type has, which may be a mark and the name of a type."""
+        for mark in (ID_MARK,):
+            if isinstance(name, str) and name.startswith(mark) and name[len(mark) : len(mark) + 2] != "//":
+                route = MarkedRoute(mark, self.resolve_route(self._pack((name.removeprefix(mark), None))))
+                if route.decode is not None and len(self.routes) < MAX_ENVELOPES:
+                    self.routes[envelope] = route
+                return route
+        return Route(name, None, False)
 
     def add_table(self, receiver: type, accepted: tuple[type, ...] | None) -> Routes:
         """Create the route table of the actor class ``receiver``. If ``accepted`` is None, it accepts all types."""
@@ -289,9 +329,13 @@ class Codec:
 
     def decode(self, frame: Frame) -> Any:
         """Decode the message of a frame whose type is known here."""
-        decode = self.resolve_route(frame[0]).decode
-        assert decode is not None, "frames are decoded again only after they were decoded once"
-        return decode(frame[2])
+        route = self.resolve_route(frame[0])
+        assert route.decode is not None, "frames are decoded again only after they were decoded once"
+        try:
+            return route.decode(frame[2])
+        except MarkReached:
+            assert isinstance(route, MarkedRoute), "only its decoder raises this"
+            return route.decode_marked(frame[2])[1]
 
     def decode_value(self, body: bytes) -> Any:
         return self.formats.decode_untyped(body)
@@ -331,6 +375,14 @@ class TurnReached(Exception):
 
 def _raise_turn_reached(body: bytes) -> Any:
     raise TurnReached
+
+
+class MarkReached(Exception):
+    """Raised by the decoder of a ``MarkedRoute``, so that the receive loop needs no check for marks."""
+
+
+def _raise_mark_reached(body: bytes) -> Any:
+    raise MarkReached
 
 
 class MessageNotAccepted(Exception):

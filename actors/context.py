@@ -324,6 +324,8 @@ class Context:
         cell.stash.append(frame)
         if isinstance(frame[1], TickCall):
             frame[1].timer._unsettle()
+        elif hasattr(self, "_saver"):
+            self._saver.has_stashed = True
         return ELSEWHERE
 
     def _require_current_frame(self, purpose: str) -> Frame:
@@ -348,7 +350,7 @@ class Context:
         """Replace the message handler by ``receive`` until the instance ends or calls ``become`` again."""
         saver = getattr(self, "_saver", None)
         if saver is not None:
-            saver.set_handler(receive)
+            saver.handler = receive
         elif hasattr(self, "_job_handler"):
             self._job_handler.handler = receive
         else:
@@ -391,7 +393,7 @@ class Context:
             self._cell.parent.ref.tell_nowait(Progress(self.path, value))
 
     def erase(self) -> None:
-        """Delete the actor's stored state and reminders, and end it normally after the current handler."""
+        """Delete the actor's stored state, reminders and replies, and end it normally after the current handler."""
         self._require_saver().erase()
         self.stop()
 

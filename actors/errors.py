@@ -8,6 +8,8 @@ from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 
 UNHANDLED = "unhandled"
 """The code of a ``Refused`` error, and the reason of a dead letter, if the receiver has no case for the message."""
+UNSUPPORTED = "unsupported"
+"""The code of a ``Refused`` error if the receiver cannot store the ID of an ask, or cannot stream a reply."""
 
 
 class ActorError(Exception):

@@ -14,6 +14,9 @@ R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 M = TypeVar("M", covariant=True)
 
+ID_MARK = "//id/"
+"""Precedes the type name in the envelope of an ask with an ID. See ``_core.marked``."""
+
 _types: dict[str, type[Message]] = {}
 _tables: weakref.WeakSet[TypeTable] = weakref.WeakSet()
 
@@ -109,6 +112,16 @@ class Ask(Message, Generic[R], wire_name="actors.message.Ask"):
 
 class Turn(Ask[None], wire_name="actors.message.Turn"):
     """An ask that the library answers when it reaches the front of the mailbox. The actor does not see it."""
+
+
+class Identified(Message, array_like=True, wire_name="actors.message.Identified"):
+    """The body of an ask with an ID. Each message type has a subclass, which only senders use."""
+
+    id: str
+    body: bytes
+
+    def __init_subclass__(cls, **options: Any) -> None:
+        """Leave the subclass out of the registry."""
 
 
 class Progress(Tell, wire_name="actors.message.Progress"):

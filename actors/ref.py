@@ -131,13 +131,24 @@ class Ref(Address, HasDeprecatedMembers, Generic[P]):
         return cell.put(frame, message, False, False, None) is True
 
     async def ask(
-        self, message: AskOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False
+        self,
+        message: AskOf[P, R],
+        timeout: float | None = DEFAULT_ASK_SECONDS,
+        *,
+        urgent: bool = False,
+        id: str | None = None,
     ) -> R:
         """Send ``message`` and wait at most ``timeout`` seconds for the reply, or without a limit if it is None.
 
         Raises ``AskTimeout``, ``Refused`` (by the handler), ``Down`` (no such actor, or it ended before replying),
         ``AskCycle``, ``MailboxFull`` and ``Unpackable``.
+
+        With an ``id`` of up to 256 characters, an actor with ``Durable`` fields stores its reply or refusal together
+        with the handler's changes. A repeat of the ask gets that reply, and the handler does not run again. The library
+        refuses such an ask with the codes "id reused", "outcome unknown", "replies full" and "unsupported".
         """
+        if id is not None:
+            return await self._ask_with_id(message, id, timeout, urgent)
         system = self._system
         if get_ident() != system.thread and not system._portal.is_caller_inside():
             return await system._portal.call_async(self.ask(message, timeout, urgent=urgent))
@@ -205,6 +216,12 @@ class Ref(Address, HasDeprecatedMembers, Generic[P]):
         if idle:
             await asyncio.tasks.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
         raise self._build_ask_error(status, body, type(message).__qualname__, deadlines.seconds)
+
+    async def _ask_with_id(self, message: AskOf[P, R], ask_id: str, timeout: float | None, urgent: bool) -> R:
+        from actors._core.marked import ask_with_id  # needed only here
+
+        reply: R = await ask_with_id(self, message, ask_id, timeout, urgent=urgent)
+        return reply
 
     def _send_tell(self, message: Any, urgent: bool, may_wait: bool) -> asyncio.Future[bool] | bool:
         cell = self._cell

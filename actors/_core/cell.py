@@ -20,7 +20,7 @@ from actors.errors import MailboxFull, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.log import log
 from actors.mailbox import MailboxQueue, Policy
-from actors.message import Message
+from actors.message import Identified, Message
 from actors.ref import Down, Ref
 from actors.statistics import Statistics
 from actors.supervision import ChildSpec
@@ -82,6 +82,7 @@ class Instance(Protocol):
 
     _starts: bool
     _keeps_hook_task: bool
+    _relays_frames: bool
 
     def _overrides_hook(self, hook: str) -> bool: ...
 
@@ -453,7 +454,7 @@ class Cell:
             frame = UrgentFrame(frame)
         if system.tap is not None:
             system.observe(self.path, frame)
-        if message is None and box.overflow.key is not None:
+        if box.overflow.key is not None and (message is None or isinstance(message, Identified)):
             message = system.codec.decode(frame)
         verdict = box.offer(frame, message, urgent)
         if verdict is Policy.WAIT:

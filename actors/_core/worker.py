@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from threading import get_ident
 from typing import TYPE_CHECKING, Any
 
@@ -21,7 +22,7 @@ from actors._core.slips import describe_hook_error
 from actors._core.tasks.parked import ParkedWorker
 from actors._core.tasks.support import CAN_SWITCH_TASKS
 from actors._core.variables import FINISHED, resume_in_context
-from actors.codec import Frame
+from actors.codec import Frame, MarkedRoute, MarkReached
 from actors.errors import UNHANDLED, MailboxFull, Refused
 from actors.exit import CANCELLED, CRASHED, KILLED, Exit
 from actors.log import log
@@ -276,6 +277,8 @@ class Workers:
                 last_envelope, decode = envelope, route.decode
             try:
                 message = decode(body)  # type: ignore[misc]
+            except MarkReached:
+                break
             except Exception as error:
                 if routes is not cell.routes:  # ``become`` has replaced the handler: begin another batch.
                     box.put_back([frame])
@@ -284,7 +287,7 @@ class Workers:
                 continue
             cell.handled += 1
             if call is not PLAIN:
-                await self._handle_call(cell, call, frame, message)
+                await self._handle_call(cell, call, frame, message, cell.receive)
                 continue
             cell.trace = None
             try:
@@ -296,8 +299,30 @@ class Workers:
                         await wait_for_room(cell, result, frame)
             except (Refused, MailboxFull) as refused:
                 self._on_message_refused(cell, frame, 0, refused)
+        else:
+            return
+        assert isinstance(route, MarkedRoute), "only its decoder ends the loop"
+        await self._handle_marked_ask(cell, frame, route)
 
-    async def _handle_call(self, cell: Cell, call: bytes, frame: Frame, message: Any) -> None:
+    async def _handle_marked_ask(self, cell: Cell, frame: Frame, route: MarkedRoute) -> None:
+        """Handle an ask that has an ID or opens a stream. Its modules are imported only by programs that need them."""
+        try:
+            ask_id, message = route.decode_marked(frame[2])
+        except Exception as error:
+            self._system.undecodable(cell, frame, route, error)
+            return
+        cell.handled += 1
+        if cell.actor is not None and cell.actor._relays_frames:
+            receive = cell.receive
+        else:
+            from actors.durable.once import receive_once
+
+            receive = partial(receive_once, cell, ask_id)
+        await self._handle_call(cell, frame[1], frame, message, receive)
+
+    async def _handle_call(
+        self, cell: Cell, call: bytes, frame: Frame, message: Any, receive: Callable[[Any], Any]
+    ) -> None:
         """Handle a message that has a trace, expects a reply or comes from a timer."""
         system = self._system
         if type(call) is TickCall:
@@ -312,10 +337,10 @@ class Workers:
         cell.trace = trace
         try:
             if trace is None or system.spans is None:
-                result = await cell.receive(message)
+                result = await receive(message)
             else:
                 with system.spans.handling(cell.path, type_name(type(message)), trace) as cell.trace:
-                    result = await cell.receive(message)
+                    result = await receive(message)
         except (Refused, MailboxFull) as refused:
             self._on_message_refused(cell, frame, correlation, refused)
             return

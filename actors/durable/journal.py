@@ -58,6 +58,8 @@ class Journal:
         self._listings: dict[str, asyncio.Future[list[str]]] = {}
         self._lister: asyncio.Task[None] | None = None  # exists only while there are listings
         self.max_change_bytes: float = getattr(store, "max_change_bytes", math.inf)
+        self.parent_change_bytes = math.inf
+        """In a worker process, the ``max_change_bytes`` of the parent."""
         self.mark_scanner: Any = None  # created by ``wakeups`` for the first ``Keyed``
         self.due_marks: dict[str, list[str]] = {}
         """The store keys of the due wake-up marks that the last scan found, by the state key of their actor."""

@@ -21,16 +21,17 @@ from actors.durable.fields import DurableFields
 from actors.durable.journal import Journal, JournalEntry, wait_for_commit
 from actors.durable.key import state_key
 from actors.durable.reminders import Delivery, Reminders
-from actors.durable.state import ActorState
+from actors.durable.state import REPLY_EVENT_PREFIXES, ActorState
 from actors.durable.store import Change
 from actors.durable.stranded import warn_about_unstable_key
 from actors.durable.wakeups import WakeupMark
-from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed
+from actors.errors import MailboxFull, Refused, StateUnreadable, StoreFailed, Unpackable
 from actors.exit import CRASHED, MOVED, Exit, describe_error
 from actors.log import log
 
 if TYPE_CHECKING:
     from actors._core.cell import Instance
+    from actors.durable.replies import Replies
 
 MAX_PENDING_EVENTS = 1024
 """Events of one actor that wait for a commit. Beyond that its handler waits, too."""
@@ -52,9 +53,11 @@ class StateSaver:
         self._actor = actor
         self._journal: Journal = cell.system.journal
         self._lease = self._journal.lease
-        self._handler: Callable[[Any], Awaitable[Any]] = cell.receive
+        self.handler: Callable[[Any], Awaitable[Any]] = cell.receive
         self._state = ActorState(cell, self._key, actor, fields, self._create_reminders)
         self._mark: WakeupMark | None = None  # created on first use
+        self._replies: Replies | None = None  # only if there are asks with IDs
+        self.has_stashed = False  # set by ``Context.stash``
         self._handling = False  # whether ``start`` or a handler runs, whose changes may be incomplete
         self.ending = False  # ``stop`` has begun
         self._entry: JournalEntry | None = None  # the last changes that were not stored immediately
@@ -70,14 +73,17 @@ class StateSaver:
         self._state.set_defaults()
         self._handling = True
         try:
-            self._state.restore(stored)
+            if stored.events and any(event.startswith(REPLY_EVENT_PREFIXES) for event in stored.events):
+                self._state.restore(self.require_replies().restore(stored))
+            else:
+                self._state.restore(stored)
         except Exception as error:
             if stored.state is None and not stored.events:
                 raise
             cause = str(error) if isinstance(error, ValueError | TypeError) else describe_error(error)
             raise StateUnreadable(self._cell.path, cause) from error
         if self._state.reminders is not None or self._key in self._journal.due_marks:
-            self._write_change(self._state.collect_reminder_change([]))  # The mark is rewritten, or deleted if stale.
+            self._write_reminders()  # The mark is rewritten, or deleted if stale.
         self._cell.receive = self.receive
         self._saving_disabled = False
 
@@ -88,9 +94,18 @@ class StateSaver:
         if self._erase_pending or (self._state.reminders is not None and self._state.reminders.unsaved):
             self.save()
 
-    def set_handler(self, handler: Callable[[Any], Awaitable[Any]]) -> None:
-        """Replace the handler of messages."""
-        self._handler = handler
+    def require_replies(self) -> Replies:
+        """The actor's stored replies. Most actors have none, so the object is created on first use."""
+        if self._replies is None:
+            from actors.durable.replies import Replies  # needed only here
+
+            limit = min(self._journal.max_change_bytes, self._journal.parent_change_bytes)
+            self._replies = Replies(self._key, limit, self._state.measure_events())
+        return self._replies
+
+    def has_unsaved_changes(self) -> bool:
+        """Whether the next save changes the fields, events or reminders."""
+        return self._erase_pending or self._state.has_unsaved_changes()
 
     def record(self, event: Any) -> None:
         """Apply ``event`` and store it with the next save."""
@@ -120,7 +135,23 @@ class StateSaver:
         if self._erase_pending:
             self._write_erasure()
         change = None if self._erased else self._state.collect_change()
+        if self._replies is not None and not self._erased and (change is not None or self._replies.unsaved):
+            change = self._add_replies(self._replies, change)
         return self._journal.find_pending_entry(self._key) if change is None else self._write_change(change)
+
+    def _add_replies(self, replies: Replies, change: Change | None) -> Change:
+        replies.remove_expired(self._cell.system.clock.time())
+        if replies.needs_snapshot() and (change is None or change.state is None):
+            try:
+                change = self._state.collect_snapshot()
+            except Unpackable as error:
+                log.error("events are not replaced by a snapshot", actor=self._key, error=str(error))
+                replies.postpone_snapshot()
+        return replies.add_to_change(change)
+
+    def _write_reminders(self) -> None:
+        change = self._state.collect_reminder_change([])
+        self._write_change(change if self._replies is None else self._replies.append_events(change.events))
 
     def _write_change(self, change: Change) -> JournalEntry:
         if self._journal.lease != self._lease:
@@ -211,14 +242,14 @@ class StateSaver:
 
     # Messages
 
-    async def receive(self, message: Any) -> Any:
-        """Let the handler handle ``message``. Its reply leaves when the state is stored."""
+    async def receive(self, message: Any, wrapper: Callable[[Any], Awaitable[Any]] | None = None) -> Any:
+        """Let the handler, or its ``wrapper``, handle ``message``. The reply leaves when the state is stored."""
         frame = self._cell.frame
         delivery = self._find_delivery(frame)
         self._handling = True
         try:
             try:
-                result = await self._handler(message)
+                result = await (wrapper or self.handler)(message)
             except (Refused, MailboxFull) as refusal:
                 self._finish_delivery(delivery, frame, refusal)
                 await self.commit()
@@ -261,7 +292,7 @@ class StateSaver:
         if delivery is not None and may_write and isinstance(error, Exception):
             delivery.reminders.roll_back()
             delivery.reminders.retry(delivery)
-            self._write_change(self._state.collect_reminder_change([]))
+            self._write_reminders()
 
     async def _save_and_reply(self, frame: Frame | None, result: Any) -> Any:
         replies_now = frame is not None and result is not ELSEWHERE and result.__class__ is not Later
@@ -317,6 +348,17 @@ class StateSaver:
             raise
         return result
 
+    def reply_when_stored(self, frame: Frame, status: int, body: bytes) -> None:
+        """Send an encoded reply as soon as everything that was saved before is stored."""
+        correlation, entry = read_call(frame[1])[0], self.save()
+        if entry is None:
+            self._send_committed_reply(frame, correlation, body, None, status)
+        else:
+            self._release_asker(frame, correlation)
+            entry.callbacks.append(
+                lambda failure: self._send_committed_reply(frame, correlation, body, failure, status)
+            )
+
     def _release_asker(self, frame: Frame, correlation: int) -> None:
         """The asker waits for the disk and no longer for this actor, which may thus ask it something."""
         system = self._cell.system
@@ -325,9 +367,11 @@ class StateSaver:
         if asker is not None and asker.asked == correlation:
             asker.asking = None
 
-    def _send_committed_reply(self, frame: Frame, correlation: int, body: bytes, failure: StoreFailed | None) -> None:
+    def _send_committed_reply(
+        self, frame: Frame, correlation: int, body: bytes, failure: StoreFailed | None, status: int = OK
+    ) -> None:
         system, cell = self._cell.system, self._cell
         if failure is not None:
             system.answer_down(correlation, cell, Exit(CRASHED, f"its state was not saved: {failure}"))
-        elif not system.asks.complete(correlation, OK, body):
+        elif not system.asks.complete(correlation, status, body):
             system.dead_letters.publish(cell.path, frame, "late")

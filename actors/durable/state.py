@@ -38,6 +38,9 @@ MAX_CHECKED_EVENTS = 16
 """A message that records more events is stored as a snapshot, which is cheaper than checking the fields each time."""
 FIELDS = "//fields"
 """The event that replaces the fields of the snapshot. All events of the application apply on top, also earlier ones."""
+REPLIES, SNAPSHOT = "//replies", "//snapshot"
+"""The events of the module ``replies``, which removes them before this module reads the state."""
+REPLY_EVENT_PREFIXES = tuple(b"\x92" + msgspec.msgpack.encode(name) for name in (REPLIES, SNAPSHOT))
 
 _decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.Raw]).decode
 _decode_reminders = msgspec.msgpack.Decoder(dict[str, ReminderRecord | None]).decode
@@ -184,6 +187,14 @@ class ActorState:
                 log.error("events are not replaced by a snapshot", actor=self._key, error=str(error))
                 self._snapshot_bytes = 2 * self._event_bytes
         return change
+
+    def collect_snapshot(self) -> Change:
+        """A change that replaces all stored events. Raises ``Unpackable``."""
+        return self._build_snapshot_change(self._field_codec.encode())
+
+    def measure_events(self) -> tuple[int, int]:
+        """The number and size of the events after the snapshot."""
+        return self._event_count, self._event_bytes
 
     def _collect_start_change(self, snapshot: Snapshot, fields: EncodedFields) -> Change:
         """Store what the start has added to a state that the actor has not changed."""

@@ -104,6 +104,8 @@ class Remove(Ask[None], wire_name="actors.remoting.placement.Remove"):
 class Placed(Actor):
     """Stands in for the actor that ``factory(*args)`` creates on ``node``. ``args`` are sent in a message."""
 
+    _relays_frames = True
+
     def __init__(self, node: str, factory: Callable[..., Any] | str, /, *args: Any, **kwargs: Any) -> None:
         self._node = node
         self._factory = factory if isinstance(factory, str) else import_name(factory)

@@ -77,6 +77,8 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     """Whether ``limits.silence_seconds`` does not apply to the parent."""
     job_descriptors: tuple[int, int] | None = None
     """File descriptors of the socket and the marker of ``jobs.channel``, if the parent has them."""
+    max_change_bytes: float | None = None
+    """The largest change that the parent's store takes, if there is a limit."""
 
 
 class NodeDied(ActorError):
@@ -315,6 +317,7 @@ class NodeProcess(Actor):
             probe_descriptor,
             not limits_silence_of_workers(system.remoting.limits),
             (job_descriptor, marker_descriptor),
+            None if system.journal is None else system.journal.max_change_bytes,  # JSON has null for infinity.
         )
         assert process.stdin is not None, "the process was started with a pipe as stdin"
         process.stdin.write(msgspec.json.encode(settings) + b"\n")

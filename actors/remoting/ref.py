@@ -64,12 +64,19 @@ class RemoteRef(Ref[P]):
         return self.tell_nowait(message)
 
     async def ask(
-        self, message: AskOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False
+        self,
+        message: AskOf[P, R],
+        timeout: float | None = DEFAULT_ASK_SECONDS,
+        *,
+        urgent: bool = False,
+        id: str | None = None,
     ) -> R:
         """Ask as on the same node. Raises ``Down(reason="disconnected")`` without a connection or when it is lost.
 
         ``AskCycle`` is also raised for cycles over several nodes, when the ask that closes the cycle arrives.
         """
+        if id is not None:
+            return await self._ask_with_id(message, id, timeout, urgent)
         system = self._system
         if get_ident() != system.thread and not system._portal.is_caller_inside():
             return await system._portal.call_async(self.ask(message, timeout, urgent=urgent))

@@ -42,8 +42,17 @@ class BlockingRef(Address, Generic[P]):
         self.ref = ref
         """The ref for async code, including actors. It can be awaited on any event loop."""
 
-    def ask(self, message: AskOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False) -> R:
+    def ask(
+        self,
+        message: AskOf[P, R],
+        timeout: float | None = DEFAULT_ASK_SECONDS,
+        *,
+        urgent: bool = False,
+        id: str | None = None,
+    ) -> R:
         """Send ``message`` and return the reply. Raises what ``Ref.ask`` raises, and ``SystemClosed``."""
+        if id is not None:  # The ``ask`` of a subclass of ``Ref`` may lack this parameter.
+            return self.ref._system._portal.call(self.ref.ask(message, timeout, urgent=urgent, id=id))
         return self.ref._system._portal.call(self.ref.ask(message, timeout, urgent=urgent))
 
     def tell(self, message: TellOf[P], *, urgent: bool = False) -> None:

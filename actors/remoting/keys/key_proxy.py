@@ -33,6 +33,8 @@ RECLAIM_DELAY_SECONDS = 0.05
 class KeyProxy(Actor):
     """Forwards messages to the actor with the same path on the node of ``peer``, and ends with it."""
 
+    _relays_frames = True
+
     def __init__(self, peer: Peer) -> None:
         self._peer = peer
 

@@ -1,0 +1,57 @@
+"""Asks that their receiver must not take for ordinary asks: those with an ID, and those that open a stream.
+
+A *mark* precedes the type name in the envelope. A release that does not know the mark therefore refuses the ask as an
+unknown type, and never runs it. The receive loop learns of a mark from the decoder, so that it needs no check.
+"""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from typing import Any
+
+from actors.codec import Codec
+from actors.errors import UNSUPPORTED, Refused
+from actors.message import ID_MARK, Ask, Identified, MessageMeta, reply_type, type_name
+
+MAX_ID_CHARACTERS = 256
+
+
+def attach_id(codec: Codec, message: Any, ask_id: str) -> Any:
+    """The message to send for an ask with an ID. Raises ``TypeError``, ``ValueError`` and ``Unpackable``."""
+    if not isinstance(ask_id, str):
+        raise TypeError(f"expected a string as the ID of an ask, found {type(ask_id).__name__}")
+    if not 0 < len(ask_id) <= MAX_ID_CHARACTERS:
+        raise ValueError(f"expected an ID of 1 to {MAX_ID_CHARACTERS} characters, found one of {len(ask_id)}")
+    body, cls = codec.encode(message), type(message)
+    codec._check_decodable(cls)
+    return _create_identified_type(cls)(ask_id, body)
+
+
+@lru_cache(maxsize=4096)
+def _create_identified_type(cls: Any) -> Any:
+    """A subclass of ``Identified`` that has the reply type of ``cls``, and its name in errors."""
+    reply: Any = Ask.__class_getitem__(reply_type(cls))  # type: ignore[attr-defined]
+    namespace = {"__module__": cls.__module__, "__qualname__": cls.__qualname__, "__orig_bases__": (reply,)}
+    return MessageMeta(cls.__name__, (Identified,), namespace, wire_name=ID_MARK + type_name(cls))
+
+
+def explain_refusal(refusal: Exception, marked_name: str, ability: str) -> Exception:
+    """Name the cause if ``refusal`` comes from a release that does not know the mark of ``marked_name``."""
+    if type(refusal) is Refused and refusal.code == "undecodable" and f"type {marked_name} is not" in refusal.message:
+        return Refused(UNSUPPORTED, f"the ask has reached version 0.6.0 or earlier of the library, without {ability}")
+    return refusal
+
+
+async def ask_with_id(ref: Any, message: Any, ask_id: str, timeout: float | None, *, urgent: bool) -> Any:
+    """Implements ``Ref.ask`` with an ID."""
+    system = ref._system
+    if not system._portal.is_caller_inside():
+        return await system._portal.call_async(ask_with_id(ref, message, ask_id, timeout, urgent=urgent))
+    identified = attach_id(system.codec, message, ask_id)
+    try:
+        return await ref.ask(identified, timeout, urgent=urgent)
+    except Refused as refusal:
+        explained = explain_refusal(refusal, type_name(type(identified)), "IDs of asks")
+        if explained is refusal:
+            raise
+    raise explained

@@ -1,0 +1,144 @@
+"""Runs the handler of a durable actor at most once for each ID, and answers the repeats from the stored reply."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable
+from typing import Any
+
+import msgspec
+
+from actors._core.abandon import ABANDONED
+from actors._core.asks import OK, REFUSED
+from actors._core.call import read_call
+from actors._core.cell import Cell
+from actors._core.owned import ELSEWHERE, Later, start_task
+from actors.codec import UrgentFrame
+from actors.durable.digest import compute_digest
+from actors.durable.replies import ReplyRecord
+from actors.durable.saver import StateSaver
+from actors.encoding.refusals import encode_refusal
+from actors.encoding.supplement import wrap
+from actors.errors import UNSUPPORTED, MailboxFull, Refused
+
+REUSED = "id reused"
+UNKNOWN = "outcome unknown"
+FULL = "replies full"
+
+
+async def receive_once(cell: Cell, ask_id: str, message: Any) -> Any:
+    """Takes the place of the actor's handler for an ask with an ID."""
+    actor: Any = cell.actor
+    saver = getattr(actor.context, "_saver", None)
+    if saver is None:
+        raise Refused(UNSUPPORTED, f"{cell.path} has no Durable fields, so it cannot store the ID of an ask")
+    return await IdentifiedAsk(cell, saver, ask_id, actor.keep_replies_seconds).receive(message)
+
+
+class IdentifiedAsk:
+    """The current message of ``cell``, which is the first ask with its ID or a repeat."""
+
+    def __init__(self, cell: Cell, saver: StateSaver, ask_id: str, keep_seconds: float) -> None:
+        assert cell.frame is not None, "a message is being handled"
+        if not isinstance(keep_seconds, int | float) or not keep_seconds > 0:
+            raise Refused(UNSUPPORTED, f"expected {cell.kind}.keep_replies_seconds above 0, found {keep_seconds!r}")
+        self._cell = cell
+        self._frame = cell.frame
+        self._saver = saver
+        self._replies = saver.require_replies()
+        self._id = ask_id
+        self._keep_seconds = keep_seconds
+
+    async def receive(self, message: Any) -> Any:
+        replies, system = self._replies, self._cell.system
+        replies.remove_expired(system.clock.time())
+        digest = compute_digest(message, system.codec.encode_raw)
+        record = replies.records.get(self._id)
+        if record is None:
+            if replies.size >= replies.max_bytes:
+                text = f"{self._cell.path} keeps {replies.max_bytes} bytes of replies, each for keep_replies_seconds"
+                raise Refused(FULL, text)
+            replies.put(ReplyRecord(self._id, digest, system.clock.time() + self._keep_seconds))
+        elif record.digest != digest:
+            raise Refused(REUSED, f"{self._cell.path} has had another message with the ID {self._id!r}")
+        elif self._id in replies.running:
+            return self._wait_for_first_ask()
+        elif self._id not in replies.stashed:
+            return self._repeat_reply(record)
+        replies.stashed.discard(self._id)
+        return await self._run_first_ask(message)
+
+    # Repeats
+
+    def _wait_for_first_ask(self) -> Any:
+        waiting, repeats = self._cell.system.asks.waiting, self._replies.running[self._id]
+        repeats[:] = [*(frame for frame in repeats if read_call(frame[1])[0] in waiting), self._frame]
+        self._saver._release_asker(self._frame, read_call(self._frame[1])[0])
+        return ELSEWHERE
+
+    def _repeat_reply(self, record: ReplyRecord) -> Any:
+        status, body = record.status, record.body
+        if status is None:
+            text = f"{self._cell.path} has begun to handle the ask with the ID {self._id!r}, and has stored no reply"
+            status, body = REFUSED, self._encode_refusal(Refused(UNKNOWN, text))
+        self._saver.reply_when_stored(self._frame, status, body)
+        return ELSEWHERE
+
+    def _release_repeats(self, _: object = None) -> None:
+        """Return the repeats to the mailbox, from which this instance or the key's next instance answers them."""
+        cell = self._cell
+        for frame in reversed(self._replies.running.pop(self._id)):
+            if cell.is_dead():
+                cell.system.dead_letters.publish(cell.path, frame, "stopped")
+            else:
+                cell.box.put_back([frame], urgent=isinstance(frame, UrgentFrame))
+                cell.schedule()
+
+    # The first ask
+
+    async def _run_first_ask(self, message: Any) -> Any:
+        self._replies.running[self._id] = []
+        task = None
+        try:
+            result = await self._saver.receive(message, self._run_handler)
+            if result.__class__ is Later and result.to is None:
+                # Unlike a ``finally`` in the task, the callback also runs if the task is cancelled before it begins.
+                task = result.reply = start_task(self._cell, result.reply, result.name, self._cell.trace)
+                task.add_done_callback(self._release_repeats)
+            return result
+        finally:
+            if task is None:
+                self._release_repeats()
+
+    async def _run_handler(self, message: Any) -> Any:
+        self._saver.has_stashed = False
+        result = await self._record_outcome(self._saver.handler(message), (Refused, MailboxFull))
+        if result.__class__ is Later and result.to is None:
+            result.reply = self._record_outcome(result.reply, (Refused,))
+        elif result is ELSEWHERE and self._saver.has_stashed:
+            if self._id in self._replies.unsaved and not self._saver.has_unsaved_changes():
+                self._replies.remove(self._id)  # The ask has had no effect, so another instance may handle it.
+            else:
+                self._replies.stashed.add(self._id)
+        return result
+
+    async def _record_outcome(self, work: Awaitable[Any], refusals: tuple[type[Exception], ...]) -> Any:
+        """The caller saves the outcome before anything else can run, and thus together with the changes."""
+        try:
+            result = await work
+        except refusals as error:
+            refusal = error if isinstance(error, Refused) else Refused("mailbox full", str(error))
+            if getattr(refusal, "code", None) != ABANDONED:
+                self._put_reply(REFUSED, self._encode_refusal(refusal))
+            raise
+        if result is not ELSEWHERE and result.__class__ is not Later:
+            codec = self._cell.system.codec
+            self._put_reply(OK, codec.encode_reply(codec.find_message_type(self._frame), result))
+        return result
+
+    def _put_reply(self, status: int, body: bytes) -> None:
+        expires = self._cell.system.clock.time() + self._keep_seconds
+        record = self._replies.records[self._id]
+        self._replies.put(msgspec.structs.replace(record, expires=expires, status=status, body=body))
+
+    def _encode_refusal(self, refusal: Refused) -> bytes:
+        return wrap(*encode_refusal(self._cell.system.codec.formats, refusal))

@@ -1,0 +1,177 @@
+"""The stored replies of one instance, and their place among its events in the store.
+
+A reply must be committed with the handler's changes, and only a change of one key is atomic in every store. Replies are
+therefore events of the actor's own key. This module stands between ``ActorState`` and the journal: it adds two kinds of
+events to each change, and removes them from what is loaded.
+
+- ``//replies`` has new and changed records. A stored snapshot is followed by one such event with all records.
+- ``//snapshot`` takes the place of a snapshot that is much smaller than the records, which it would have to repeat.
+
+Both have an extension type as their body. Versions up to 0.6.0 therefore refuse the state, whatever its class
+migrates, and cannot lose a reply.
+"""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+
+import msgspec
+
+from actors.codec import Frame
+from actors.durable.state import MIN_EVENT_BYTES, REPLIES, REPLY_EVENT_PREFIXES, SNAPSHOT
+from actors.durable.store import Change, Stored
+
+MAX_REPLY_BYTES = 8 << 20
+"""The records of one actor. With the events that follow them, they still fit into a frame for a worker process."""
+CHANGE_SHARE = 0.25
+"""The part of a store's largest change that the records may take. Fields, reminders and further events join them."""
+RECORD_BYTES = 32
+"""An upper estimate of the size of a stored record without its ID and reply."""
+INLINE_BYTES = 1 << 10
+"""Records of this size are repeated with each snapshot, however small it is."""
+EXTENSION = 3
+
+_encode = msgspec.msgpack.encode
+
+
+class ReplyRecord(msgspec.Struct, frozen=True, array_like=True, gc=False):
+    """What is stored for one ID. Fields may be appended, with defaults."""
+
+    id: str
+    digest: bytes
+    """Of the message."""
+    expires: float
+    """Unix time."""
+    status: int | None = None
+    """``OK`` or ``REFUSED``; None until there is a reply."""
+    body: bytes = b""
+
+    @property
+    def size(self) -> int:
+        return RECORD_BYTES + len(self.id.encode()) + len(self.body)
+
+
+_decode_records = msgspec.msgpack.Decoder(list[ReplyRecord]).decode
+_decode_event = msgspec.msgpack.Decoder(tuple[str, msgspec.msgpack.Ext]).decode
+
+
+class Replies:
+    """The records of the actor that is stored under ``key``. ``stored_events`` are the events that it has there."""
+
+    def __init__(self, key: str, max_change_bytes: float, stored_events: tuple[int, int] = (0, 0)) -> None:
+        self._key = key
+        self._max_change_bytes = max_change_bytes
+        self.max_bytes = int(min(MAX_REPLY_BYTES, max_change_bytes * CHANGE_SHARE))
+        self.size = 0
+        self.records: OrderedDict[str, ReplyRecord] = OrderedDict()
+        """By ID, the oldest first."""
+        self.unsaved: dict[str, ReplyRecord] = {}
+        self.running: dict[str, list[Frame]] = {}
+        """The IDs whose handler or ``later`` task runs, with the repeats that wait for it."""
+        self.stashed: set[str] = set()
+        """The IDs whose handler has stashed the ask, and runs again for it."""
+        self._event_count, self._appended_bytes = stored_events
+        self._compaction_bytes = MIN_EVENT_BYTES  # the appended size at which a snapshot is due
+        self._has_stored_records = False
+
+    def put(self, record: ReplyRecord) -> None:
+        """Add or replace a record, and include it in the next change."""
+        self.remove(record.id)
+        self.records[record.id] = self.unsaved[record.id] = record
+        self.size += record.size
+
+    def remove(self, ask_id: str) -> None:
+        """Forget a record that has expired or was never stored."""
+        self.unsaved.pop(ask_id, None)
+        self.stashed.discard(ask_id)
+        if (record := self.records.pop(ask_id, None)) is not None:
+            self.size -= record.size
+
+    def remove_expired(self, now: float) -> None:
+        """They leave the store with the next snapshot."""
+        for _ in range(len(self.records)):
+            record = next(iter(self.records.values()))
+            if record.expires > now:
+                return
+            if record.id in self.running:
+                self.records.move_to_end(record.id)
+            else:
+                self.remove(record.id)
+
+    # Loading
+
+    def restore(self, stored: Stored) -> Stored:
+        """Read the records, and return the rest of ``stored``. Raises ``msgspec.MsgspecError``."""
+        state, events = stored.state, []
+        for event in stored.events:
+            if not event.startswith(REPLY_EVENT_PREFIXES):
+                events.append(event)
+                continue
+            name, extension = _decode_event(event)
+            if name == SNAPSHOT:
+                state, events = bytes(extension.data), []
+            else:
+                for record in _decode_records(extension.data):
+                    self.put(record)
+        self.unsaved.clear()
+        follows_snapshot = stored.state is not None and stored.events[0].startswith(REPLY_EVENT_PREFIXES[0])
+        base = stored.events[:1] if follows_snapshot else []
+        self._reset_counts(stored.state or b"", base)
+        self._event_count, self._appended_bytes = len(stored.events), sum(map(len, stored.events[len(base) :]))
+        self._has_stored_records = True
+        return Stored(state, events)
+
+    # Saving
+
+    def needs_snapshot(self) -> bool:
+        """Whether the events have outgrown the last snapshot, or the last stored record has expired."""
+        if self._has_stored_records and not self.records:
+            return True
+        return self._appended_bytes > self._compaction_bytes
+
+    def postpone_snapshot(self) -> None:
+        """Call it if no snapshot can be stored. The events still restore the state."""
+        self._compaction_bytes, self._has_stored_records = max(MIN_EVENT_BYTES, 2 * self._appended_bytes), False
+
+    def add_to_change(self, change: Change | None) -> Change:
+        """The change for the store, which has the actor's ``change`` and the unsaved records."""
+        events = [] if change is None else list(change.events)
+        unsaved, self.unsaved = list(self.unsaved.values()), {}
+        if change is not None and change.state is not None:
+            if self._may_repeat_records(len(change.state) + sum(map(len, events))):
+                base = [_encode_records(list(self.records.values()))] if self.records else []
+                self._reset_counts(change.state, base)
+                self._has_stored_records = bool(base)
+                self.append_events(events)
+                return Change(self._key, change.state, base + events)
+            if self.needs_snapshot():
+                self.postpone_snapshot()
+            events.insert(0, _encode_event(SNAPSHOT, change.state))
+        if unsaved:
+            self._has_stored_records = True
+            events.append(_encode_records(unsaved))
+        return self.append_events(events)
+
+    def append_events(self, events: list[bytes]) -> Change:
+        """The change that appends ``events`` to those in the store."""
+        first, self._event_count = self._event_count, self._event_count + len(events)
+        self._appended_bytes += sum(map(len, events))
+        return Change(self._key, None, events, first)
+
+    def _may_repeat_records(self, change_bytes: int) -> bool:
+        """Whether all records fit into the change, and add no more than a constant factor to what is written."""
+        if self.records and change_bytes + self.size > self._max_change_bytes:
+            return False
+        return self.size <= max(INLINE_BYTES, 2 * change_bytes) or self.needs_snapshot()
+
+    def _reset_counts(self, state: bytes, base: list[bytes]) -> None:
+        self._event_count, self._appended_bytes = len(base), 0
+        self._compaction_bytes = max(MIN_EVENT_BYTES, len(state) + sum(map(len, base)))
+
+
+def _encode_records(records: list[ReplyRecord]) -> bytes:
+    return _encode_event(REPLIES, _encode(records))
+
+
+def _encode_event(name: str, data: bytes) -> bytes:
+    return _encode((name, msgspec.msgpack.Ext(EXTENSION, data)))
