@@ -6,7 +6,8 @@ The library is independent of ``orchestrator``, which is built on it. The number
 - The API: ``message`` (message types), ``actor`` (the base class), ``context`` (what an actor can do), ``ref``
   (addresses), ``system`` (starts and stops everything), ``errors``.
 - Message delivery: ``codec`` (frames), ``trace`` (what caused a message), ``mailbox`` (bounds and overflow policies),
-  ``dead_letters``, ``encoding/`` (pydantic models, time zones, refusals and registered types).
+  ``dead_letters``, ``encoding/`` (pydantic models, time zones, refusals and registered types), ``streamed/``
+  (streamed replies).
 - Life cycle: ``supervision`` (child specs and strategies as data), ``exit`` (why an instance ended), ``timer``,
   ``clock``, ``clock_jumps``.
 - ``_core/``: the private implementation, which runs handlers, and starts, restarts and stops actors.
@@ -60,7 +61,7 @@ from actors.errors import (
 )
 from actors.exit import Exit
 from actors.mailbox import Mailbox, Policy, drop_newest, drop_oldest, fail, keep_latest, wait
-from actors.message import Ask, Message, Shared, Tell
+from actors.message import Ask, Message, Shared, Streamed, Tell
 from actors.patterns.groups import GroupChanged, Groups
 from actors.patterns.machine import IllegalTransition, StateMachine, StateTimeout
 from actors.patterns.many import ask_many
@@ -172,6 +173,7 @@ __all__ = [
     "Strategy",
     "Stream",
     "StreamStatistics",
+    "Streamed",
     "Subscribe",
     "Subscription",
     "Subscriptions",

@@ -29,10 +29,12 @@ from actors.errors import Unpackable
 from actors.log import warn_once
 from actors.message import (
     ID_MARK,
+    STREAM_MARK,
     Ask,
     Identified,
     Message,
     Shared,
+    Streamed,
     Turn,
     find_type,
     register_type_table,
@@ -226,6 +228,8 @@ class Codec:
 
     def _check_decodable(self, cls: type[Message]) -> None:
         """Raise ``Unpackable`` if messages of this type, or the replies to them, could be encoded but not decoded."""
+        if Streamed in cls.__mro__:
+            raise Unpackable(cls.__qualname__, "", "it is a Streamed message: send it with ref.stream")
         try:
             self.get_decoder(cls)
             if issubclass(cls, Ask):
@@ -271,7 +275,7 @@ class Codec:
 
     def _resolve_marked_route(self, envelope: bytes, name: str) -> Route:
         """The route for a ``name`` that no type has, which may be a mark and the name of a type."""
-        for mark in (ID_MARK,):
+        for mark in (ID_MARK, STREAM_MARK):
             if isinstance(name, str) and name.startswith(mark) and name[len(mark) : len(mark) + 2] != "//":
                 route = MarkedRoute(mark, self.resolve_route(self._pack((name.removeprefix(mark), None))))
                 if route.decode is not None and len(self.routes) < MAX_ENVELOPES:

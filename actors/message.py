@@ -14,8 +14,8 @@ R = TypeVar("R")
 R_co = TypeVar("R_co", covariant=True)
 M = TypeVar("M", covariant=True)
 
-ID_MARK = "//id/"
-"""Precedes the type name in the envelope of an ask with an ID. See ``_core.marked``."""
+ID_MARK, STREAM_MARK = "//id/", "//stream/"
+"""Precede the type name in the envelope of an ask with an ID, and of one that opens a stream. See ``_core.marked``."""
 
 _types: dict[str, type[Message]] = {}
 _tables: weakref.WeakSet[TypeTable] = weakref.WeakSet()
@@ -110,6 +110,14 @@ class Ask(Message, Generic[R], wire_name="actors.message.Ask"):
         def _as_ask(self) -> tuple[Self, R]: ...
 
 
+class Streamed(Message, Generic[R], wire_name="actors.message.Streamed"):
+    """A message whose handler returns an async iterator with items of type ``R``. Send it with ``Ref.stream``."""
+
+    if TYPE_CHECKING:
+
+        def _as_streamed(self) -> tuple[Self, R]: ...
+
+
 class Turn(Ask[None], wire_name="actors.message.Turn"):
     """An ask that the library answers when it reaches the front of the mailbox. The actor does not see it."""
 
@@ -143,6 +151,12 @@ class AskOf(Protocol[M, R_co]):
     def _as_ask(self) -> tuple[M, R_co]: ...
 
 
+class StreamedOf(Protocol[M, R_co]):
+    """For type checkers: a ``Streamed`` that is one of the messages ``M``, with its item type."""
+
+    def _as_streamed(self) -> tuple[M, R_co]: ...
+
+
 def find_type(name: str) -> type[Message] | None:
     """The latest message type of this name, or None if this process has not imported its module."""
     return _types.get(name)
@@ -155,9 +169,14 @@ def register_type_table(table: TypeTable) -> None:
 
 def reply_type(cls: type[Message]) -> Any:
     """The reply type of an ``Ask`` subclass; Any if it does not specify one."""
+    return find_type_argument(cls, Ask)
+
+
+def find_type_argument(cls: type, generic: type) -> Any:
+    """The type that ``cls`` passes to its base class ``generic``; Any if it passes none."""
     for base in cls.__mro__:
         for origin in base.__dict__.get("__orig_bases__", ()):
-            if get_origin(origin) is Ask:
+            if get_origin(origin) is generic:
                 (reply,) = get_args(origin)
                 with suppress(Exception):  # A quoted name that is unknown is reported when a decoder needs it.
                     reply = evaluate_annotation(base, reply, include_extras=True)

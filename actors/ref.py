@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import AsyncIterator
+from contextlib import AbstractAsyncContextManager
 from threading import get_ident
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
@@ -15,13 +17,14 @@ from actors.encoding.refusals import decode_refusal
 from actors.encoding.supplement import unwrap
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
 from actors.exit import IDLE, MISSING, Exit
-from actors.message import AskOf, TellOf
+from actors.message import AskOf, StreamedOf, TellOf
 from actors.remoting.errors import UNREADABLE, FrameTooLarge
 
 if TYPE_CHECKING:
     from actors._core.cell import Cell, Watcher
     from actors._core.runtime import Runtime
     from actors.codec import Frame
+    from actors.trace import Trace
 
 _get_current_actor = current.actor.get
 _get_current_cause = current.cause.get
@@ -216,6 +219,25 @@ class Ref(Address, HasDeprecatedMembers, Generic[P]):
         if idle:
             await asyncio.tasks.sleep(0)  # Let supervisors react first, because the caller may ask again at once.
         raise self._build_ask_error(status, body, type(message).__qualname__, deadlines.seconds)
+
+    def stream(
+        self, message: StreamedOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False
+    ) -> AbstractAsyncContextManager[AsyncIterator[R]]:
+        """Send a ``Streamed`` message: ``async with ref.stream(message) as items: async for item in items: ...``.
+
+        ``timeout`` limits the wait until the handler has returned its iterator, but not the wait for an item. Leaving
+        the block closes that iterator. Entering the block and iterating raise what ``ask`` raises.
+        """
+        from actors.streamed.reader import StreamReader  # needed only here
+
+        return StreamReader[R](self, message, timeout, urgent=urgent)
+
+    def _describe_sender(self) -> tuple[str | None, Trace | None]:
+        """The path of the calling actor, if any, and the trace for its message."""
+        sender, trace, spans = _get_current_actor(), current.current_cause(), self._system.spans
+        if sender is not None:
+            return sender.path, trace
+        return None, spans.current() if trace is None and spans is not None else trace
 
     async def _ask_with_id(self, message: AskOf[P, R], ask_id: str, timeout: float | None, urgent: bool) -> R:
         from actors._core.marked import ask_with_id  # needed only here

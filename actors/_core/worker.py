@@ -26,7 +26,7 @@ from actors.codec import Frame, MarkedRoute, MarkReached
 from actors.errors import UNHANDLED, MailboxFull, Refused
 from actors.exit import CANCELLED, CRASHED, KILLED, Exit
 from actors.log import log
-from actors.message import type_name
+from actors.message import STREAM_MARK, type_name
 
 if TYPE_CHECKING:
     from actors._core.runtime import Runtime
@@ -314,6 +314,10 @@ class Workers:
         cell.handled += 1
         if cell.actor is not None and cell.actor._relays_frames:
             receive = cell.receive
+        elif route.mark == STREAM_MARK:
+            from actors.streamed.producer import receive_streamed
+
+            receive = partial(receive_streamed, cell)
         else:
             from actors.durable.once import receive_once
 

@@ -182,6 +182,12 @@ class StateSaver:
         if failure is not None:
             raise failure
 
+    async def wait_until_stored(self) -> None:
+        """Wait for the changes that were saved before, and save no others. Raises ``StoreFailed``."""
+        entry = self._journal.find_pending_entry(self._key)
+        if entry is not None and (failure := await wait_for_commit(entry)) is not None:
+            raise failure
+
     def erase(self) -> None:
         """Delete the stored state with the next save, or immediately in ``stop``. Later changes are not saved."""
         if self.ending:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from traceback import walk_tb
 from typing import Any
 
@@ -28,13 +28,14 @@ class JobHandler:
         actor: Any = cell.actor
         actor.context._job_handler, cell.receive = self, self.receive
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Any, wrapper: Callable[[Any], Any] | None = None) -> Any:
+        """``wrapper`` takes the place of the handler for a stream."""
         frame = self.cell.frame
         if frame is None or not read_call(frame[1])[0]:  # A pool sends each job as an ask.
-            return await self.handler(message)
+            return await (wrapper or self.handler)(message)
         self.deadline = self.cell.system.clock.monotonic() + self._job_seconds
         self.begin_job()
-        return await JobSteps(self, self.handler(message).__await__())
+        return await JobSteps(self, (wrapper or self.handler)(message).__await__())
 
     def begin_job(self) -> None:
         self.cell.system._job_ledger.record_begin(self.cell.path)

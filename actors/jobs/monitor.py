@@ -10,6 +10,7 @@ import socket
 import threading
 import time
 from collections import Counter
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
@@ -137,10 +138,10 @@ class MonitoredHandler(JobHandler):
         self._system = system
         self.is_revoked = False
 
-    async def receive(self, message: Any) -> Any:
+    async def receive(self, message: Any, wrapper: Callable[[Any], Any] | None = None) -> Any:
         if self.cell in self._monitor.jobs.running:  # A pool asks only idle workers, so this message is not a job.
-            return await self.handler(message)
-        return await super().receive(message)
+            return await (wrapper or self.handler)(message)
+        return await super().receive(message, wrapper)
 
     def begin_job(self) -> None:
         if self.is_revoked:

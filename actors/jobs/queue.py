@@ -16,14 +16,14 @@ from actors._core.cell import State
 from actors._core.owned import ELSEWHERE, call_when_asker_leaves
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import unwrap
-from actors.errors import ActorError, Refused
+from actors.errors import UNSUPPORTED, ActorError, Refused
 from actors.exit import MOVED, SHUTDOWN, Exit, describe_error
 from actors.jobs.active import CRASH, ActiveJob
 from actors.jobs.backlog import Backlog, Begin, Due
 from actors.jobs.job import Cancel, Discard, Inspect, JobRecord, JobRules, JobState, ListJobs, Result, Retry, Submit
 from actors.jobs.table import Forget, JobTable
 from actors.jobs.timing import NOT_ADMITTED
-from actors.message import Ask, Progress, find_type
+from actors.message import Ask, Progress, Streamed, find_type
 from actors.patterns.pool import Pool, PoolSize, PoolStatistics, PoolStatus, Shrink
 from actors.ref import Down
 from actors.supervision import ChildSpec, omit_key
@@ -108,6 +108,8 @@ class Jobs(Pool):
                 return msgspec.structs.replace(status, queued=waiting)
             case Shrink():
                 await super().receive(message)
+            case Streamed():
+                raise Refused(UNSUPPORTED, "another attempt would repeat the items of a stream: use a Pool, not Jobs")
             case _:
                 self._accept_direct_job(message)
                 return ELSEWHERE

@@ -7,7 +7,7 @@ import math
 from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 
@@ -24,7 +24,7 @@ from actors.errors import AskTimeout, Refused, StartFailed
 from actors.exit import Exit
 from actors.jobs.handler import JobHandler
 from actors.jobs.timing import NOT_ADMITTED, Admission, JobLedger, JobRun
-from actors.message import Ask, Message, Progress, Tell
+from actors.message import Ask, Progress, Streamed, Tell
 from actors.ref import Down, Ref
 from actors.remoting.placement import Placed
 from actors.supervision import ChildSpec, Intensity, Keyed, child, omit_key, temporary
@@ -131,6 +131,8 @@ class Pool(Actor):
                 queued = sum(not claim.done() for claim in self._pending_claims)
                 return PoolStatistics(self._worker_count, len(self._idle), queued, self._done_count)
             case _:
+                if isinstance(message, Streamed):
+                    message = _StreamedJob(self.context._cell, message)
                 claim, reply_wait = self._claim_worker(), Abandonable()
                 self._report_tell_if_never_started(claim)
                 has_asker_left = call_when_asker_leaves(self.context._cell, partial(_abandon_job, claim, reply_wait))
@@ -240,7 +242,7 @@ class Pool(Actor):
 
     async def _run_job_when_claimed(
         self,
-        message: Message,
+        message: Any,
         claim: asyncio.Future[Ref[Any]],
         has_asker_left: Callable[[], bool],
         reply_wait: Abandonable,
@@ -266,7 +268,7 @@ class Pool(Actor):
         ledger, path = self._ledgers.get(worker.path) or (self.context.system._job_ledger, worker.path)
         return JobRun(ledger, path, self._pool_job_seconds)
 
-    async def _ask_worker(self, worker: Ref[Any], message: Message, reply_wait: Abandonable, run: JobRun) -> Any:
+    async def _ask_worker(self, worker: Ref[Any], message: Any, reply_wait: Abandonable, run: JobRun) -> Any:
         """Let a reserved worker do a job. Kills the worker if the job takes too long.
 
         Abandoning ``reply_wait`` cancels the ask to the worker. The worker stays reserved until it has ended the job.
@@ -274,12 +276,14 @@ class Pool(Actor):
         cell = self.context.system.cell_of(worker)
         instance = None if cell is None else cell.actor
         is_admitted = True
-        run.job_name = f"{type(message).__qualname__} {run.job_name}".rstrip()
+        stream = message if isinstance(message, _StreamedJob) else None
+        message_name = type(message if stream is None else stream.message).__qualname__
+        run.job_name = f"{message_name} {run.job_name}".rstrip()
         try:
             async with run:
                 try:
                     async with reply_wait:
-                        reply = await worker.ask(cast("Ask[Any]", message), None)
+                        reply = await (worker.ask(message, None) if stream is None else stream.relay_from(worker))
                 except Refused as refused:
                     is_admitted = refused.code != NOT_ADMITTED
                     if reply_wait.abandoned and cell is not None:
@@ -292,7 +296,7 @@ class Pool(Actor):
             self._kill_worker(worker, instance, run)
             if reply_wait.abandoned:
                 raise Refused(ABANDONED, "the asker does not wait any more") from None
-            error = AskTimeout(worker.path, type(message).__qualname__, self._pool_job_seconds)
+            error = AskTimeout(worker.path, message_name, self._pool_job_seconds)
             error._setting = f"PoolSize.job_seconds{run.describe_blockers()}"
             raise error from None
         finally:
@@ -363,6 +367,19 @@ class Pool(Actor):
             self._ledgers.pop(worker.path, None)
             await self.context.stop_child(worker)
         self._schedule_shrink()
+
+
+class _StreamedJob:
+    """The current message of the pool, and the reply slot that takes its items."""
+
+    def __init__(self, pool: Cell, message: Streamed[Any]) -> None:
+        self.message = message
+        self._sink: Any = pool.frame and pool.system.asks.waiting.get(read_call(pool.frame[1])[0])
+
+    async def relay_from(self, worker: Ref[Any]) -> None:
+        from actors.streamed.relay import relay_stream  # needed only here
+
+        await relay_stream(worker, self.message, self._sink)
 
 
 def _abandon_job(claim: asyncio.Future[Ref[Any]], reply_wait: Abandonable) -> None:

@@ -7,6 +7,7 @@ from typing import Any, Protocol
 
 from actors._core.asks import OpenAsk, Reply
 from actors.ref import Ref
+from actors.remoting import wire
 
 
 class AskOrigin(Protocol):
@@ -17,6 +18,9 @@ class AskOrigin(Protocol):
     forwarded: dict[int, tuple[Ref[Any], int]]
 
     def complete_ask(self, correlation: int, ask: OpenAsk | None, status: int, body: bytes) -> None: ...
+    def send_stream_frame(self, status: int, correlation: int, body: bytes) -> None: ...
+    def close_relayed_stream(self, slot: object) -> None: ...
+    def is_congested(self) -> bool: ...
     def return_delayed_credit(self, size: int) -> None: ...
     def call_soon(self, function: Callable[[Any], object], argument: Any) -> None: ...
 
@@ -24,7 +28,7 @@ class AskOrigin(Protocol):
 class RemoteAsk:
     """Takes the place of an asker's future and sends the reply over the connection."""
 
-    __slots__ = ("_answered", "_callbacks", "ask", "correlation", "path", "peer", "room")
+    __slots__ = ("_answered", "_callbacks", "ask", "correlation", "grant", "path", "peer", "room")
 
     def __init__(self, peer: AskOrigin, correlation: int, path: bytes) -> None:
         self.peer = peer
@@ -55,6 +59,23 @@ class RemoteAsk:
         callbacks, self._callbacks = self._callbacks, ()
         for function in callbacks:
             self.peer.call_soon(function, self)
+
+    # The ``ItemSink`` of a stream
+
+    @property
+    def is_open(self) -> bool:
+        return hasattr(self, "grant")
+
+    def open_stream(self, grant: Callable[[int], object]) -> None:
+        self.grant = grant  # Other asks never set this attribute.
+        self.add_done_callback(self.peer.close_relayed_stream)
+        self.peer.send_stream_frame(wire.STREAM_OPEN, self.correlation, b"")
+
+    def put_item(self, body: bytes) -> None:
+        self.peer.send_stream_frame(wire.STREAM_ITEM, self.correlation, body)
+
+    def is_congested(self) -> bool:
+        return self.peer.is_congested()
 
 
 class RemoteSenderSlot:

@@ -13,6 +13,8 @@ from actors.remoting.errors import ConnectionViolation
 
 HELLO, PROOF, REFUSE, PING, CREDIT, TELL, ASK, REPLY, WATCH, UNWATCH, DOWN, GOODBYE, CHASE, WITHDRAW = range(1, 15)
 SHARE, LEAVE, LEAVE_SEEN = SHARING = range(15, 18)
+STREAM_OPEN, STREAM_ITEM, STREAM_CREDIT = STREAM_STATUSES = range(16, 19)
+"""Statuses of ``REPLY`` frames that leave their ask open. Only a node that knows the mark of a stream gets them."""
 
 FOREIGN = b"/"
 """Precedes the address of an actor on a third node, to which the receiver is to relay the message."""

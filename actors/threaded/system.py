@@ -6,7 +6,8 @@ import atexit
 import concurrent.futures.thread  # noqa: F401 - see ``_register_exit_hook``
 import os
 import threading
-from collections.abc import Callable, Coroutine, Mapping, Sequence
+from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager
 from functools import partial
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Generic, Self, TypeVar, Unpack, overload
@@ -15,7 +16,7 @@ from actors._core.lifecycle import has_unfinished_stop_hook
 from actors.codec import Address
 from actors.errors import ActorError
 from actors.log import log
-from actors.message import AskOf, TellOf
+from actors.message import AskOf, StreamedOf, TellOf
 from actors.ref import DEFAULT_ASK_SECONDS, Ref
 from actors.threaded.loop_thread import LoopThread
 
@@ -54,6 +55,14 @@ class BlockingRef(Address, Generic[P]):
         if id is not None:  # The ``ask`` of a subclass of ``Ref`` may lack this parameter.
             return self.ref._system._portal.call(self.ref.ask(message, timeout, urgent=urgent, id=id))
         return self.ref._system._portal.call(self.ref.ask(message, timeout, urgent=urgent))
+
+    def stream(
+        self, message: StreamedOf[P, R], timeout: float | None = DEFAULT_ASK_SECONDS, *, urgent: bool = False
+    ) -> AbstractContextManager[Iterator[R]]:
+        """Like ``Ref.stream``: ``with ref.stream(message) as items: for item in items: ...``."""
+        from actors.streamed.reader import StreamReader  # needed only here
+
+        return StreamReader[R](self.ref, message, timeout, urgent=urgent)
 
     def tell(self, message: TellOf[P], *, urgent: bool = False) -> None:
         """Enqueue ``message``. Raises what ``Ref.tell`` raises, and ``SystemClosed``."""

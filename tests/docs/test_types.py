@@ -41,8 +41,17 @@ with Cluster.start() as cluster:
     cluster.list("pods").metadata
     next(cluster.watch("pods")).kind
     cluster.faults.power_off()
+
+from actors import Ref, Streamed
+
+class Generate(Streamed[str]): ...
+
+async def add_words(ref: Ref[Generate], numbers: list[int]) -> None:
+    async with ref.stream(Generate()) as words:
+        async for word in words:
+            numbers.append(word)
 """
-EXPECTED_ERRORS = [f"mistakes.py:{line}" for line in range(5, 9)]
+EXPECTED_ERRORS = [f"mistakes.py:{line}" for line in (*range(5, 9), 17)]
 
 
 def list_defined_names(code):

@@ -8,6 +8,7 @@ from actors import (
     Actor,
     ActorError,
     Ask,
+    BlockingRef,
     Context,
     Durable,
     Job,
@@ -15,6 +16,7 @@ from actors import (
     Keyed,
     PoolSize,
     Ref,
+    Streamed,
     Supervisor,
     System,
     Tell,
@@ -135,6 +137,20 @@ async def spawned_with_keywords(system: System) -> None:
 
 async def work_with_a_typed_ref(jobs: Sums) -> None:
     assert_type(await submit(jobs, Total()), Job[int])
+
+
+class Words(Streamed[str]):
+    pass
+
+
+async def read_a_stream(writer: Ref[Words | Total], blocking: BlockingRef[Words | Total]) -> None:
+    async with writer.stream(Words()) as words:
+        async for word in words:
+            assert_type(word, str)
+    with blocking.stream(Words(), timeout=None) as lines:
+        assert_type(next(lines), str)
+    assert_type(await writer.ask(Total(), id="a"), int)
+    assert_type(blocking.ask(Total(), id="a"), int)
 
 
 async def use_the_blocking_form() -> None:

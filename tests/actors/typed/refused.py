@@ -6,7 +6,7 @@ This file is never run.
 from __future__ import annotations
 
 from actors import Actor, Ask, Context, Keyed, Ref, System, child, submit
-from tests.actors.typed.accepted import Add, Counter, Meter, Names, Other, Sums, Total
+from tests.actors.typed.accepted import Add, Counter, Meter, Names, Other, Sums, Total, Words
 
 
 async def another_message(counter: Sums) -> None:
@@ -77,6 +77,17 @@ class AskForNothing(Ask):  # refused: type-arg
 class WrongLater(Actor):
     async def receive(self, message: Total) -> int:
         return self.context.later(self.context.ref.ask(Names("a")))  # refused: return-value
+
+
+async def the_wrong_use_of_a_stream(writer: Ref[Words | Total], counter: Sums) -> int:
+    await writer.ask(Words())  # refused: arg-type
+    await writer.ask(Total(), id=17)  # refused: arg-type
+    writer.stream(Total())  # refused: arg-type
+    counter.stream(Words())  # refused: arg-type
+    async with writer.stream(Words()) as words:
+        async for word in words:
+            return word  # refused: return-value
+    return 0
 
 
 def the_blocking_form() -> None:

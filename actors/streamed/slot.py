@@ -1,0 +1,75 @@
+"""What both ends of a stream agree on: the window, the item type, and the reply slot that also takes items."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from typing import Any, Protocol
+
+from actors._core.marked import explain_refusal
+from actors.codec import Codec
+from actors.encoding.typed import TypedCodec
+from actors.errors import UNHANDLED, Refused
+from actors.message import STREAM_MARK, Streamed, find_type_argument, type_name
+
+WINDOW_ITEMS = 64
+WINDOW_BYTES = 1 << 20
+"""The producer waits while this many items, or items of this size, are on their way or unread."""
+
+Grant = Callable[[int], object]
+"""Tells the producer that the reader has taken this many further items."""
+
+
+class ItemSink(Protocol):
+    """The reply slot of an ask that opens a stream. The ask's reply ends the stream."""
+
+    def open_stream(self, grant: Grant) -> None:
+        """Called once, before the first item."""
+
+    def put_item(self, body: bytes) -> None: ...
+
+    def is_congested(self) -> bool:
+        """Whether the producer should wait, because the connection has too much to send."""
+        ...
+
+    def done(self) -> bool: ...
+    def add_done_callback(self, function: Callable[[Any], object], /) -> None: ...
+
+
+def get_item_codec(codec: Codec, cls: type) -> TypedCodec:
+    return codec.get_typed_codec(find_type_argument(cls, Streamed), f"{cls.__qualname__} item")
+
+
+class StreamAsk(asyncio.Future[tuple[int, bytes]]):
+    """The ask that opens a stream from the actor at ``ref``, and its reply slot. Subclasses take the items."""
+
+    def __init__(self, ref: Any, message: Any) -> None:
+        super().__init__(loop=ref._system.loop)
+        self.ref = ref
+        self.message_type = type(message)
+        self.is_open = False
+
+    def send(self, body: bytes, *, urgent: bool) -> None:
+        """Send the encoded message. The caller must then call ``close``."""
+        system, (sender, trace) = self.ref._system, self.ref._describe_sender()
+        envelope = system.codec.encode_raw((STREAM_MARK + type_name(self.message_type), sender))
+        self._ask = system.asks.open(None, trace, self)
+        self._room = self.ref._deliver_frame((envelope, self._ask[1], body), urgent)
+
+    def close(self) -> None:
+        """Release the slot. Unless the stream has ended, this cancels its producer."""
+        self.cancel()
+        self.ref._system.asks.close(self._ask)
+        if not isinstance(self._room, bool):
+            self._room.cancel()
+        if (peer := getattr(self.ref, "_peer", None)) is not None:
+            peer.asked.pop(self._ask[0], None)
+
+    def find_error(self) -> Exception | None:
+        """Why the stream, whose ask is answered, has failed. None if it is complete."""
+        status, body = self.result()
+        name = self.message_type.__qualname__
+        if status:
+            error = self.ref._build_ask_error(status, body, name, self._ask[3].seconds)
+            return explain_refusal(error, STREAM_MARK + type_name(self.message_type), "streamed replies")
+        return None if self.is_open else Refused(UNHANDLED, f"{self.ref.path} returned no async iterator for {name}")
