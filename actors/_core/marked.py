@@ -22,7 +22,8 @@ def attach_id(codec: Codec, message: Any, ask_id: str) -> Any:
         raise TypeError(f"expected a string as the ID of an ask, found {type(ask_id).__name__}")
     if not 0 < len(ask_id) <= MAX_ID_CHARACTERS:
         raise ValueError(f"expected an ID of 1 to {MAX_ID_CHARACTERS} characters, found one of {len(ask_id)}")
-    body, cls = codec.encode(message), type(message)
+    cls: Any = type(message)
+    body = codec.encode(message)
     codec._check_decodable(cls)
     return _create_identified_type(cls)(ask_id, body)
 

@@ -27,8 +27,9 @@ Field = tuple[str, str, Any]
 
 def compute_digest(message: Any, encode: Encode) -> bytes:
     """Stored digests depend on this function, so its result for a message must never change."""
-    fields = _encode_fields(message, _list_fields(type(message)) or (), encode)
-    return hashlib.blake2b(encode((type_name(type(message)), fields)), digest_size=DIGEST_BYTES).digest()
+    cls: type = type(message)
+    fields = _encode_fields(message, _list_fields(cls) or (), encode)
+    return hashlib.blake2b(encode((type_name(cls), fields)), digest_size=DIGEST_BYTES).digest()
 
 
 def _encode_value(value: Any, encode: Encode) -> bytes:
@@ -39,9 +40,10 @@ def _encode_value(value: Any, encode: Encode) -> bytes:
         return encode({"set": sorted(_encode_value(item, encode) for item in value)})
     if isinstance(value, list | tuple):
         return encode([_encode_value(item, encode) for item in value])
-    if (fields := _list_fields(type(value))) is not None:
+    cls: type = type(value)
+    if (fields := _list_fields(cls)) is not None:
         with suppress(Exception):  # Only the model or its registered function may be able to encode a field.
-            return encode({type(value).__name__: _encode_fields(value, fields, encode)})
+            return encode({cls.__name__: _encode_fields(value, fields, encode)})
     return encode(value)
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable
 from typing import Any
 
@@ -100,7 +101,7 @@ class IdentifiedAsk:
         task = None
         try:
             result = await self._saver.receive(message, self._run_handler)
-            if result.__class__ is Later and result.to is None:
+            if result.__class__ is Later and not asyncio.isfuture(result.reply):
                 # Unlike a ``finally`` in the task, the callback also runs if the task is cancelled before it begins.
                 task = result.reply = start_task(self._cell, result.reply, result.name, self._cell.trace)
                 task.add_done_callback(self._release_repeats)

@@ -27,12 +27,15 @@ from actors import (
     child,
     temporary,
 )
+from tests.actors.once_scenario import check_asks_take_effect_once
 from tests.actors.power_cut_scenarios import check_jobs_survive_power_cuts, check_state_survives_power_cuts
 from tests.actors.reminder_scenario import check_reminders_take_effect_once
 from tests.actors.remote_scenario import run_remote_scenario
+from tests.actors.replacement_scenario import check_replacements_cost_nothing
 from tests.actors.scene import FAST, Scene
 from tests.actors.service_scenario import check_nothing_is_lost
 from tests.actors.shared_key_scenario import check_key_ownership
+from tests.actors.streamed_scenario import check_streams_end_or_fail
 from tests.actors.workload import (
     GROUP,
     Coin,
@@ -354,4 +357,7 @@ SCENARIOS = (
     check_remote_messaging,
     check_nothing_is_lost,
     check_reminders_take_effect_once,
+    check_asks_take_effect_once,
+    check_streams_end_or_fail,
+    check_replacements_cost_nothing,
 )

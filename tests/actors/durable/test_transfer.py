@@ -1,0 +1,83 @@
+"""The guide's transfer between two accounts neither creates nor loses money, whenever its processes die."""
+
+import asyncio
+import itertools
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from actors import Keyed, System
+from actors.testing import run
+from actors.testing.store import MemorySession
+from tests.actors.durable import guide_bank
+from tests.actors.durable.guide_bank import ask_until_answered, bank, transfer
+from tests.actors.restarts.fleet import Fleet
+
+pytestmark = pytest.mark.slow
+
+MIN_STEPS = 8
+"""Before and after the commits of the salary, the withdrawal, the deposit and the reminder's end."""
+
+
+async def retry_and_read_balances(system):
+    await transfer(system)
+    await asyncio.sleep(120.0)
+    return [await ask_until_answered(system, owner, bank.Balance()) for owner in ("ann", "bob")]
+
+
+def test_a_process_that_is_killed_before_or_after_any_commit_completes_the_transfer_once(tmp_path):
+    """SEMANTICS 22.24"""
+
+    async def recover(path):
+        async with System(store=path) as system:
+            await system.spawn(Keyed(bank.Account), name="accounts")
+            return await retry_and_read_balances(system)
+
+    for step in itertools.count(1):
+        path = tmp_path / f"{step}.db"
+        status = subprocess.call([sys.executable, "-m", guide_bank.__name__, path, str(step)])
+        assert status in (0, -signal.SIGKILL)
+        assert run(recover(path)) == [70, 30], step
+        if status == 0:
+            break
+    assert step > MIN_STEPS
+
+
+@pytest.mark.parametrize("victims", ["a", "b", "ab"])
+def test_the_systems_of_both_accounts_may_die_before_or_after_any_commit(victims):
+    """SEMANTICS 22.24"""
+
+    async def run_with_deaths(fatal_step):
+        fleet, steps = Fleet(), itertools.count(1)
+
+        def take_step():
+            for victim in victims if next(steps) == fatal_step else ():
+                fleet.store.cut.add(victim)
+                fleet.network.partition([victim], set("abc") - {victim})
+
+        class DyingSession(MemorySession):
+            async def commit(self, changes):
+                take_step()
+                await super().commit(changes)
+                take_step()
+                await self.renew()  # A dead system does not learn of its commit.
+
+        fleet.store.session = lambda node: DyingSession(fleet.store, node)
+        async with fleet:
+            for system in fleet.systems.values():
+                await system.spawn(Keyed(bank.Account), name="accounts")
+            for name, owner in (("a", "ann"), ("b", "bob")):
+                await ask_until_answered(fleet.systems[name], owner, bank.Balance())
+            balances = await retry_and_read_balances(fleet.systems["c"])
+            has_died = bool(fleet.store.cut)
+            fleet.heal()
+            return balances, has_died
+
+    for step in itertools.count(1):
+        balances, has_died = run(run_with_deaths(step))
+        assert balances == [70, 30], step
+        if not has_died:
+            break
+    assert step > MIN_STEPS
