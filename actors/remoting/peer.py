@@ -338,45 +338,6 @@ class Peer:
         else:
             self._system.asks.complete(correlation, status, body)
 
-    def _handle_stream_frame(self, status: int, correlation: int, body: bytes) -> None:
-        if status not in wire.STREAM_STATUSES:
-            raise ConnectionViolation("frame", f"expected the status of a reply, found {status}")
-        if status == wire.STREAM_CREDIT:
-            if (slot := self._slots.get(correlation)) is not None and slot.is_open:
-                slot.grant(int.from_bytes(body))
-            return
-        sink: Any = self._system.asks.waiting.get(correlation) if correlation in self.asked else None
-        if sink is None or sink.done():
-            if status == wire.STREAM_OPEN:  # A withdrawal is ignored while its ask waits for credit.
-                self.withdraw_ask(correlation)
-                self.close_relayed_stream(sink)
-        elif not hasattr(sink, "open_stream") or sink.is_open is (status == wire.STREAM_OPEN):
-            raise ConnectionViolation("frame", "expected the items of a stream after its opening")
-        elif status == wire.STREAM_ITEM:
-            sink.put_item(body)
-        else:
-            self.redeliverable_frames.pop(correlation, None)
-            sink.open_stream(lambda items: self.send_stream_frame(wire.STREAM_CREDIT, correlation, items.to_bytes(4)))
-
-    def send_stream_frame(self, status: int, correlation: int, body: bytes) -> None:
-        """Send a frame of ``wire.STREAM_STATUSES``. An item that is too large ends its stream."""
-        if len(body) + wire.REPLY_HEAD.size <= self.frame_bytes:
-            if self.alive:
-                self.connection.write(wire.encode_reply(status, correlation, body))
-        elif (slot := self._slots.get(correlation)) is not None and slot.ask is not None:
-            error = FrameTooLarge("an item", len(body), self.frame_bytes)
-            self._system.asks.withdraw(slot.ask[0])
-            self._system.asks.complete(slot.ask[0], *self._build_too_large_reply(str(error)))
-
-    def is_congested(self) -> bool:
-        """Whether the items of many streams together might otherwise exceed ``Limits.unread_bytes``."""
-        return self.connection.paused
-
-    def close_relayed_stream(self, slot: object) -> None:
-        """Release the slot of a stream whose reader's node is lost, and tell the node of the producer, if any."""
-        if isinstance(slot, RemoteAsk) and slot.ask is not None:
-            self._system.asks.close(slot.ask)
-
     def _is_returned_unhandled(self, ref: Ref[Any], down: bytes) -> bool:
         """Whether the ask has not reached ``ref``. If the reply names another actor, ``ref`` has forwarded the ask."""
         return bool(self._system.codec.decode_value(down)[:3] == [ref.path, MISSING, SYSTEM_STOPS])
@@ -424,6 +385,47 @@ class Peer:
             return _decode_trace(packed)
         except UNREADABLE as error:
             raise ConnectionViolation("frame", f"expected a trace: {error}") from None
+
+    # Streamed replies
+
+    def _handle_stream_frame(self, status: int, correlation: int, body: bytes) -> None:
+        if status not in wire.STREAM_STATUSES:
+            raise ConnectionViolation("frame", f"expected the status of a reply, found {status}")
+        if status == wire.STREAM_CREDIT:
+            if (slot := self._slots.get(correlation)) is not None and slot.is_open:
+                slot.grant(int.from_bytes(body))
+            return
+        sink: Any = self._system.asks.waiting.get(correlation) if correlation in self.asked else None
+        if sink is None or sink.done():
+            if status == wire.STREAM_OPEN:  # A withdrawal is ignored while its ask waits for credit.
+                self.withdraw_ask(correlation)
+                self.close_relayed_stream(sink)
+        elif not hasattr(sink, "open_stream") or sink.is_open is (status == wire.STREAM_OPEN):
+            raise ConnectionViolation("frame", "expected the items of a stream after its opening")
+        elif status == wire.STREAM_ITEM:
+            sink.put_item(body)
+        else:
+            self.redeliverable_frames.pop(correlation, None)
+            sink.open_stream(lambda items: self.send_stream_frame(wire.STREAM_CREDIT, correlation, items.to_bytes(4)))
+
+    def send_stream_frame(self, status: int, correlation: int, body: bytes) -> None:
+        """Send a frame of ``wire.STREAM_STATUSES``. An item that is too large ends its stream."""
+        if len(body) + wire.REPLY_HEAD.size <= self.frame_bytes:
+            if self.alive:
+                self.connection.write(wire.encode_reply(status, correlation, body))
+        elif (slot := self._slots.get(correlation)) is not None and slot.ask is not None:
+            error = FrameTooLarge("an item", len(body), self.frame_bytes)
+            self._system.asks.withdraw(slot.ask[0])
+            self._system.asks.complete(slot.ask[0], *self._build_too_large_reply(str(error)))
+
+    def is_congested(self) -> bool:
+        """Whether the items of many streams together might otherwise exceed ``Limits.unread_bytes``."""
+        return self.connection.paused
+
+    def close_relayed_stream(self, slot: object) -> None:
+        """Release the slot of a stream whose reader's node is lost, and tell the node of the producer, if any."""
+        if isinstance(slot, RemoteAsk) and slot.ask is not None:
+            self._system.asks.close(slot.ask)
 
     # Disconnecting
 
