@@ -77,6 +77,8 @@ class WorkerSettings(msgspec.Struct, frozen=True):
     """Whether ``limits.silence_seconds`` does not apply to the parent."""
     job_descriptors: tuple[int, int] | None = None
     """File descriptors of the socket and the marker of ``jobs.channel``, if the parent has them."""
+    max_change_bytes: float | None = None
+    """The largest change that the parent's store takes, if there is a limit."""
 
 
 class NodeDied(ActorError):
@@ -172,7 +174,7 @@ class NodeProcess(Actor):
         while jobs.admission is not Admission.RETIRING or jobs.stand_ins:
             await jobs.retiring.wait()
             await self.context.clock.sleep(RECHECK_SECONDS)
-        self.context.log.info("a worker process is replaced after an interrupted job", node=self._name)
+        self.context.log.info("a worker process is replaced", node=self._name)
         for task in set(self.context._cell.tasks or ()) - {asyncio.current_task()}:
             task.cancel()  # All other tasks guard or serve the old process.
         jobs.close()
@@ -325,6 +327,7 @@ class NodeProcess(Actor):
             probe_descriptor,
             not limits_silence_of_workers(system.remoting.limits),
             (job_descriptor, marker_descriptor),
+            None if system.journal is None else system.journal.max_change_bytes,  # JSON has null for infinity.
         )
         assert process.stdin is not None, "the process was started with a pipe as stdin"
         process.stdin.write(msgspec.json.encode(settings) + b"\n")
