@@ -25,7 +25,9 @@ OBJECTS = 2000
 REPEATS = 5
 CHANGED_EVERY = 100
 PROGRAM_SECONDS = 300
-CASES = ("first", "repeated", "after changes")
+IDLE_SECONDS = 5.0
+AT_ONCE = "first, at once"
+CASES = (AT_ONCE, "first, after idling", "repeated", "after changes")
 PODS, ROUTES = "/api/v1/namespaces/default/pods", "/apis/bench.example.com/v1/namespaces/default/routes"
 BUILDERS = {PODS: build_pod, ROUTES: build_route}
 TABLE = f"{JSON};as=Table;v=v1;g=meta.k8s.io"
@@ -111,16 +113,22 @@ async def _write(session: aiohttp.ClientSession, method: str, path: str, body: d
         await response.read()
 
 
+async def time_first_read(session: aiohttp.ClientSession, read: Read) -> dict[str, float]:
+    await (await session.get("/livez")).read()  # Opens the connection.
+    return await read(session)
+
+
 async def measure_read(
     session: aiohttp.ClientSession, read: Read, path: str, count: int
 ) -> dict[str, dict[str, float]]:
-    await asyncio.sleep(SETTLE_SECONDS)
-    await (await session.get("/livez")).read()  # Opens the connection.
-    first, *repeated = [await read(session) for _ in range(1 + REPEATS)]
+    """All cases but the first. The read after the changes follows them at once."""
+    await asyncio.sleep(IDLE_SECONDS)
+    first = await time_first_read(session, read)
+    repeated = [await read(session) for _ in range(REPEATS)]
     for obj in map(BUILDERS[path], range(0, count, CHANGED_EVERY)):
         patch = {"metadata": {"labels": {"changed": str(time.time_ns())}}}
         await _write(session, "PATCH", f"{path}/{obj['metadata']['name']}", patch)
-    cases = dict(zip(CASES, ([first], repeated, [await read(session)]), strict=True))
+    cases = dict(zip(CASES[1:], ([first], repeated, [await read(session)]), strict=True))
     return {
         title: {case: statistics.median(sample[title] for sample in samples) for case, samples in cases.items()}
         for title in first
@@ -143,7 +151,9 @@ async def measure_reads(
         await create_objects(session, count)
         for path, reads in reads_by_path.items():
             for read in reads:
-                if restarts:
-                    session = await start_again()
-                rows.update(await measure_read(session, read, path, count))
+                session = await start_again() if restarts else session
+                times_at_once = await time_first_read(session, read)
+                session = await start_again() if restarts else session
+                for title, cases in (await measure_read(session, read, path, count)).items():
+                    rows[title] = {AT_ONCE: times_at_once[title], **cases}
     return rows

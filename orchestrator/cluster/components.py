@@ -419,6 +419,7 @@ class ComponentFactory:
             metrics=self._request_component_metrics,
             degradations=self._request_degradations,
             local_reads=self.local_reads,
+            encodes_ahead=self.is_daemon,
             extra_routes=[
                 *list_ui_routes(self.explain_placement, cluster_name=self.config.name),
                 build_profile_route(self.system.ref("report", self._home)),

@@ -14,6 +14,7 @@ in one process the GET of an object needs none (``reads.local``).
 | ``definitions``, ``deprecations`` | the served resources, and warnings for deprecated ones |
 | ``limits/`` | authorization before a body is read; the memory that one user may hold |
 | ``encoding/`` | request bodies, content negotiation and responses |
+| ``warming/`` | encodes the objects of large kinds while the process is idle |
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |
 | ``pending_writes`` | a write's response goes out before its watch events and the writer's later lists |
 | ``nonresource``, ``documents/``, ``metrics``, ``request_metrics``, ``cluster_info`` | the non-resource paths |

@@ -43,7 +43,7 @@ from orchestrator.apiserver.http.encoding.bodies import (
     parse_patch_type,
     patch_to_msgpack,
 )
-from orchestrator.apiserver.http.encoding.forms import select_form, select_json_form
+from orchestrator.apiserver.http.encoding.forms import Form, select_form, select_json_form
 from orchestrator.apiserver.http.encoding.list_cache import ListCache, ListCacheEntry
 from orchestrator.apiserver.http.encoding.negotiation import JSON, PROTOBUF, YAML, negotiate_media_type
 from orchestrator.apiserver.http.encoding.object_cache import ObjectCache
@@ -103,10 +103,11 @@ from orchestrator.apiserver.http.routing import (
 )
 from orchestrator.apiserver.http.session_requests import SessionRequests
 from orchestrator.apiserver.http.verbs import body_kind
+from orchestrator.apiserver.http.warming.warmer import CacheWarmer
 from orchestrator.apiserver.http.watch_stream import stream_watch
 from orchestrator.apiserver.http.watching import WatchEventEncoder, WatchSink
 from orchestrator.apiserver.http.websocket_streams import is_websocket
-from orchestrator.apiserver.offloading import Offloader
+from orchestrator.apiserver.offloading import Offloader, is_simulated
 from orchestrator.apiserver.reads.item_slices import ItemCollector
 from orchestrator.apiserver.reads.local import LocalReader
 from orchestrator.apiserver.reads.watch import starts_with_current_state
@@ -145,7 +146,8 @@ class HttpServer(Actor):
     stops. ``report`` returns the document for ``podium status``. ``extra_routes`` are served in addition to the
     API's routes, for example the routes of the web page. ``metrics`` returns the metrics of the controllers and the
     scheduler; by default, those of this process are served. ``local_reads`` serves a GET without a message if the API
-    server runs in this process. ``degradations`` returns what does not work, for ``/metrics``.
+    server runs in this process. ``degradations`` returns what does not work, for ``/metrics``. With
+    ``encodes_ahead``, the objects of large kinds are encoded while the process is idle.
     """
 
     def __init__(
@@ -162,7 +164,10 @@ class HttpServer(Actor):
         metrics: Callable[[], Awaitable[list[ComponentMetrics]]] | None = None,
         local_reads: LocalAccess[LocalReader] | None = None,
         degradations: FetchDegradations | None = None,
+        encodes_ahead: bool = False,
     ) -> None:
+        self._encodes_ahead = encodes_ahead
+        self._warmer: CacheWarmer | None = None
         self._component_metrics = metrics
         self._degradation_metrics = DegradationMetrics(degradations)
         self._local_reads = local_reads or LocalAccess()
@@ -202,6 +207,10 @@ class HttpServer(Actor):
         self._port = self._server.listen(await self._bind_sockets(), self._tls).port
         if self._config.keys is not None:
             self._config.keys.retirement_listeners.append(self._end_retired_access)
+        if self._encodes_ahead and not is_simulated(self.context.clock):
+            minor = self._config.features.minor
+            self._warmer = CacheWarmer(self.context, self._api, self._definitions, self._cache, minor)
+            self._warmer.start()
 
     def _end_retired_access(self, issuers: set[object]) -> None:
         """End the watches and terminals that a retired key may have opened. Clients with valid tokens reconnect."""
@@ -381,9 +390,16 @@ class HttpServer(Actor):
             )
             audit_id = self._generate_audit_id() if audit_state is None else audit_state.origin.audit_id
             sink = self.get_sink_factory(resource)
-            result = await stream_watch(exchange, message, encoder, self._slow_readers, self._items, audit_id, sink)
+            note_list = partial(self._note_list, resource, form)
+            result = await stream_watch(
+                exchange, message, encoder, self._slow_readers, self._items, audit_id, sink, note_list
+            )
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
+        if verb is Verb.LIST:
+            self._note_list(resource, form, response)
+        elif response.code == 201 and self._warmer is not None:
+            self._warmer.note_creations(1)
         if ignored_options:
             response = self.warn_of_ignored_options(request, ", ".join(ignored_options), response)
         if request.method == "DELETE" and has_empty_policy(request.query, has_body=has_body):
@@ -391,6 +407,10 @@ class HttpServer(Actor):
         if deprecated := get_deprecation_warning(resource):
             response = msgspec.structs.replace(response, warnings=(deprecated, *response.warnings))
         return await self._encode_response(response, view, resource, None if past is None else past.at, entry)
+
+    def _note_list(self, resource: Resource, form: Form, response: Response) -> None:
+        if self._warmer is not None:
+            self._warmer.note_list(resource, form, response)
 
     def warn_of_ignored_options(self, request: web.BaseRequest, names: str, response: Response) -> Response:
         return msgspec.structs.replace(response, warnings=(*response.warnings, IGNORED_QUERY_WARNING + names))

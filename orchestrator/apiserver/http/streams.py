@@ -41,13 +41,21 @@ class OpenStreams:
         task = asyncio.current_task()
         assert task is not None, "a request is handled by a task"
         self._open[task] = frames
+        try:
+            with self.track_definition(frames, resource):
+                yield
+        finally:
+            del self._open[task]
+
+    @contextmanager
+    def track_definition(self, frames: asyncio.Queue[Any] | None, resource: Resource | None) -> Iterator[None]:
+        """Put ``FinishWatch`` into ``frames`` when the definition of a custom ``resource`` changes."""
         if frames is not None and isinstance(resource, CustomResource):
             self.custom_watches[frames] = resource
             self._on_custom()
         try:
             yield
         finally:
-            del self._open[task]
             if frames is not None:
                 self.custom_watches.pop(frames, None)
 

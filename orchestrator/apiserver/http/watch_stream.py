@@ -46,6 +46,7 @@ async def stream_watch(
     items: ItemCollector,
     audit_id: str,
     make_sink: Callable[[asyncio.Queue[Any]], Actor],
+    on_accepted: Callable[[Response], None],
 ) -> web.StreamResponse | Response:
     """Send the events of the watch ``call``, which the actor of ``make_sink`` receives.
 
@@ -62,6 +63,7 @@ async def stream_watch(
                 return await send_watch_error(request, encoder.view, decode_status(response), audit_id)
             if response.code >= 400:
                 return response
+            on_accepted(response)
             options = call.request.options
             gzip_stream: GzipStream | None = None
 

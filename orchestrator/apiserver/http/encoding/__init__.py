@@ -9,6 +9,7 @@
 | ``lists``, ``sliced_list`` | encode a list in slices |
 | ``tables`` | responses as ``Table`` |
 | ``list_cache``, ``object_cache`` | cache the encoded items of unchanged lists, and encoded objects |
+| ``kept_encodings`` | the encodings of all current objects of a large kind |
 | ``forms``, ``json_cache``, ``protobuf`` | encode a stored object or its metadata as JSON or protobuf |
 | ``conversion`` | converts other responses from JSON to YAML and protobuf |
 | ``metrics_protobuf`` | ``/metrics`` in the protobuf format of Prometheus |

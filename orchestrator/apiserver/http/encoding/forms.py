@@ -25,6 +25,8 @@ class Form(NamedTuple):
     """Whether only the metadata is sent."""
     message: Type | None = None
     """The type of the protobuf message; None for JSON."""
+    owner: tuple[str, str] | None = None
+    """If only the metadata is sent: the API version and the kind of the objects."""
 
     def select_parts(self, items: Sequence[EncodedObject]) -> Sequence[EncodedObject]:
         """The objects without the parts that this form omits."""
@@ -49,5 +51,6 @@ def select_form(resource: Resource, media: MediaType, minor: int) -> Form:
 
 def select_json_form(resource: Resource, media: MediaType) -> Form:
     if media.as_kind:
-        return Form(f"meta.k8s.io/{media.parameters.get('v', 'v1')}", "PartialObjectMetadata", is_partial=True)
+        api_version = f"meta.k8s.io/{media.parameters.get('v', 'v1')}"
+        return Form(api_version, "PartialObjectMetadata", is_partial=True, owner=(resource.api_version, resource.kind))
     return Form(resource.api_version, resource.kind, is_partial=False)
