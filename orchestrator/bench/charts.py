@@ -21,6 +21,7 @@ h2 { font-size: 1.2em; margin-top: 2em; border-bottom: 1px solid #8886; }
 table { border-collapse: collapse; margin: 1em 0; font-variant-numeric: tabular-nums; }
 th, td { padding: .2em .7em; border-bottom: 1px solid #8884; text-align: right; }
 th:first-child, td:first-child { text-align: left; padding-left: 0; }
+pre { font-size: 12px; white-space: pre-wrap; overflow-wrap: anywhere; background: #8882; padding: .7em; }
 figure { margin: 1.5em 0; }
 figcaption { font-weight: 600; }
 svg { width: 100%; font-size: 12px; fill: currentColor; }

@@ -140,6 +140,8 @@ class Response(msgspec.Struct, frozen=True, array_like=True, gc=False):
     """For a request over HTTPS: the uids of its FlowSchema and its PriorityLevelConfiguration."""
     stamp: tuple[int, int] | None = None
     """For a complete list at the current revision: a value that changes whenever its items do."""
+    changed_nothing: bool = False
+    """For a write over HTTPS: whether the object already was as requested, so that nothing was stored."""
 
 
 class RequestOrigin(msgspec.Struct, frozen=True, array_like=True, gc=False):

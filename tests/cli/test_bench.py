@@ -27,6 +27,9 @@ from orchestrator.cli.main import main
         ("run jobs.yaml --context other", "--context needs --kubeconfig"),
         ("compare a.yaml b.yaml --pairs 3", "--pairs must be between 8 and"),
         ("compare a.yaml b.yaml --metric cpu --kubeconfig config", "needs --operator or --controller"),
+        ("compare a.yaml b.yaml --metric writes", "needs --operator or --controller"),
+        ("compare a.yaml b.yaml --metric writes --operator true --kubeconfig config", "does not tell whose requests"),
+        ("run jobs.yaml --fail-if-worse", "--fail-if-worse is not an option of `podium bench run`"),
     ],
 )
 def test_an_option_that_cannot_be_honoured_is_refused(arguments, message, capsys, tmp_path, monkeypatch):

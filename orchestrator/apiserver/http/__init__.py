@@ -18,6 +18,7 @@ in one process the GET of an object needs none (``reads.local``).
 | ``watch_stream``, ``watching``, ``websocket_streams`` | watches; watches and logs over WebSocket |
 | ``pending_writes`` | a write's response goes out before its watch events and the writer's later lists |
 | ``nonresource``, ``documents/``, ``metrics``, ``request_metrics``, ``cluster_info`` | the non-resource paths |
+| ``request_counts`` | the requests of each client, for ``podium bench`` |
 | ``aggregated``, ``history`` | requests for aggregated APIs; reads at an earlier time |
 | ``streams``, ``session_requests`` | end long-running requests when the server stops or their session or node ends |
 

@@ -57,6 +57,8 @@ class Exchange:
     """The caller's token, if the caller is a session of the web page."""
     turn: TimedTurn | None = None
     """The turn of a list or watch, which ends when the objects have been sent."""
+    changed_nothing: bool = False
+    """Whether the request was a write that succeeded without changing its object."""
 
     @property
     def user(self) -> Identity:

@@ -87,6 +87,7 @@ from orchestrator.apiserver.http.nonresource import (
 from orchestrator.apiserver.http.paths import ResourcePath
 from orchestrator.apiserver.http.pending_writes import ORDERED_VERBS, PendingWrites
 from orchestrator.apiserver.http.query import default_manager, parse_boolean, parse_query_options
+from orchestrator.apiserver.http.request_counts import CountRequests, RequestCount, RequestCounter
 from orchestrator.apiserver.http.request_metrics import RequestMetrics
 from orchestrator.apiserver.http.resolution import authorize_request, resolve_verb
 from orchestrator.apiserver.http.routing import (
@@ -183,6 +184,7 @@ class HttpServer(Actor):
         self._cache = ObjectCache()
         self._lists = ListCache()
         self._request_metrics = RequestMetrics()
+        self._request_counter: RequestCounter | None = None
         self._documents = ApiDocuments(lambda: f"{self._host}:{self._port}")
 
     @property
@@ -236,8 +238,13 @@ class HttpServer(Actor):
         finally:
             self._offloader.close()
 
-    async def receive(self, message: ItemSlice) -> bool:
-        return self._items.add_slice(message)
+    async def receive(self, message: ItemSlice | CountRequests) -> bool | list[RequestCount]:
+        if isinstance(message, ItemSlice):
+            return self._items.add_slice(message)
+        if self._request_counter is None:
+            self._request_counter = RequestCounter(message.clients)
+            self._router = Router(self.list_routes(), self.list_middleware())
+        return self._request_counter.list_counts()
 
     # Routing
 
@@ -276,6 +283,7 @@ class HttpServer(Actor):
         """The middleware of the started actor, outermost first."""
         return [
             *([] if self._config.audit is None else [Middleware(audit_request)]),
+            *([] if self._request_counter is None else [Middleware(self._request_counter.count_request)]),
             Middleware(self._request_metrics.measure_request),
             Middleware(add_default_headers),
             Middleware(convert_errors),
@@ -396,6 +404,7 @@ class HttpServer(Actor):
             )
             return await self._encode_response(result, view, resource) if isinstance(result, Response) else result
         response = await self._items.fetch_response(lambda call: self.call_api_server(request, call, seconds), message)
+        exchange.changed_nothing = response.changed_nothing
         if verb is Verb.LIST:
             self._note_list(resource, form, response)
         elif response.code == 201 and self._warmer is not None:

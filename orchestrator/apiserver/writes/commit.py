@@ -9,6 +9,8 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 
+from msgspec.structs import replace
+
 from actors import Clock
 from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
@@ -68,7 +70,9 @@ class WriteCommitter:
         allocating: list[Write] = []
         for write in writes:
             if write.change is None or write.call.options.dry_run:
-                write.respond(_build_response(write, _get_uncommitted_result(write)))
+                response = _build_response(write, _get_uncommitted_result(write))
+                is_remote_no_op = write.change is None and write.call.identity.remote
+                write.respond(replace(response, changed_nothing=True) if is_remote_no_op else response)
             elif write.predecessor is not None and write.predecessor is not _find_last_write(independent, write.key):
                 retries.append(write)  # the write that it builds on was refused, or is committed separately
             elif write.release_allocations is None:

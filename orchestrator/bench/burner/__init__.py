@@ -8,6 +8,7 @@ In reading order:
   ``selected_objects`` (waits for an operator's children)
 - ``latency`` (percentiles and thresholds), ``results`` (the records of the JSON report), ``report`` (text and HTML)
 - ``processes`` (operators and their CPU time), ``own_cluster`` and ``cluster_process`` (the temporary cluster),
-  ``actor_cpu`` (its CPU time by actor), ``operator_start`` (when the operators watch their kinds)
-- ``run`` (one whole run)
+  ``actor_cpu`` (its CPU time by actor), ``operator_start`` (when the operators watch their kinds),
+  ``operator_requests`` (what they send), ``operator_logs`` (what they print)
+- ``run`` (one whole run), ``metrics`` (the figures that can be compared)
 """

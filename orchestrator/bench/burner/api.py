@@ -50,6 +50,17 @@ class ClusterApi:
             self.retries += 1
             await asyncio.sleep(delay)
 
+    async def open_connections(self, count: int) -> None:
+        """Put ``count`` connections into the transport's pool. Each request that is in flight needs a connection."""
+        results = await asyncio.gather(
+            *(self.transport.read_text("/version") for _ in range(count)), return_exceptions=True
+        )
+        for error in results:
+            if isinstance(error, TransportError):
+                raise BenchmarkError(f"no response from {self.transport.access.server}: {error.reason}") from error
+            if isinstance(error, BaseException):
+                raise error
+
     async def send_tolerating(self, request: Request, *codes: int) -> Response | None:
         """Send a request. Returns None if the server refuses the request with one of ``codes``."""
         try:

@@ -1,7 +1,11 @@
 """The process of the temporary cluster. It runs until its standard input ends.
 
 The process reads one line of JSON with its settings, and writes one line with facts about the cluster or an ``error``.
-It then replies to every line with the CPU seconds that each class of actor has used so far.
+It then replies to each line with a line. The ``question`` of a line is one of these:
+
+- ``cpu``: the CPU seconds that each class of actor has used so far.
+- ``credentials``: writes a kubeconfig for each of the ``operators``, and begins to count their requests.
+- ``requests``: the requests of the operators so far.
 """
 
 from __future__ import annotations
@@ -9,18 +13,26 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import time
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, TextIO
 
-from orchestrator.bench.burner.actor_cpu import start_samplers, sum_cpu_seconds
+import msgspec
+
+from orchestrator.apiserver.http.request_counts import CountRequests
+from orchestrator.bench.burner.actor_cpu import REPLY_SECONDS, start_samplers, sum_cpu_seconds
 from orchestrator.bench.served_cluster import serve_cluster
 from orchestrator.cluster.config import ClusterConfig, load, placement
 from orchestrator.cluster.errors import ConfigError, StartError
 from orchestrator.cluster.host.loop import create_event_loop
+from orchestrator.cluster.keys import ADMIN_SPEC, Pki
 from orchestrator.cluster.kubelet_settings import read_node_settings
 from orchestrator.cluster.placement import choose_placement
 from orchestrator.daemon.process import configure_logging, tune_process
+from orchestrator.pki.certificates import CertKeyPair, build_kubeconfig
+from orchestrator.pki.key_directory import issue_certificate
+from orchestrator.private_files import write_private_file
 
 BASE_CONFIG = ClusterConfig(nodes=100, runtime="simulated")
 FIXED_SETTINGS = ("data_dir", "listen", "runtime", "member", "members", "joins", "backup", "manifests", "name")
@@ -41,6 +53,19 @@ def build_config(settings: dict[str, Any]) -> ClusterConfig:
     return replace(config, place=choose_placement(place, config.nodes, lambda: settings["free_cores"]))
 
 
+def issue_credentials(pki: Pki, kubeconfigs: dict[str, str]) -> dict[str, str]:
+    """Give each operator a certificate of its own for the administrator. Returns the names by serial number."""
+    from cryptography.x509 import load_pem_x509_certificate
+
+    assert pki.snapshot is not None
+    pairs = {"": pki.snapshot.admin}
+    for name, path in kubeconfigs.items():
+        pairs[name] = issue_certificate(ADMIN_SPEC, pki.get_serving_authority(), time.time())
+        kubeconfig = build_kubeconfig(pki.url, CertKeyPair(pki.ca_certificate.encode(), b""), pairs[name])
+        write_private_file(Path(path), json.dumps(kubeconfig, indent=2).encode())
+    return {str(load_pem_x509_certificate(pair.certificate).serial_number): name for name, pair in pairs.items()}
+
+
 async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:
     config = build_config(settings)
     async with serve_cluster(config, Path(settings["directory"])) as cluster:
@@ -52,8 +77,17 @@ async def serve_benchmark(settings: dict[str, Any], requests: TextIO) -> None:
             "processes": 1 + len(config.workers),
         }
         print(json.dumps(facts), flush=True)
-        while await asyncio.to_thread(requests.readline):
-            print(json.dumps(await sum_cpu_seconds(samplers)), flush=True)
+        clients: dict[str, str] = {}
+        while line := await asyncio.to_thread(requests.readline):
+            request = json.loads(line)
+            if request["question"] == "cpu":
+                print(json.dumps(await sum_cpu_seconds(samplers)), flush=True)
+                continue
+            if request["question"] == "credentials":
+                assert cluster.pki is not None
+                clients = issue_credentials(cluster.pki, request["operators"])
+            counts = await cluster.system.ref("door").ask(CountRequests(clients), REPLY_SECONDS)
+            print(json.dumps({"counts": msgspec.to_builtins(counts)}), flush=True)
 
 
 def main() -> None:

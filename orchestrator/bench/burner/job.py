@@ -96,6 +96,8 @@ class JobRun:
         self.namespaces: set[str] = set()
         """The namespaces of the written objects. "" stands for objects without a namespace."""
         self.notes: set[str] = set()
+        self.parents_with_children: set[str] = set()
+        """The uids of the job's objects for which the children that ``waitOptions`` selects have become ready."""
         self.started_at = self.ended_at = 0.0
         self._api, self._plan, self._job, self._options, self._group = api, plan, plan.job, options, group
         self._measured_kinds = {measurement.kind for measurement in measurements}
@@ -119,7 +121,7 @@ class JobRun:
         """The time for which the last wait has expected objects in vain. The job's duration does not include it."""
 
     async def prepare(self) -> None:
-        """Do everything that is not measured: discovery, the start of the watches, and the first lists."""
+        """Do everything that is not measured: discovery, the first lists, the watches and the connections."""
         if self._options.watch_pods and self._job.job_type not in ("delete", "read"):
             await self._start_watcher(PODS, "")
             if self._job.churn_config.is_enabled:  # Churn deletes the link between a Deployment and its pods.
@@ -135,6 +137,14 @@ class JobRun:
         if self._job.creates_objects and self._job.pre_create_namespaces:
             for iteration in range(self._job.job_iterations):
                 await self._ensure_namespace(iteration)
+        requests = sum(
+            len(self._selections.get(id(step.spec), [step])) for steps in self._plan.iterations for step in steps
+        )
+        await self._api.open_connections(min(requests, self._options.connections) + 1)  # One more creates namespaces.
+
+    @property
+    def has_unawaited_objects(self) -> bool:
+        return bool(self._unawaited_kinds)
 
     async def execute(self) -> None:
         self.started_at = time.perf_counter()
@@ -381,6 +391,7 @@ class JobRun:
         if not selection.selected_count:
             self.notes.add(f"waitOptions selects no {kind.kind} with the label {RUN_LABEL}.")
         self._idle_seconds = selection.idle_seconds
+        self.parents_with_children |= parents - selection.childless
         if selection.childless:
             self._lacks_children = True
             self.notes.add(

@@ -15,6 +15,7 @@ from orchestrator.apimachinery.encoded import Object
 from orchestrator.bench.burner.api import NOT_FOUND, ClusterApi
 from orchestrator.bench.burner.job import JobRun
 from orchestrator.bench.burner.job_file import POD_STAGES, Job, Measurement
+from orchestrator.bench.burner.readiness import is_custom_group
 from orchestrator.bench.burner.results import JobResult, Latency, ThresholdResult
 from orchestrator.bench.burner.watcher import BEFORE_JOB, Write
 from orchestrator.client.client import decode_response
@@ -180,6 +181,22 @@ async def summarize_job(api: ClusterApi, job: Job, run: JobRun, retries: int) ->
             *(f"The watch of {label} expired, so some latencies are too high." for label in gaps),
         ],
     )
+
+
+def add_reconciled_objects(result: JobResult, run: JobRun, *, has_operators: bool) -> None:
+    """Count an operator's objects. An object that was ready in the response says nothing about the operator."""
+    writes = [write for write in run.writes if is_custom_group(write.kind.group)]
+    if not (writes or has_operators):
+        return
+    writes = writes or run.writes
+    result.objects = len(writes)
+    reconciled = sum(
+        write.uid in run.parents_with_children
+        or (write.done_at is not None and write.done_at <= run.ended_at and not write.was_ready_at_once)
+        for write in writes
+    )
+    if reconciled:
+        result.reconciled_objects, result.reconciled_per_second = reconciled, round(reconciled / result.seconds, 2)
 
 
 def check_thresholds(measurements: Sequence[Measurement], jobs: Sequence[JobResult]) -> Iterator[ThresholdResult]:

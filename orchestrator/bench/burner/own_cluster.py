@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Mapping
 from contextlib import asynccontextmanager, suppress
 from dataclasses import asdict, dataclass
 from functools import cache
@@ -14,7 +14,7 @@ from orchestrator.apimachinery.encoded import encode_part
 from orchestrator.bench.burner.api import ClusterApi, find_target
 from orchestrator.bench.burner.processes import stop_process_group, wait_until_idle
 from orchestrator.bench.burner.readiness import list_stages
-from orchestrator.bench.burner.results import ClusterFacts
+from orchestrator.bench.burner.results import ClusterFacts, OperatorRequests
 from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.failure import BenchmarkError
 from orchestrator.bench.objects import build_pod
@@ -47,7 +47,16 @@ class OwnCluster:
     facts: ClusterFacts
 
     async def read_cpu_seconds_by_actor(self) -> dict[str, float]:
-        return await _exchange_lines(self.process, {})
+        return await _exchange_lines(self.process, {"question": "cpu"})
+
+    async def issue_kubeconfigs(self, paths: Mapping[str, Path]) -> None:
+        """Write a kubeconfig for each operator, by which the cluster tells the operator's requests from others."""
+        operators = {name: str(path) for name, path in paths.items()}
+        await _exchange_lines(self.process, {"question": "credentials", "operators": operators})
+
+    async def read_operator_requests(self) -> list[OperatorRequests]:
+        reply = await _exchange_lines(self.process, {"question": "requests"})
+        return [OperatorRequests(**row) for row in reply["counts"]]
 
     async def prepare(self, api: ClusterApi) -> None:
         """Wait for the nodes and label them. One short-lived pod makes the cluster load its scheduler."""

@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from actors.patterns.tasks import RequestTasks
+from orchestrator.bench.burner.operator_logs import read_last_lines
 from orchestrator.bench.child_process import ChildProcess
 from orchestrator.bench.failure import BenchmarkError
 
@@ -99,7 +100,7 @@ async def run_operator(
 
     async def report_exit() -> None:
         code = await process.wait()
-        last_line = (await asyncio.to_thread(log.read_text, errors="replace")).strip().rpartition("\n")[2]
+        last_line = "".join(read_last_lines(log)[-1:])
         raise BenchmarkError(f"{name} exited with status {code}" + (f": {last_line}" if last_line else ""))
 
     if not hasattr(os, "killpg"):

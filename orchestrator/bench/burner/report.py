@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from html import escape
 from itertools import groupby
 
-from orchestrator.bench.burner.results import JobResult, RunReport
+from orchestrator.bench.burner.results import JobResult, OperatorLog, OperatorRequests, RunReport
 from orchestrator.bench.charts import render_bar_chart, render_line_chart, render_page, render_table
+from orchestrator.terminal.escaping import escape_line, escape_text
 from orchestrator.terminal.table import format_number_table
 
 TEXT_ACTORS = 5
@@ -46,6 +47,11 @@ def describe_job(job: JobResult) -> Iterator[str]:
     if job.pods_per_second is not None:
         rates += f" {job.ready_pods:,} pods ready or succeeded: {job.pods_per_second:,.1f} pods per second."
     yield rates
+    if job.reconciled_objects is not None:
+        share = f" of {job.objects:,}" if job.reconciled_objects != job.objects else ""
+        yield f"{job.reconciled_objects:,}{share} objects reconciled: {job.reconciled_per_second:,.1f} per second."
+    if job.operator_requests == []:
+        yield "The operator sent no requests."
     if job.waited_for_qps and MIN_LIMITED_SHARE <= job.requests_per_second / job.qps_limit <= MAX_LIMITED_SHARE:
         yield f"The job's qps ({job.qps_limit:g}) limits these rates."
     if job.refused_requests:
@@ -65,6 +71,33 @@ def build_latency_table(job: JobResult) -> Table:
     return rows
 
 
+def build_request_tables(job: JobResult) -> Iterator[Table]:
+    """A table for each operator."""
+    for operator, group in groupby(job.operator_requests or (), lambda row: row.client):
+        rows = list(group)
+        header = [f"requests of {operator}", "total", "per object", "conflicts", "changed nothing"]
+        body = [[row.title, *_format_counts([row], job.objects)] for row in rows]
+        yield [header, *body, ["all", *_format_counts(rows, job.objects)]]
+
+
+def _format_counts(rows: Sequence[OperatorRequests], objects: int | None) -> list[str]:
+    requests = sum(row.requests for row in rows)
+    conflicts, unchanged = sum(row.conflicts for row in rows), sum(row.unchanged for row in rows)
+    return [f"{requests:,}", f"{requests / objects:,.2f}" if objects else "-", f"{conflicts:,}", f"{unchanged:,}"]
+
+
+def describe_log(log: OperatorLog) -> str:
+    return f"The log of {log.operator} is in {log.path}." + (" It ends with:" if log.last_lines else "")
+
+
+def format_logs(report: RunReport) -> list[str]:
+    return [
+        line
+        for log in report.operator_logs
+        for line in (escape_line(describe_log(log)), *(f"  {escape_text(line)}" for line in log.last_lines))
+    ]
+
+
 def build_threshold_table(report: RunReport) -> Table:
     rows = [["threshold", "job", "samples", "ms", "limit", "result"]]
     for row in report.thresholds:
@@ -78,6 +111,7 @@ def format_text(report: RunReport) -> str:
     lines = list(describe_conditions(report))
     for job in report.jobs:
         details = [*describe_job(job), *(format_number_table(build_latency_table(job)) if job.latencies else ())]
+        details += [line for table in build_request_tables(job) for line in format_number_table(table)]
         actors = list(job.cpu_seconds_by_actor.items())[:TEXT_ACTORS]
         for title, costs in (("CPU seconds", list(job.cpu_seconds_by_process.items())), ("Busiest actors", actors)):
             if costs:
@@ -93,6 +127,9 @@ def render_html(report: RunReport) -> str:
     if not all(threshold.passed for threshold in report.thresholds):
         sections.append('<p class="error">The run has failed a threshold.</p>')
     sections.append(f"<p>{escape(' '.join(describe_conditions(report)))}</p>")
+    for log in report.operator_logs:
+        lines = escape(escape_text("\n".join(log.last_lines)))
+        sections.append(f"<p>{escape(describe_log(log))}</p>" + (f"<pre>{lines}</pre>" if lines else ""))
     if report.thresholds:
         sections.append(render_table(build_threshold_table(report)))
     sections += [section for job in report.jobs for section in _render_job(job)]
@@ -101,6 +138,7 @@ def render_html(report: RunReport) -> str:
 
 def _render_job(job: JobResult) -> Iterator[str]:
     yield f"<h2>Job {escape(job.name)}</h2><p>{escape(' '.join(describe_job(job)))}</p>"
+    yield from map(render_table, build_request_tables(job))
     if job.latencies:
         yield render_line_chart("Progress", job.timeline, x_label="seconds since the first request", y_label="count")
         yield render_table(build_latency_table(job))

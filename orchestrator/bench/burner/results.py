@@ -27,6 +27,31 @@ class Latency(Struct):
     """The samples whose object was already ready in the response. These samples do not measure its controller."""
 
 
+class OperatorRequests(Struct):
+    """The requests of one operator with one verb for one resource. Outside the resources, ``resource`` is the path."""
+
+    client: str
+    verb: str
+    group: str
+    resource: str
+    subresource: str
+    kind: str
+    requests: int
+    conflicts: int
+    """The responses with the status 409."""
+    unchanged: int
+    """The successful writes that changed nothing."""
+
+    @property
+    def is_write(self) -> bool:
+        return self.verb in ("create", "update", "patch", "apply", "delete", "deletecollection")
+
+    @property
+    def title(self) -> str:
+        name = self.kind or ".".join(filter(None, (self.resource, self.group)))
+        return f"{self.verb} {name}" + (f"/{self.subresource}" if self.subresource else "")
+
+
 class JobResult(Struct):
     name: str
     type: str
@@ -49,6 +74,12 @@ class JobResult(Struct):
     cpu_seconds_by_actor: dict[str, float] = {}
     waited_for_qps: bool = False
     """Whether ``qps_limit`` delayed a request. Requests within the job's ``burst`` are not delayed."""
+    objects: int | None = None
+    """The accepted requests for custom objects. If there are none and an operator runs, those for all objects."""
+    reconciled_objects: int | None = None
+    """Those of ``objects`` that the job saw become ready or disappear."""
+    reconciled_per_second: float | None = None
+    operator_requests: list[OperatorRequests] | None = None
 
 
 class ThresholdResult(Struct):
@@ -74,6 +105,13 @@ class ClusterFacts(Struct):
     """The number of processes of a temporary cluster."""
 
 
+class OperatorLog(Struct):
+    operator: str
+    path: str
+    last_lines: list[str]
+    """The end of the log at the time of a failure; empty if the run has passed."""
+
+
 class RunReport(Struct):
     file: str
     started: str
@@ -83,6 +121,7 @@ class RunReport(Struct):
     thresholds: list[ThresholdResult] = []
     notes: list[str] = []
     errors: list[str] = []
+    operator_logs: list[OperatorLog] = []
 
     @property
     def has_passed(self) -> bool:

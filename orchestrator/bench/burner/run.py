@@ -21,13 +21,21 @@ from orchestrator.bench.burner.api import ClusterApi
 from orchestrator.bench.burner.cleanup import delete_job_objects
 from orchestrator.bench.burner.job import JobRun, LoadOptions
 from orchestrator.bench.burner.job_file import JobFile, load_job_file
-from orchestrator.bench.burner.latency import check_thresholds, summarize_job
+from orchestrator.bench.burner.latency import add_reconciled_objects, check_thresholds, summarize_job
+from orchestrator.bench.burner.operator_logs import keep_log, read_last_lines
+from orchestrator.bench.burner.operator_requests import (
+    BUSY_NOTE,
+    OVERLAP_NOTE,
+    UNKNOWN_SENDER_NOTE,
+    subtract_counts,
+    wait_for_last_request,
+)
 from orchestrator.bench.burner.operator_start import OperatorStart, count_watches
 from orchestrator.bench.burner.own_cluster import ClusterOptions, OwnCluster, start_own_cluster
 from orchestrator.bench.burner.plan import RUN_LABEL, JobPlan, Planner
 from orchestrator.bench.burner.processes import read_cpu_seconds, run_operator
 from orchestrator.bench.burner.readiness import describe_object, list_stages
-from orchestrator.bench.burner.results import ClusterFacts, JobResult, RunReport
+from orchestrator.bench.burner.results import ClusterFacts, JobResult, OperatorRequests, RunReport
 from orchestrator.bench.burner.templates import read_text_file
 from orchestrator.bench.failure import BenchmarkError, open_task_group
 from orchestrator.bench.machine import describe_machine
@@ -61,6 +69,8 @@ class RunOptions:
     timeout_seconds: float = DEFAULT_TIMEOUT_SECONDS
     server_pids: Mapping[str, int] = field(default_factory=dict)
     """Further processes whose CPU time the report includes, by name."""
+    keeps_logs: bool = False
+    """Whether the operators' logs are kept even if the run passes."""
 
 
 class BenchmarkRun:
@@ -88,6 +98,9 @@ class BenchmarkRun:
         self._pids = dict(options.server_pids)
         self._own_cluster: OwnCluster | None = None
         self._operator_start: OperatorStart | None = None
+        self._logs: dict[str, Path] = {}
+        self._last_lines: dict[str, list[str]] = {}
+        """The end of each log before its operator was told to stop."""
         self._describe_activity: Callable[[], str] = str
         """Describes what the run is waiting for, for the message after a timeout."""
         started = datetime.now(UTC).isoformat(timespec="seconds")
@@ -95,6 +108,12 @@ class BenchmarkRun:
 
     async def execute(self) -> RunReport:
         """Run the jobs. After a failure, the report has the error and the results of the jobs that have finished."""
+        with tempfile.TemporaryDirectory(prefix="podium-bench-") as directory:
+            await self._execute_in(Path(directory))
+            self._keep_logs()
+        return self._report
+
+    async def _execute_in(self, directory: Path) -> None:
         report = self._report
         try:
             async with (
@@ -102,7 +121,6 @@ class BenchmarkRun:
                 open_task_group() as group,
                 AsyncExitStack() as stack,
             ):
-                directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="podium-bench-")))
                 api = await self._connect(stack, directory)
                 if self._file.settings.cluster_health:
                     await _check_nodes(api)
@@ -116,7 +134,16 @@ class BenchmarkRun:
             report.errors.append("; ".join(filter(None, (problem, self._describe_activity()))))
         if len(report.jobs) == len(self._plans):
             report.thresholds += check_thresholds(self._file.settings.measurements, report.jobs)
-        return report
+
+    def _keep_logs(self) -> None:
+        report = self._report
+        for name, log in self._logs.items():
+            if log.exists() and log.stat().st_size and (self._options.keeps_logs or not report.has_passed):
+                lines = [] if report.has_passed else self._last_lines.get(name) or read_last_lines(log)
+                report.operator_logs.append(keep_log(name, log, lines))
+
+    def _remember_last_lines(self, name: str) -> None:
+        self._last_lines[name] = read_last_lines(self._logs[name])
 
     def _begin_activity(self, text: str) -> None:
         self._describe_activity = lambda: text
@@ -169,18 +196,30 @@ class BenchmarkRun:
         if not commands:
             return
         baseline = await count_watches(api)
-        kubeconfigs = [options.kubeconfig or directory / "kubeconfig"]
+        variables = await self._prepare_kubeconfigs(list(commands), directory)
+        for number, (name, command) in enumerate(commands.items()):
+            self._begin_activity(f"starting {name}")
+            self._logs[name] = directory / f"operator-{number}.log"
+            operator = run_operator(name, command, variables[name], self._logs[name], group)
+            self._pids[name] = await stack.enter_async_context(operator)
+            stack.callback(self._remember_last_lines, name)
+        self._operator_start = OperatorStart(api, baseline, [self._pids[name] for name in commands])
+
+    async def _prepare_kubeconfigs(self, names: list[str], directory: Path) -> dict[str, str]:
+        """The value of ``$KUBECONFIG`` for each operator."""
+        options = self._options
+        if options.kubeconfig is None:
+            assert self._own_cluster is not None
+            paths = {name: directory / f"operator-{number}.kubeconfig" for number, name in enumerate(names)}
+            await self._own_cluster.issue_kubeconfigs(paths)
+            return {name: str(path.absolute()) for name, path in paths.items()}
+        kubeconfigs = [options.kubeconfig]
         if options.context:  # The first file of $KUBECONFIG decides the context.
             kubeconfigs.insert(0, directory / "context")
             kubeconfigs[0].write_text(
                 json.dumps({"apiVersion": "v1", "kind": "Config", "current-context": options.context})
             )
-        variable = os.pathsep.join(str(path.absolute()) for path in kubeconfigs)
-        for number, (name, command) in enumerate(commands.items()):
-            self._begin_activity(f"starting {name}")
-            operator = run_operator(name, command, variable, directory / f"operator-{number}.log", group)
-            self._pids[name] = await stack.enter_async_context(operator)
-        self._operator_start = OperatorStart(api, baseline, [self._pids[name] for name in commands])
+        return dict.fromkeys(names, os.pathsep.join(str(path.absolute()) for path in kubeconfigs))
 
     async def _run_jobs(self, api: ClusterApi) -> None:
         creating_plans = [plan for plan in self._plans if plan.job.creates_objects]
@@ -210,6 +249,7 @@ class BenchmarkRun:
                 run.notes |= await self._operator_start.wait_for_watches(plan, self._begin_activity)
             self._describe_activity = lambda: f"{job.name}: {run.describe_pending_objects()}"
             await run.prepare()
+            requests_before = await self._read_operator_requests()
             cpu_before = await self._read_cpu_seconds()
             await run.execute()
             process_cpu, actor_cpu = map(_subtract_seconds, await self._read_cpu_seconds(), cpu_before)
@@ -217,10 +257,30 @@ class BenchmarkRun:
             run.close()
         result = await summarize_job(api, job, run, api.retries - earlier_retries)
         result.cpu_seconds_by_process, result.cpu_seconds_by_actor = process_cpu, actor_cpu
+        add_reconciled_objects(result, run, has_operators=self._operator_start is not None)
+        if self._own_cluster is None and result.objects is not None and UNKNOWN_SENDER_NOTE not in self._report.notes:
+            self._report.notes.append(UNKNOWN_SENDER_NOTE)
         self._report.jobs.append(result)
         self._report.thresholds += check_thresholds(job.measurements, [result])
         if job.creates_objects and job.verify_objects:
             await self._verify_objects(api, plan, run, result)
+        if self._own_cluster is not None and requests_before is not None:
+            # A job that does not wait for its objects is meant to overlap the next job.
+            if plan is not self._plans[-1] and run.has_unawaited_objects:
+                result.notes.append(OVERLAP_NOTE)
+            else:
+                self._begin_activity(f"{job.name}: waiting for the operator's last request")
+                if not await wait_for_last_request(self._own_cluster.read_operator_requests):
+                    result.notes.append(BUSY_NOTE)
+            result.operator_requests = subtract_counts(
+                await self._own_cluster.read_operator_requests(), requests_before
+            )
+
+    async def _read_operator_requests(self) -> list[OperatorRequests] | None:
+        """None if the run has no operators, or if its cluster cannot count their requests."""
+        if self._own_cluster is None or self._operator_start is None:
+            return None
+        return await self._own_cluster.read_operator_requests()
 
     async def _read_cpu_seconds(self) -> tuple[dict[str, float], dict[str, float]]:
         """The CPU time so far, by process and by actor."""

@@ -7,13 +7,14 @@ import asyncio
 import shlex
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
 
 from orchestrator.bench.burner.job import LoadOptions
 from orchestrator.bench.burner.own_cluster import ClusterOptions
-from orchestrator.bench.burner.report import format_text, render_html
+from orchestrator.bench.burner.report import format_logs, format_text, render_html
 from orchestrator.bench.burner.results import RunReport
 from orchestrator.bench.burner.run import DEFAULT_TIMEOUT_SECONDS, BenchmarkRun, RunOptions
 from orchestrator.cli.bench.options import refuse_options
@@ -26,7 +27,7 @@ OWN_CLUSTER_STALL_SECONDS = 10.0
 
 
 def run_benchmark(options: argparse.Namespace) -> int:
-    run_options = build_run_options(options, Path(options.operands[0]), ProgressLine().show)
+    run_options = replace(build_run_options(options, Path(options.operands[0]), ProgressLine().show), keeps_logs=True)
     report = execute_run(run_options, prepare_run(run_options))
     if options.json:
         options.json.write_bytes(msgspec.json.encode(report) + b"\n")
@@ -34,9 +35,15 @@ def run_benchmark(options: argparse.Namespace) -> int:
         options.html.write_text(render_html(report), encoding="utf-8")
     if report.jobs:
         print(format_text(report), flush=True)
+    print_logs(report)
     if report.errors:
         raise CommandError("\n".join(f"podium bench: {error}" for error in report.errors))
     return 0 if report.has_passed else 1
+
+
+def print_logs(report: RunReport) -> None:
+    for line in format_logs(report):
+        print(line, file=sys.stderr)
 
 
 def prepare_run(options: RunOptions) -> BenchmarkRun:

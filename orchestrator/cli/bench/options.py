@@ -19,7 +19,7 @@ RUN_OPTIONS = (
 )
 OPTIONS_BY_BENCHMARK = {
     "run": (*COMMON_OPTIONS, *RUN_OPTIONS),
-    "compare": (*COMMON_OPTIONS, *RUN_OPTIONS, "pairs", "metric"),
+    "compare": (*COMMON_OPTIONS, *RUN_OPTIONS, "pairs", "metric", "fail_if_worse"),
     "reconcile": (*COMMON_OPTIONS, *RECONCILE_OPTIONS, "data_dir", "profile"),
 }
 OPERANDS_BY_BENCHMARK = {"run": (1, "one job file"), "compare": (2, "two configurations"), "reconcile": (0, "no file")}
@@ -68,8 +68,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--pairs", type=parse_count, help="compare: the most pairs of runs (default 40)")
     group.add_argument(
         "--metric",
-        choices=("seconds", "cpu"),
-        help="compare: the duration of the jobs (default), or the CPU time of the cluster and the operators",
+        choices=("seconds", "cpu", "rate", "requests", "writes", "conflicts", "unchanged"),
+        help="compare: the duration of the jobs (default), the CPU time of the cluster and the operators, the objects "
+        "reconciled per second, or the operators' requests, writes, conflicts or unchanged writes for each object",
+    )
+    group.add_argument(
+        "--fail-if-worse", action="store_true", default=None, help="compare: exit with 1 if B is proven worse than A"
     )
     _add_reconcile_arguments(parser.add_argument_group("options of reconcile"))
 

@@ -120,6 +120,7 @@ async def test_each_type_of_job_reports_the_delays_of_the_operator_but_not_its_s
         ended_before = min(seen_at for name, seen_at, _ in log if name in order[position + 1 :])
         assert seconds <= job.seconds <= ended_before - began_after, job.name
         assert (job.requests, job.requests_per_second) == (requests, pytest.approx(requests / job.seconds, abs=0.01))
+        assert (job.objects, job.reconciled_objects) == (requests, None if latency is None else requests), job.name
         rows = {row.stage: row for row in job.latencies}
         stages = {"read": [], "delete": ["Done"]}.get(job.name, ["Done", "Ready"])
         assert rows.keys() == {"Response", *stages}, job.name
@@ -141,6 +142,9 @@ async def test_a_status_without_a_generation_is_noted_beside_the_figure_and_pass
     assert "Their status has no observedGeneration" in format_text(report)
     assert f"Site Done ({SITES} already ready)" in format_text(report)
     assert not report.has_passed
+    assert [job.reconciled_objects for job in report.jobs] == [SITES, None]
+    assert [job.operator_requests for job in report.jobs] == [None, None]
+    assert format_text(report).count("requests are not counted") == 1
 
 
 @pytest.mark.real_loop
@@ -172,6 +176,7 @@ async def test_a_job_waits_until_each_of_its_objects_has_a_ready_child(cluster, 
     job["objects"][0]["waitOptions"] = selection
     report, _ = await asyncio.gather(run_jobs(job, operators=[]), adopt_sites(cluster, SITES))
     assert report.jobs[0].seconds >= 0.4 * SITES
+    assert report.jobs[0].reconciled_objects == SITES
     assert report.jobs[0].notes == []
 
 

@@ -5,15 +5,19 @@ import json
 import os
 import signal
 import sys
+import tempfile
+import time
 from contextlib import aclosing
 from dataclasses import replace
 from pathlib import Path
 
+import aiohttp
 import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
-from orchestrator.bench.burner.job import LoadOptions
-from orchestrator.bench.burner.report import describe_job, format_text, render_html
+from orchestrator.bench.burner import operator_start
+from orchestrator.bench.burner.job import JobRun, LoadOptions
+from orchestrator.bench.burner.report import describe_job, format_logs, format_text, render_html
 from orchestrator.bench.burner.run import BenchmarkRun, RunOptions
 from orchestrator.client.kinds import CONFIGMAPS, NAMESPACES, PODS, Kind
 
@@ -176,6 +180,38 @@ async def test_a_job_that_cannot_finish_ends_with_the_cause(run_jobs):
         build_pod_job("slow"), operators=[[sys.executable, "-S", "-c", "raise SystemExit('no luck')"]]
     )
     assert report.errors[0].endswith("exited with status 1: no luck")
+
+
+async def test_a_failed_job_keeps_the_operators_log_and_shows_its_end_as_text(run_jobs, tmp_path, monkeypatch):
+    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(operator_start, "WATCH_SECONDS", 0.01)
+    script = r"trap 'seq 100; exit' TERM; echo first; seq 100; printf '\033[2J<b>\377 KeyError\n'; sleep 600 & wait"
+    report = await run_jobs(build_pod_job("slow", maxWaitTimeout="100ms"), operators=[["sh", "-c", script]])
+    (log,) = report.operator_logs
+    assert Path(log.path).read_bytes().startswith(b"first\n")
+    assert Path(log.path).stat().st_mode & 0o077 == 0
+    lines = format_logs(report)
+    assert log.path in lines[0]
+    assert (len(lines), lines[-1]) == (31, "  ^[[2J<b>\ufffd KeyError")
+    assert "^[[2J&lt;b&gt;\ufffd KeyError</pre>" in render_html(report)
+
+
+async def test_a_job_opens_its_connections_before_its_clock_starts(run_jobs, monkeypatch):
+    opened_at, runs = [], []
+    create_connection, execute = aiohttp.TCPConnector._create_connection, JobRun.execute
+
+    async def record_connection(*args, **options):
+        connection = await create_connection(*args, **options)
+        opened_at.append(time.perf_counter())
+        return connection
+
+    monkeypatch.setattr(aiohttp.TCPConnector, "_create_connection", record_connection)
+    monkeypatch.setattr(JobRun, "execute", lambda run: runs.append(run) or execute(run))
+    job = build_pod_job(jobIterations=12, namespacedIterations=False, waitWhenFinished=False)
+    report = await run_jobs(job, load=LoadOptions(connections=8, watch_pods=False))
+    assert report.errors == []
+    assert sum(moment < runs[0].started_at for moment in opened_at) >= 8
+    assert [moment for moment in opened_at if runs[0].started_at <= moment <= runs[0].ended_at] == []
 
 
 async def test_a_timeout_names_the_job_and_an_object_that_is_not_ready(run_jobs, monkeypatch):

@@ -1,0 +1,1 @@
+"""Operators of Greetings that make one needless write and cause one conflict for each object."""
