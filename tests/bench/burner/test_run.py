@@ -187,11 +187,11 @@ async def test_a_failed_job_keeps_the_operators_log_and_shows_its_end_as_text(ru
     monkeypatch.setattr(operator_start, "WATCH_SECONDS", 0.01)
     script = r"trap 'seq 100; exit' TERM; echo first; seq 100; printf '\033[2J<b>\377 KeyError\n'; sleep 600 & wait"
     report = await run_jobs(build_pod_job("slow", maxWaitTimeout="100ms"), operators=[["sh", "-c", script]])
-    (log,) = report.operator_logs
-    assert Path(log.path).read_bytes().startswith(b"first\n")
-    assert Path(log.path).stat().st_mode & 0o077 == 0
+    (kept,) = tmp_path.glob("podium-operator-*.log")
+    assert kept.read_bytes().startswith(b"first\n")
+    assert kept.stat().st_mode & 0o077 == 0
     lines = format_logs(report)
-    assert log.path in lines[0]
+    assert str(kept) in lines[0]
     assert (len(lines), lines[-1]) == (31, "  ^[[2J<b>\ufffd KeyError")
     assert "^[[2J&lt;b&gt;\ufffd KeyError</pre>" in render_html(report)
 
