@@ -32,17 +32,25 @@ runs:
       with:
         python-version: "3.13"
         update-environment: false
-    - name: Install Podium
+    - id: install
+      name: Install Podium
       shell: bash
       env:
         PYTHON: ${{ steps.python.outputs.python-path }}
       run: |
         home="$RUNNER_TEMP/podium"
         if [ ! -e "$home/bin/podium" ]; then
+          mkdir -p "$home/bin"
+          # On a self-hosted runner, Python is not in the directory for which it was built, and misses its library.
+          prepare=:
+          if ! "$PYTHON" -c 'import ssl, venv' 2>/dev/null; then
+            printf -v prepare 'export LD_LIBRARY_PATH=%q${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}' "${PYTHON%/bin/*}/lib"
+          fi
+          eval "$prepare"
           "$PYTHON" -m venv "$home/venv"
           "$home/venv/bin/pip" install --quiet --constraint "$GITHUB_ACTION_PATH/requirements.lock" "$GITHUB_ACTION_PATH"
-          mkdir -p "$home/bin"
-          ln -s "$home/venv/bin/podium" "$home/bin/podium"
+          printf '#!/usr/bin/env bash\n%s\nexec %q "$@"\n' "$prepare" "$home/venv/bin/podium" > "$home/bin/podium"
+          chmod +x "$home/bin/podium"
           echo "$home/bin" >> "$GITHUB_PATH"
         fi
     - if: ${{ (inputs.run == '') == (inputs.explore == '') }}

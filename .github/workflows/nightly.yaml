@@ -36,7 +36,7 @@ jobs:
         with:
           go-version: "1.26"
           cache: false
-      - uses: mamba-org/setup-micromamba@add3a49764cedee8ee24e82dfde87f5bc2914462 # v2.0.7
+      - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
       - uses: ./.github/actions/prepare-runner
       - run: .ci/run --full --shard ${{ matrix.shard }}/${{ strategy.job-total }}
       - uses: actions/upload-artifact@b7c566a772e6b6bfb58ed0dc250532a479d7789f # v6.0.0
