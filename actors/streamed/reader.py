@@ -43,8 +43,9 @@ class ItemBuffer(StreamAsk):
 
     def create_waiter(self) -> asyncio.Future[None]:
         """A future that is done when the stream opens, gets an item or ends."""
-        self._waiters = [*(waiter for waiter in self._waiters if not waiter.done()), self.get_loop().create_future()]
-        return self._waiters[-1]
+        waiter = self.reply.get_loop().create_future()
+        self._waiters = [*(other for other in self._waiters if not other.done()), waiter]
+        return waiter
 
     def wake(self, _: object = None) -> None:
         while self._waiters:
@@ -55,7 +56,7 @@ class ItemBuffer(StreamAsk):
         """Returns False at the end of the stream. Raises the error with which the stream has failed."""
         while not self.items and not self.done():
             await self.create_waiter()
-        if self.cancelled():
+        if self.reply.cancelled():
             raise _build_closed_error()
         if not self.items and (error := self.find_error()) is not None:
             raise error
@@ -149,7 +150,7 @@ class StreamReader(Generic[T]):
         finally:
             if timer is not None:
                 timer.cancel()
-        if not buffer.is_open and not buffer.cancelled():
+        if not buffer.is_open and not buffer.reply.cancelled():
             failure = buffer.find_error() if buffer.done() else None
             raise failure or AskTimeout(self._ref.path, cls.__qualname__, self._timeout or 0.0)
 

@@ -30,7 +30,7 @@ async def relay_stream(worker: Any, message: Any, sink: ItemSink) -> None:
     ask = RelayedAsk(worker, message, sink)
     ask.send(worker._system.codec.encode(message), urgent=False)
     try:
-        await ask
+        await ask.reply
     finally:
         ask.close()
     if (error := ask.find_error()) is not None:

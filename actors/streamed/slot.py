@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable
 from typing import Any, Protocol
 
+from actors._core.asks import Reply
 from actors._core.marked import explain_refusal
 from actors.codec import Codec
 from actors.encoding.typed import TypedCodec
@@ -40,14 +41,23 @@ def get_item_codec(codec: Codec, cls: type) -> TypedCodec:
     return codec.get_typed_codec(find_type_argument(cls, Streamed), f"{cls.__qualname__} item")
 
 
-class StreamAsk(asyncio.Future[tuple[int, bytes]]):
+class StreamAsk:
     """The ask that opens a stream from the actor at ``ref``, and its reply slot. Subclasses take the items."""
 
     def __init__(self, ref: Any, message: Any) -> None:
-        super().__init__(loop=ref._system.loop)
+        self.reply: asyncio.Future[Reply] = ref._system.loop.create_future()
         self.ref = ref
         self.message_type = type(message)
         self.is_open = False
+
+    def done(self) -> bool:
+        return self.reply.done()
+
+    def set_result(self, reply: Reply) -> None:
+        self.reply.set_result(reply)
+
+    def add_done_callback(self, function: Callable[[Any], object]) -> None:
+        self.reply.add_done_callback(function)
 
     def send(self, body: bytes, *, urgent: bool) -> None:
         """Send the encoded message. The caller must then call ``close``."""
@@ -58,7 +68,7 @@ class StreamAsk(asyncio.Future[tuple[int, bytes]]):
 
     def close(self) -> None:
         """Release the slot. Unless the stream has ended, this cancels its producer."""
-        self.cancel()
+        self.reply.cancel()
         self.ref._system.asks.close(self._ask)
         if not isinstance(self._room, bool):
             self._room.cancel()
@@ -67,7 +77,7 @@ class StreamAsk(asyncio.Future[tuple[int, bytes]]):
 
     def find_error(self) -> Exception | None:
         """Why the stream, whose ask is answered, has failed. None if it is complete."""
-        status, body = self.result()
+        status, body = self.reply.result()
         name = self.message_type.__qualname__
         if status:
             error = self.ref._build_ask_error(status, body, name, self._ask[3].seconds)

@@ -6,6 +6,7 @@ import random
 import pytest
 
 from actors import Ask, Durable, Refused, StoreFailed, System, Tell, unlimited
+from actors.durable.store import Change
 from actors.testing import MemoryStore
 from tests.actors.durable.till import TILLS, Pay, Till, Total
 
@@ -149,3 +150,14 @@ async def test_fields_events_reminders_and_replies_of_any_size_survive_restarts_
             earlier = rng.randrange(len(sent))
             assert int(await till.ask(sent[earlier], None, id=str(earlier))) == earlier + 1
             assert await till.ask(Total()) == len(sent) + len(text) + sum(note.reminds for note in sent)
+
+
+async def test_the_first_stored_form_of_replies_opens():
+    """SEMANTICS 22.9"""
+    replies = "92a92f2f7265706c696573c71b039195a161c408595b9b4efa8b2028cb7ff000000000000000c40105"
+    snapshot = "92aa2f2f736e617073686f74d70381a5746f74616c0c"
+    store = MemoryStore()
+    store.apply([Change("till", bytes.fromhex("81a5746f74616c05"), [bytes.fromhex(replies), bytes.fromhex(snapshot)])])
+    async with System(store=store) as system:
+        till = await system.spawn(Till, name="till")
+        assert (await till.ask(Pay(5), id="a"), await till.ask(Total())) == (5, 12)
