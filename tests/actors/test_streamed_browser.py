@@ -14,7 +14,7 @@ import uvicorn
 from actors import Keyed
 from tests.support.polling import wait_until
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 GUIDE = Path(__file__).parents[2] / "docs/guides/actors-in-services.md"
 

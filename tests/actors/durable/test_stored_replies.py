@@ -13,7 +13,7 @@ from tests.actors.durable.till import TILLS, Pay, Total
 from tests.e2e.binaries import needs_program
 from tests.store import etcd
 
-pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
+pytestmark = [pytest.mark.slow, pytest.mark.real_loop]
 
 LEASE_SECONDS = 300
 
