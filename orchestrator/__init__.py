@@ -1,4 +1,4 @@
-"""Kubernetes played by a cast of actors: the real API, control plane and nodes in one process.
+"""Kubernetes in Python, for tests and local clusters: the real API, control plane and nodes in one process.
 
 Applications and tests start at ``embedding`` (``from orchestrator import Cluster``). A package imports only the
 packages that follow it here:

@@ -79,16 +79,16 @@ def arguments(parser: argparse.ArgumentParser) -> None:
         type=int,
         default=1,
         metavar="N",
-        help="N daemons that are one control plane and outlive the loss of less than half of them (with --detach)",
+        help="start a highly available control plane of N members (with --detach)",
     )
-    parser.add_argument("--store", metavar="URL", help="etcd://HOST:PORT[,...]: keep the state in an etcd that runs")
+    parser.add_argument("--store", metavar="URL", help="etcd://HOST:PORT[,...]: use an existing etcd")
     parser.add_argument(
         "--place",
         metavar="PART=PROCESS,...",
         help="worker processes, such as scheduler=worker, api-server=each or none (default: chosen from 100 nodes on)",
     )
     parser.add_argument(
-        "--join", type=Path, metavar="DIR", help="be the member whose directory podium store member add has made"
+        "--join", type=Path, metavar="DIR", help="start the member that `podium store member add` prepared in DIR"
     )
     parser.add_argument(
         "--manifests",

@@ -71,5 +71,5 @@ def _load_stopped_member(options: argparse.Namespace) -> MemberState:
         raise CommandError(f"{command}: member {state.member} was removed from its control plane")
     if datadir.read_process_id(contents.path) is not None:
         stop = format_podium_command("down --keep-containers", contents.path)
-        raise CommandError(f"{command}: member {state.member} runs; `{stop}` stops it")
+        raise CommandError(f"{command}: member {state.member} is still running; stop it with `{stop}`")
     return state
