@@ -13,9 +13,10 @@ from orchestrator.cli.doctor.findings import Finding, report_error, report_ok, r
 from orchestrator.cli.status_view import format_bytes
 from orchestrator.cluster.host.disk_reserve import RESERVE_BYTES
 from orchestrator.cluster.host.privileges import may_change_network
+from orchestrator.cluster.network.service_range import read_stored_ranges
 from orchestrator.cluster.nodes.engine_advice import check_storage_driver
 from orchestrator.cluster.nodes.engines import check_cri, check_docker, check_podman
-from orchestrator.cluster.owner_labels import PODMAN_MARKER
+from orchestrator.cluster.owner_labels import NETWORK_DIRECTORY, PODMAN_MARKER
 from orchestrator.daemon import datadir
 from orchestrator.daemon.runtime_choice import read_last_runtime
 from orchestrator.extras import format_install_command
@@ -23,6 +24,7 @@ from orchestrator.kubelet.runtime.cri.address import is_installed
 from orchestrator.kubelet.runtime.docker.engine import DockerEngine
 from orchestrator.kubelet.runtime.docker.podman import get_shared_service, may_use_podman
 from orchestrator.kubelet.runtime.errors import RuntimeFailure
+from orchestrator.machine_network.router_state import RouterMode, read_router_state
 
 LOW_DISK_BYTES = 1024**3
 MIN_OPEN_FILES = 4096
@@ -49,7 +51,10 @@ def check_machine(data_dir: Path) -> Iterator[Finding]:
     runtime = next(filter(None, map(read_last_runtime, daemon_dirs)), "")
     if runtime != "simulated":
         yield from _check_runtime(runtime, uses_podman=os.path.exists(data_dir / PODMAN_MARKER))
-        yield _check_network(runtime)
+        if may_change_network():
+            yield _check_nftables()
+        else:
+            yield from check_network_without_root(runtime, data_dir)
     yield from _check_file_limit()
 
 
@@ -106,13 +111,21 @@ def _check_storage(engine: DockerEngine) -> Iterator[Finding]:
         yield report_warning("image storage", *warning)
 
 
-def _check_network(runtime: str) -> Finding:
-    if not may_change_network() and runtime == "process":
-        message = "this user may not change the network, so pods have neither cluster DNS nor NetworkPolicies"
-        return report_warning("network", message, "use the docker runtime for DNS, or run Podium as root for both")
-    if not may_change_network():
-        message = "this user may not change the network, so NetworkPolicies are not enforced"
-        return report_warning("network", message, "run Podium as root if you need NetworkPolicies")
+def check_network_without_root(runtime: str, data_dir: Path) -> Iterator[Finding]:
+    limit, network_dir = "this user may not change the network", data_dir / NETWORK_DIRECTORY
+    if not runtime:
+        yield report_ok("network", f"{limit}, so cluster DNS and NetworkPolicies need Docker or Podman")
+    elif runtime == "process":
+        message = f"{limit}, so pods have neither cluster DNS nor NetworkPolicies"
+        yield report_warning("network", message, "use the docker runtime, or run Podium as root")
+    elif runtime != "docker" or not read_stored_ranges(network_dir):
+        message = f"{limit}, so NetworkPolicies are not enforced"
+        yield report_warning("network", message, "run Podium as root if you need NetworkPolicies")
+    elif read_router_state(network_dir).mode is RouterMode.ACTIVE:  # The check of the daemon explains other modes.
+        yield report_ok("network", "the network container is the router of the pods, and enforces NetworkPolicies")
+
+
+def _check_nftables() -> Finding:
     if shutil.which("nft") is None:
         return report_warning(
             "network", "without nft, NetworkPolicies are not enforced", "install the package nftables"
