@@ -20,7 +20,7 @@ if grep -qs . /sys/fs/cgroup/unified/cgroup.controllers; then
 fi
 """
 """Podman prefers crun, which refuses to run on a machine that has controllers in both versions of cgroups."""
-SETUP = f"""
+BOOT = f"""
 ip link set lo up
 mount -t tmpfs tmpfs /run
 mount -t tmpfs tmpfs /dev/shm
@@ -35,6 +35,9 @@ echo "$2" | tee /etc/subuid >/etc/subgid
 {SELECT_OCI_RUNTIME}
 install -d -o {UID} -m 700 /run/user/{UID}
 mount --make-rshared /
+"""
+"""Runs in new namespaces. $1 is the user's home directory, and $2 is the user's line in ``/etc/subuid``."""
+SETUP = f"""{BOOT}
 "$3" -c '
 import sys
 from tests.e2e.registry import serve_registry

@@ -97,9 +97,11 @@ def build_python_step(version: str, suite: Suite) -> Step:
 
 def build_search_step(simulation: Simulation) -> Step:
     """Build the step that runs seeds which no earlier day has run."""
-    jobs = 2 if simulation.name == "operations" else 1
+    jobs = 2 if simulation.needs_root else 1
     command = f"make simulate-{simulation.name} FIRST=today SEEDS={simulation.nightly_seeds} JOBS={jobs}"
-    return Step(f"search-{simulation.name}", "full", command, serial=simulation.name in ("members", "operations"))
+    return Step(
+        f"search-{simulation.name}", "full", command, serial=simulation.name == "members" or simulation.needs_root
+    )
 
 
 def build_launcher_step(framework: str) -> Step:
@@ -166,6 +168,8 @@ STEPS = [
     # These two steps have an engine and a network of their own.
     Program("conformance", "release", CONFORMANCE),
     Program("node-image", "release", "python -m tests.engines --engine docker-kind", tests=("tests/engines",)),
+    # One sequence on each engine, in namespaces of its own. Together they have every event.
+    Program("laptop", "release", f"{SIMULATE} laptop --seeds 3"),
     Step("compatibility-unit", "release", "make test-compatibility ARGS='--select unit'"),
     Serial("compatibility-unchanged", "release", f"make test-compatibility ARGS='{UNCHANGED}'"),
     *(replace(NIGHTLY[group], blocks_release=True) for group in ("upgrades", "etcd", "manual")),
