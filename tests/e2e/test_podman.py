@@ -111,6 +111,21 @@ def test_a_missing_program_fails_the_pod(running):
     assert "StartError" in running.run("podium get pod missing")
 
 
+def test_a_pod_starts_although_an_interrupted_creation_has_reserved_its_names(running):
+    running.apply(build_pod("late", USERS, "sleep", "9999", schedulingGates=[{"name": "test"}]))
+    uid = running.run("podium get pod late -o jsonpath={.metadata.uid}").strip()
+    # A Podman with another database leaves entries in the shared storage that the cluster's Podman does not list.
+    settings = '[engine]\nruntime = "runc"\nstatic_dir = "%s/other"\n'
+    running.run(f"printf '{settings}' $HOME >other.conf")
+    for container in "POD", "c":
+        name = f"k8s_{container}_late_default_{uid}_0"
+        running.run(f"CONTAINERS_CONF=other.conf podman create --network none --name {name} {USERS} true")
+    assert running.run("podman ps --all --external | grep -c 'Storage.*_late_'") == "2\n"
+    running.run("""podium patch pod late --type merge -p '{"spec": {"schedulingGates": null}}'""")
+    running.run("podium wait pod/late --for condition=Ready --timeout 1m")
+    assert "Storage" not in running.run("podman ps --all --external")
+
+
 def test_a_user_outside_the_subordinate_ids_is_explained(running):
     running.apply(build_pod("high", USERS, "true", securityContext={"runAsUser": 1_000_680_000}))
     running.wait("podium why pod/high | grep /etc/subuid")

@@ -8,6 +8,7 @@ In reading order:
 - ``parsing`` (parses the engine's responses), ``inspect_cache``, ``watcher`` (events), ``containerd_check``
 - ``session`` (exec and attach), ``localhost`` (port-forward), ``logs/``
 - ``images``, ``mirrors``, ``image_users``, ``unpacking`` (image volumes), ``pause`` (builds the image of sandboxes)
-- ``engine`` (the connection) with ``address``, ``limiter`` and ``group_lock``; ``tool`` (runs programs on its machine)
+- ``engine`` (the connection) with ``address``, ``creation``, ``limiter`` and ``group_lock``
+- ``tool`` (runs programs on the engine's machine)
 - ``podman`` (runs Podman's API service), ``network/``, and ``cleanup`` (after a killed daemon)
 """

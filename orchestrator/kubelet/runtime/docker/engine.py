@@ -89,6 +89,13 @@ class DockerEngine:
 
         Raises ``RuntimeFailure`` for an unusable address.
         """
+        from orchestrator.kubelet.runtime.docker.creation import RecoveringContainers
+
+        docker = self._create_client()
+        docker.containers = RecoveringContainers(docker)
+        return docker
+
+    def _create_client(self) -> aiodocker.Docker:
         import aiodocker
         import aiohttp
 
