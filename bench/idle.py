@@ -1,8 +1,11 @@
-"""Measures how much an idle daemon writes to its disk.
+"""Measures what an idle cluster costs.
 
 ``python -m bench.idle [--minutes 45] [--nodes 1 3] [--runtime process]`` runs one daemon for each number of nodes, each
 with a Deployment and a Service. It reads ``write_bytes`` of ``/proc/PID/io``, which counts whole pages, so the
 temporary directory must be on a real disk. The default duration includes a write of one node's deferred heartbeats.
+
+With ``--engines docker podman``, it instead runs an ordinary user's cluster on each engine, and measures the CPU time
+and the writes of the daemon and of all other processes. This needs root, because each engine gets its own namespaces.
 """
 
 from __future__ import annotations
@@ -15,7 +18,9 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 
 from bench.store.machine import machine_info
@@ -53,9 +58,36 @@ def run_daemon(nodes: int, runtime: str) -> Iterator[int]:
             run_podium(data_dir, "down")
 
 
+def parse_written_bytes(io_counters: str) -> int:
+    return int(dict(line.split(": ") for line in io_counters.splitlines())["write_bytes"])
+
+
 def read_written_bytes(pid: int) -> int:
-    counters = dict(line.split(": ") for line in Path(f"/proc/{pid}/io").read_text().splitlines())
-    return int(counters["write_bytes"])
+    return parse_written_bytes(Path(f"/proc/{pid}/io").read_text())
+
+
+def measure_with_engine(engine: str, minutes: int) -> dict[str, float]:
+    """The engine's share includes its helpers, the network container and the pod."""
+    from tests.laptop.machine import start_laptop
+
+    with start_laptop(engine) as laptop:
+        laptop.run("podium up --detach --runtime docker; podium create deployment web --image=podium/web")
+        laptop.run("podium expose deployment/web --port=8080; podium rollout status deployment/web")
+        daemon = json.loads((laptop.data_dir / "daemon.json").read_text())["pid"]
+
+        def read_totals() -> dict[str, float]:
+            cpu = {pid: 100 * seconds for pid, seconds in laptop.read_cpu_seconds().items()}
+            written = {pid: parse_written_bytes(text) for pid, text in laptop.system.read_processes("io").items()}
+            totals = {}
+            for unit, by_pid in ("percent_of_a_core", cpu), ("bytes_per_second", written):
+                totals[f"daemon_{unit}"] = by_pid.pop(daemon)
+                totals[f"engine_{unit}"] = sum(by_pid.values())
+            return totals
+
+        time.sleep(SETTLE_SECONDS)
+        before = read_totals()
+        time.sleep(60 * minutes)
+        return {name: round((total - before[name]) / (60 * minutes), 2) for name, total in read_totals().items()}
 
 
 def main() -> None:
@@ -63,8 +95,16 @@ def main() -> None:
     parser.add_argument("--minutes", type=parse_count, default=45)
     parser.add_argument("--nodes", type=parse_count, nargs="+", default=[1, 3])
     parser.add_argument("--runtime", default="process")
+    parser.add_argument("--engines", nargs="+", choices=("docker", "podman"))
     parser.add_argument("--out", type=Path, default=Path("bench/results/idle.json"))
     options = parser.parse_args()
+    if options.engines:
+        with ThreadPoolExecutor() as pool:
+            results = pool.map(partial(measure_with_engine, minutes=options.minutes), options.engines)
+            engines = dict(zip(options.engines, results, strict=True))
+        print(json.dumps(engines, indent=2))
+        options.out.write_text(json.dumps({"machine": machine_info(), "engines": engines}) + "\n")
+        return
     with ExitStack() as stack:
         pids = {nodes: stack.enter_context(run_daemon(nodes, options.runtime)) for nodes in options.nodes}
         time.sleep(SETTLE_SECONDS)
