@@ -16,6 +16,9 @@ pytestmark = [pytest.mark.vm, pytest.mark.timeout(0)]  # Each wait has a limit t
 PRELUDE = (
     f'set -e; cd {CHECKOUT}; export PYTHONPATH=$PWD; podium() {{ {sys.executable} -m orchestrator.cli.main "$@"; }}'
 )
+START_USER_MANAGER = "systemctl start user@$(id -u reader)"
+UP = "podium up --detach --demo examples/web.yaml || cat ~/.podium/daemon.log"
+"""This is ``make up`` without the installation, for which the guest has no network."""
 FETCH = "podium exec client -- sh -c 'timeout 3 /busybox wget -qO- http://web; echo exit code $?'"
 
 
@@ -41,12 +44,11 @@ def reader(machine):
     parents = {str(parent) for path in list_shared_paths() for parent in path.parents}
     machine.run(
         f"chmod o+x {shlex.join(parents)}; id reader || useradd --create-home reader;"
-        " loginctl enable-linger reader; systemctl start user@$(id -u reader)"
+        f" loginctl enable-linger reader; {START_USER_MANAGER}"
     )
     reader = Reader(machine)
     try:
-        # This is `make up` without the installation, for which the guest has no network.
-        reader.first_output = reader.run("podium up --detach --demo examples/web.yaml || cat ~/.podium/daemon.log")
+        reader.first_output = reader.run(UP)
         yield reader
     finally:
         reader.run("podium down --grace-period 1; podium reset --yes")
@@ -87,6 +89,16 @@ def test_a_policy_blocks_a_connection_to_a_service(reader, client):
     reader.wait(FETCH, "exit code 124|refused")
     reader.run("podium delete networkpolicy deny")
     reader.wait(FETCH, "web-")
+
+
+def test_the_first_command_brings_the_example_back_after_a_reboot(reader):
+    list_pods = "podium get pods --selector app=web --output name"
+    pods = reader.run(list_pods)
+    reader.machine.reboot()
+    reader.machine.run(START_USER_MANAGER)
+    assert "docker runtime (Podman)" in reader.run(UP)
+    assert reader.wait("busybox wget -qO- http://127.0.0.1:30080", r"web-\w+-\w+")[0] in pods
+    reader.wait("podium why", "^no problem")
 
 
 def test_a_new_deployment_runs_and_why_explains_a_request_that_is_too_large(reader):
