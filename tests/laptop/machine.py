@@ -14,6 +14,7 @@ from tests.e2e.images import IMAGE, build_busybox_archive
 from tests.e2e.ordinary import ROOT, UID, ordinary_user
 from tests.e2e.podman_machine import BOOT, USE_OVERLAY, PodmanMachine
 
+CGROUPS = Path("/sys/fs/cgroup")
 NEIGHBOUR = "203.0.113.1"
 """A device on the network. It serves HTTP, also at every address that the laptop has given up."""
 NETWORK = f"""
@@ -26,7 +27,7 @@ echo neighbour >/run/index.html
 busybox httpd -h /run
 """
 START_DOCKER = f"""
-echo '{{"group": "{UID}", "data-root": "'$1'/docker", "cgroup-parent": "/podium-laptop"}}' >/run/docker.json
+echo '{{"group": "{UID}", "data-root": "'$1'/docker", "cgroup-parent": "/podium"}}' >/run/docker.json
 rm -f /run/docker.pid
 setsid dockerd --config-file /run/docker.json >>$1/dockerd.log 2>&1 &
 timeout 120 sh -c 'until docker ps; do sleep 1; done'
@@ -61,12 +62,11 @@ class Namespaces:
             return
         groups = {line.rpartition(":")[2] for text in self.read_processes("cgroup").values() for line in text.split()}
         self._holder.communicate()
-        for group in map(Path, groups):  # The kernel keeps the control groups of the killed containers.
-            if group.parts[1:2] in (("podium",), ("podium-laptop",)):
-                for name in group, *group.parents[:-2], "/podium-laptop":
-                    for folder in Path("/sys/fs/cgroup"), *Path("/sys/fs/cgroup").iterdir():
-                        with suppress(OSError):
-                            os.rmdir(f"{folder}{name}")
+        for group in groups:
+            if group.startswith("/podium/"):  # The kernel keeps the control groups of the killed containers.
+                for folder in *CGROUPS.glob(group[1:]), *CGROUPS.glob(f"*{group}"):
+                    with suppress(OSError):
+                        folder.rmdir()
 
 
 class Laptop(PodmanMachine):
