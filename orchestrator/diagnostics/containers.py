@@ -21,6 +21,7 @@ from orchestrator.diagnostics.sources import explain_missing_source, iter_enviro
 from orchestrator.diagnostics.text import (
     STARTING_SECONDS,
     event_timestamp,
+    find_condition,
     find_latest_event,
     format_namespace_flag,
     judge_wait,
@@ -95,6 +96,8 @@ def explain_last_failure(pod: Object) -> Search[RootCause | None]:
 
 def explain_not_running(pod: Object) -> Search[RootCause | None]:
     """Explains the first container that has failed, or that waits for a reason other than a normal start."""
+    if (yield from _has_failed_to_replace_sandbox(pod)):
+        return (yield from _explain_failed_setup(pod))
     for container, status in iter_containers(pod):
         waiting = (status.get("state") or {}).get("waiting") or {}
         reason = waiting.get("reason", "")
@@ -122,6 +125,16 @@ def explain_not_running(pod: Object) -> Search[RootCause | None]:
             return (yield from _explain_crash(pod, container, status, {}))
     has_started = any("waiting" not in (status.get("state") or {"waiting": {}}) for _, status in iter_containers(pod))
     return None if has_started else (yield from _explain_failed_setup(pod))
+
+
+def _has_failed_to_replace_sandbox(pod: Object) -> Search[bool]:
+    """Whether containers have ended with their sandbox, as in a reboot, and cannot start without a new sandbox."""
+    sandbox = find_condition(pod, "PodReadyToStartContainers") or {}
+    if sandbox.get("status") != "False" or pod["status"].get("phase") in ("Succeeded", "Failed"):
+        return False
+    states = (status.get(field) or {} for _, status in iter_containers(pod) for field in ("state", "lastState"))
+    ended_at = max(((state.get("terminated") or {}).get("finishedAt") or "" for state in states), default="")
+    return bool(ended_at and (yield from find_latest_event(pod, "FailedCreatePodSandBox", since=ended_at)))
 
 
 def _explain_running_pull(pod: Object, container: Object, status: Object) -> Search[RootCause | None]:

@@ -95,6 +95,18 @@ def test_a_failed_mount_before_the_last_run_does_not_explain_a_pod_that_starts_a
     assert (answer_with_events(explain_not_running(waiting), ("FailedMount", minute)) is not None) is is_cause
 
 
+def test_a_sandbox_that_cannot_be_replaced_explains_a_pod_whose_containers_were_killed():
+    ended = {"terminated": {"exitCode": 137, "finishedAt": "2027-01-01T00:02:00Z"}}
+    conditions = [{"type": "PodReadyToStartContainers", "status": "False"}]
+    killed = {
+        "metadata": {"name": "web", "namespace": "default"},
+        "spec": {"containers": [{"name": "app"}]},
+        "status": {"conditions": conditions, "containerStatuses": [{"name": "app", "state": ended}]},
+    }
+    cause = answer_with_events(explain_not_running(killed), ("FailedCreatePodSandBox", 3))
+    assert "its node tries again after" in cause.sentence
+
+
 def test_the_newest_event_explains_a_load_balancer_without_an_address():
     search = explain_missing_address("web", {"metadata": {}, "spec": {"type": "LoadBalancer"}})
     assert "are in use" in answer_with_events(search, (DEFERRED_REASON, 1), ("NoAddress", 2)).sentence
