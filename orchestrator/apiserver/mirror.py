@@ -98,7 +98,8 @@ class ObjectMirror:
     def remove_prefix(self, prefix: str) -> None:
         for key in self._kinds.pop(prefix):
             self._directories.pop(directory_of(key), None)
-        del self._listeners[prefix], self._synced_revisions[prefix]
+        del self._listeners[prefix]
+        self._synced_revisions.pop(prefix, None)  # The prefix may have been released before its first list.
         self._deleted = {key: revision for key, revision in self._deleted.items() if not key.startswith(prefix)}
         self._complete.discard(prefix)
         self.released_prefixes.discard(prefix)

@@ -127,8 +127,12 @@ class StampedFeed:
             self._waiting_count -= 1
 
     async def watch_added_prefixes(self) -> None:
-        if self._mirror.released_prefixes or self._mirror.prefixes != self._prefixes:
-            await self._list_and_watch()
+        try:
+            if self._mirror.released_prefixes or self._mirror.prefixes != self._prefixes:
+                await self._list_and_watch()
+        except errors.StatusError as error:  # A request that calls this would leave the server running without a watch.
+            self._context.end(Exit(CRASHED, f"the watch of the mirror could not be replaced: {error}"))
+            raise
 
     async def apply_frame(self, frame: Changes) -> None:
         if frame.tag != self._tag:

@@ -6,6 +6,7 @@ from typing import Any
 
 from actors import ActorError, Down, Exit, Ref
 from actors.exit import NORMAL
+from actors.remoting.errors import DISCONNECTED
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.frontend_messages import FetchServerInfo, ServerRequest
 from orchestrator.apiserver.server import ApiServer
@@ -42,5 +43,6 @@ class WorkerApiServer(ApiServer):
     async def receive(self, message: ServerRequest | WatchFrame | Down) -> Any:
         if not isinstance(message, Down):
             return await super().receive(message)
-        self.context.end(Exit(NORMAL, "the API server of the daemon's process has ended"))
+        if message.reason != DISCONNECTED:  # A worker process ends with its connection.
+            self.context.end(Exit(NORMAL, "the API server of the daemon's process has ended"))
         return None

@@ -1,19 +1,22 @@
 """The API servers of one daemon's processes apply every rule that was committed before a request, by any server."""
 
 import asyncio
-from contextlib import asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing, suppress
 from functools import partial
 from types import SimpleNamespace
 
 import pytest
 
-from actors import System
+from actors import Down, System
+from actors.remoting.errors import DISCONNECTED
+from orchestrator.apimachinery import errors
 from orchestrator.apiserver import mirror_feed
 from orchestrator.apiserver.config import ServerConfig
 from orchestrator.apiserver.mirror_feed import StampSlot
 from orchestrator.apiserver.server import ApiServer
+from orchestrator.apiserver.storage import StoreClient
 from orchestrator.apiserver.worker_server import WorkerApiServer
-from orchestrator.client.protocol import Verb
+from orchestrator.client.protocol import ApiRequest, Identity, Verb
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.mvcc import watch
@@ -107,13 +110,17 @@ async def check_role(author, writer):
     assert (await writer.as_("ada").create("configmaps", config_map("b"))).code == 403
 
 
-async def check_definition(author, writer):
+async def define_widgets(author):
     name, names = "widgets.example.com", {"plural": "widgets", "kind": "Widget"}
     version = {"name": "v1", "served": True, "storage": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
     spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": [version]}
     created = body_of(await author.create("customresourcedefinitions", {"metadata": {"name": name}, "spec": spec}))
     status = {"conditions": [{"type": "Established", "status": "True"}], "acceptedNames": created["spec"]["names"]}
     await author.patch("customresourcedefinitions", name, {"status": status}, subresource="status")
+
+
+async def check_definition(author, writer):
+    await define_widgets(author)
     widget = {"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "a"}}
     assert (await writer.create("widgets", widget)).code == 201
 
@@ -217,3 +224,53 @@ async def test_the_server_of_a_worker_restarts_with_the_first_server_and_leaves_
         assert {node.path: node.statistics.restarts for node in system.tree().children}["worker"] == 1
         assert (await servers.first.store.ask(StoreStatus())).watches == 2
         await check_limit_range(servers.first, servers.worker)
+
+
+def count_restarts(servers, path):
+    return next(node.statistics.restarts for node in servers.first.system.tree().children if node.path == path)
+
+
+async def test_the_server_of_a_worker_does_not_restart_while_its_process_ends(monkeypatch):
+    async with start_servers() as servers:
+        receive = WorkerApiServer.receive
+
+        async def receive_as_disconnection(server, message):
+            return await receive(server, Down(message.ref, DISCONNECTED) if isinstance(message, Down) else message)
+
+        monkeypatch.setattr(WorkerApiServer, "receive", receive_as_disconnection)
+        servers.first.system.kill("first")
+        await servers.first.settle(LAG_SECONDS)
+        assert count_restarts(servers, "worker") == 0
+
+
+async def test_a_kind_of_parameters_may_be_defined_and_deleted_within_one_frame():
+    async with start_servers() as servers:
+        first, store, key = servers.first, servers.first.store, "apiextensions.k8s.io/customresourcedefinitions/"
+        await define_widgets(first)
+        [definition] = (await StoreClient(store).range(key)).values
+        await store.ask(Batch([Change(definition.key, None)]))
+        await create_validating_policy(first, "true", paramKind={"apiVersion": "example.com/v1", "kind": "Widget"})
+        await first.settle(2 * LAG_SECONDS)
+        [account] = (await store.ask(Get(["core/serviceaccounts/default/default"]))).values
+        for _ in range(DEFAULT_WATCH_CREDIT):  # Without credit, the further changes wait for the same frame.
+            await store.ask(Batch([Change(account.key, account.parts)]))
+        for parts in (definition.parts, None):
+            await store.ask(Batch([Change(definition.key, parts)]))
+        await first.settle(4 * LAG_SECONDS)
+        assert count_restarts(servers, "first") == count_restarts(servers, "worker") == 0
+
+
+@pytest.mark.parametrize("operation", ["range", "watch"])
+async def test_a_mirror_recovers_if_the_store_fails_during_the_first_remote_request(monkeypatch, operation):
+    async def fail(*args, **options):
+        monkeypatch.undo()
+        raise errors.timeout("the store does not answer")
+
+    async with start_servers(ServerConfig(seats=10)) as servers:
+        servers.lag = 0.0
+        monkeypatch.setattr(StoreClient, operation, fail)
+        identity = Identity("ada", ("system:masters",), remote=True)
+        with suppress(Down):
+            assert (await servers.first.api.ask(ApiRequest(identity, request(Verb.LIST, "pods")))).code == 504
+        await servers.first.settle(LAG_SECONDS)
+        await check_limit_range(servers.worker, servers.first)
