@@ -18,7 +18,7 @@ from orchestrator.api.schema import Resource
 from orchestrator.apimachinery import errors
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.apiserver.flowcontrol.gate import API_SERVER_IDENTITY
-from orchestrator.apiserver.frontend_messages import ServerRequest
+from orchestrator.apiserver.frontend_messages import FetchServerInfo, ServerRequest
 from orchestrator.apiserver.http.deadline import REQUEST_SECONDS
 from orchestrator.apiserver.http.definitions import CatalogReplica
 from orchestrator.apiserver.http.encoding.forms import Form
@@ -29,7 +29,7 @@ from orchestrator.apiserver.http.watching import FinishWatch
 from orchestrator.apiserver.storage import to_encoded_object
 from orchestrator.client.client import decode_status
 from orchestrator.client.protocol import ApiRequest, Options, Request, Response, Target, Verb
-from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Changes, Event, WatchCredit, WatchFrame
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Changes, Event, Unwatch, WatchCredit, WatchFrame
 
 MIN_OBJECTS = 300
 """A kind with fewer objects is not encoded ahead. Its first list takes at most a tenth of a second anyway."""
@@ -182,15 +182,22 @@ class KindFollower:
             frames = [await self._frames.get()]
             await self._tools.context.clock.sleep(GATHER_SECONDS)
             frames += [self._frames.get_nowait() for _ in range(self._frames.qsize())]
-            if not all(isinstance(frame, Changes) for frame in frames):
-                return
-            if not await (self._apply_frames(frames) if self._kept else self._count_objects(frames)):
+            apply_frames = self._apply_frames if self._kept else self._count_objects
+            if not all(isinstance(frame, Changes) for frame in frames) or not await apply_frames(frames):
+                await self._close_watch(watch, frames)
                 return
             credit -= len(frames)
             del frames  # A cluster at rest must not keep its last frames.
             if not credit:
                 credit = 1
                 await self._tools.api.tell(WatchCredit(watch, credit))
+
+    async def _close_watch(self, watch: int, frames: list[Any]) -> None:
+        """End the watch before its subscriber, because the log warns of frames for an actor that has stopped."""
+        frames += [self._frames.get_nowait() for _ in range(self._frames.qsize())]
+        if not any(isinstance(frame, Down) for frame in frames):  # A restarted store gives the number to another watch.
+            await self._tools.api.tell(Unwatch(watch))
+            await self._tools.api.ask(FetchServerInfo("ready"), REQUEST_SECONDS)  # The store replies after its frames.
 
     async def _count_objects(self, frames: Sequence[Changes]) -> bool:
         """Returns whether the kind is still small."""

@@ -1,6 +1,7 @@
 """What is encoded ahead, and that no response shows it. A kind counts as large from ten objects."""
 
 import asyncio
+import itertools
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
@@ -304,3 +305,18 @@ async def test_changes_are_followed_after_an_actor_was_killed(spy, path):
         await wait_for_watches(spy, 1)
         assert (await api.patch("pods", "p1", LABEL)).code == 200
         await wait_until_current(api, cluster.server._cache)
+
+
+async def test_a_watch_that_is_replaced_during_a_burst_leaves_no_dead_letters(api, spy):
+    letters = []
+    api.system.dead_letters.subscribe(letters.append)
+    async with serve(api):
+        await wait_for_watches(spy, 1)
+        numbers = itertools.count()
+
+        async def create_until_replaced():
+            while spy.requests.count((Verb.WATCH, "pods")) < 2:
+                await create_pods(api, [next(numbers)])
+
+        await asyncio.gather(*(create_until_replaced() for _ in range(3)))
+        assert letters == []
