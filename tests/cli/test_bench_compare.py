@@ -90,3 +90,10 @@ def test_a_released_report_has_the_released_metrics_and_no_others(run_comparison
     for metric, message in (("rate", "set waitOptions"), ("writes", "were not counted")):
         assert run_comparison(report, report, f"--metric={metric}") == 1
         assert message in capsys.readouterr().err
+
+
+def test_counts_for_each_object_are_refused_without_objects(run_comparison, capsys):
+    report = build_report()
+    report.jobs[0].objects = 0
+    assert run_comparison(report, report, "--metric=writes") == 1
+    assert "written no objects" in capsys.readouterr().err

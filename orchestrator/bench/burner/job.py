@@ -48,6 +48,8 @@ STALL_CHECK_SECONDS = 5.0
 """After this long without a change, the job looks for pods that fit on no node."""
 APPLY_OPTIONS = Options(field_manager="kube-controller-manager")
 """The field manager of kube-burner's apply patches."""
+RESPONSE_SECONDS = 0.5
+"""A job opens the connections that its ``qps`` keeps busy if each response takes this long."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -140,7 +142,8 @@ class JobRun:
         requests = sum(
             len(self._selections.get(id(step.spec), [step])) for steps in self._plan.iterations for step in steps
         )
-        await self._api.open_connections(min(requests, self._options.connections) + 1)  # One more creates namespaces.
+        in_flight = min(requests, self._options.connections, self._job.burst + self._job.qps * RESPONSE_SECONDS)
+        await self._api.open_connections(math.ceil(in_flight) + 1)  # One more creates namespaces.
 
     @property
     def has_unawaited_objects(self) -> bool:

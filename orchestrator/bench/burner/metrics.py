@@ -48,7 +48,9 @@ def count_objects(report: RunReport) -> int:
 def _read_count(count: Callable[[OperatorRequests], int], report: RunReport) -> float:
     if any(job.operator_requests is None for job in report.jobs):
         raise BenchmarkError("the operator's requests were not counted")
-    return sum(count(row) for job in report.jobs for row in job.operator_requests or ()) / count_objects(report)
+    if not (objects := count_objects(report)):
+        raise BenchmarkError("the jobs have written no objects")
+    return sum(count(row) for job in report.jobs for row in job.operator_requests or ()) / objects
 
 
 def _build_count_metric(noun: str, count: Callable[[OperatorRequests], int]) -> Metric:

@@ -24,10 +24,11 @@ UNKNOWN_SENDER_NOTE = (
 ReadCounts = Callable[[], Awaitable[list[OperatorRequests]]]
 
 
-async def wait_for_last_request(read_counts: ReadCounts) -> bool:
+async def wait_for_last_request(read_counts: ReadCounts, timeout: asyncio.Timeout | None = None) -> bool:
     """Wait for a second without requests other than those for Leases. Returns False if there is no such second.
 
-    An operator goes on writing after its object has become ready, for example Events and annotations.
+    An operator goes on writing after its object has become ready, for example Events and annotations. The wait is no
+    part of a job, so it postpones ``timeout``.
     """
     previous, quiet_polls = -1, 0
     for _ in range(MAX_POLLS):
@@ -35,6 +36,8 @@ async def wait_for_last_request(read_counts: ReadCounts) -> bool:
         previous, quiet_polls = total, quiet_polls + 1 if total == previous else 0
         if quiet_polls == QUIET_POLLS:
             return True
+        if timeout is not None and (deadline := timeout.when()) is not None:
+            timeout.reschedule(deadline + POLL_SECONDS)
         await asyncio.sleep(POLL_SECONDS)
     return False
 

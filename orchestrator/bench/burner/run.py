@@ -115,12 +115,9 @@ class BenchmarkRun:
 
     async def _execute_in(self, directory: Path) -> None:
         report = self._report
+        self._timeout = asyncio.timeout(self._options.timeout_seconds)
         try:
-            async with (
-                asyncio.timeout(self._options.timeout_seconds),
-                open_task_group() as group,
-                AsyncExitStack() as stack,
-            ):
+            async with self._timeout, open_task_group() as group, AsyncExitStack() as stack:
                 api = await self._connect(stack, directory)
                 if self._file.settings.cluster_health:
                     await _check_nodes(api)
@@ -270,7 +267,7 @@ class BenchmarkRun:
                 result.notes.append(OVERLAP_NOTE)
             else:
                 self._begin_activity(f"{job.name}: waiting for the operator's last request")
-                if not await wait_for_last_request(self._own_cluster.read_operator_requests):
+                if not await wait_for_last_request(self._own_cluster.read_operator_requests, self._timeout):
                     result.notes.append(BUSY_NOTE)
             result.operator_requests = subtract_counts(
                 await self._own_cluster.read_operator_requests(), requests_before

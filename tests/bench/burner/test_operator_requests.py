@@ -1,5 +1,6 @@
 """The report has the exact counts of the writes and conflicts that were planted in an operator."""
 
+import asyncio
 import json
 import subprocess
 import sys
@@ -94,3 +95,14 @@ async def test_an_operator_is_at_rest_if_it_only_renews_leases(group, comes_to_r
         return [build_row(next(counts), group=group)]
 
     assert await wait_for_last_request(read_counts) is comes_to_rest
+
+
+async def test_the_wait_for_a_busy_operator_does_not_use_up_the_timeout_of_the_run():
+    counts = iter(range(1000))
+
+    async def read_counts():
+        return [build_row(next(counts))]
+
+    async with asyncio.timeout(2) as timeout:
+        assert not await wait_for_last_request(read_counts, timeout)
+        assert timeout.when() - asyncio.get_running_loop().time() == pytest.approx(2)

@@ -16,6 +16,7 @@ import pytest
 
 from orchestrator import Behaviour, Cluster, Rule
 from orchestrator.bench.burner import operator_start
+from orchestrator.bench.burner.api import ClusterApi
 from orchestrator.bench.burner.job import JobRun, LoadOptions
 from orchestrator.bench.burner.report import describe_job, format_logs, format_text, render_html
 from orchestrator.bench.burner.run import BenchmarkRun, RunOptions
@@ -212,6 +213,18 @@ async def test_a_job_opens_its_connections_before_its_clock_starts(run_jobs, mon
     assert report.errors == []
     assert sum(moment < runs[0].started_at for moment in opened_at) >= 8
     assert [moment for moment in opened_at if runs[0].started_at <= moment <= runs[0].ended_at] == []
+
+
+async def test_a_job_with_a_low_rate_opens_only_the_connections_that_it_needs(run_jobs, monkeypatch):
+    counts = []
+
+    async def record_count(api, count):
+        counts.append(count)
+
+    monkeypatch.setattr(ClusterApi, "open_connections", record_count)
+    job = build_pod_job(jobIterations=30, namespacedIterations=False, waitWhenFinished=False, qps=40, burst=2)
+    assert (await run_jobs(job, load=LoadOptions(connections=2000, watch_pods=False))).errors == []
+    assert counts == [23]
 
 
 async def test_a_timeout_names_the_job_and_an_object_that_is_not_ready(run_jobs, monkeypatch):
