@@ -426,7 +426,6 @@ class ApiServer(Actor):
             )
 
         read = wrap_read_handler(get_object)
-        issuer = TokenIssuer(stages.admit_without_storing, storage, kinds, self._tokens, audiences)
         return HandlerTable(
             {
                 Verb.GET: read,
@@ -439,13 +438,17 @@ class ApiServer(Actor):
                 ("eviction", Verb.CREATE): partial(
                     evict_pod, storage, kinds, stages.admit_without_storing, requests.submit
                 ),
-                ("token", Verb.CREATE): partial(issuer.issue, self._new_uid),
+                ("token", Verb.CREATE): self._build_token_handler(stages),
                 **{(name, Verb.GET): read for name in ("status", "approval", "ephemeralcontainers", "resize")},
             },
             review=ReviewHandler(stages.admit_without_storing, authenticator, authorizer, audiences).serve_review,
             metrics=ResourceMetricsHandler(storage, kinds, self._measure).serve_metrics,
             components=partial(serve_component_statuses, storage),
         )
+
+    def _build_token_handler(self, stages: WritePipeline) -> Handler:
+        admit, audiences = stages.admit_without_storing, self._config.audiences
+        return partial(TokenIssuer(admit, self._storage, self._kinds, self._tokens, audiences).issue, self._new_uid)
 
     def _get_past_storage(self, call: Call) -> StoreClient:
         """The store as it was at the revision of the option ``at``, as far as the caller may see it."""

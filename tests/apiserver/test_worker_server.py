@@ -31,19 +31,19 @@ LAG_SECONDS = 3.0
 
 
 @asynccontextmanager
-async def start_servers(config=None):
+async def start_servers(config=None, tokens=None):
     """Two servers of one store. The mirror of each server gets its frames ``lag`` seconds late."""
     config, servers = config or ServerConfig(), SimpleNamespace(lag=0.0)
 
-    def delay(create, *args, slot):
+    def delay(create, *args, slot, **options):
         return lambda: DelayedWatcher(
-            create(*args, config, stamp_slot=StampSlot(stamps, slot)), lambda: servers.lag, lambda: False
+            create(*args, config, stamp_slot=StampSlot(stamps, slot), **options), lambda: servers.lag, lambda: False
         )
 
     with closing(WatchStamps.create(2)) as stamps:
         async with System(seed=1) as system:
             store = await system.spawn(partial(Store, MemoryLog(), stamps=stamps), name="store")
-            first = await system.spawn(delay(ApiServer, store, slot=0), name="first")
+            first = await system.spawn(delay(ApiServer, store, slot=0, tokens=tokens), name="first")
             worker = await system.spawn(delay(WorkerApiServer, first, store, slot=1), name="worker")
             servers.first, servers.worker = (ApiServerHarness(system, api, store=store) for api in (first, worker))
             servers.stamps = stamps
@@ -274,3 +274,11 @@ async def test_a_mirror_recovers_if_the_store_fails_during_the_first_remote_requ
             assert (await servers.first.api.ask(ApiRequest(identity, request(Verb.LIST, "pods")))).code == 504
         await servers.first.settle(LAG_SECONDS)
         await check_limit_range(servers.worker, servers.first)
+
+
+async def test_the_first_server_signs_the_tokens_that_the_components_of_a_worker_request():
+    signer = SimpleNamespace(derive_secret=bytes, sign=lambda claims, *times: f"{claims.account}, signed by first")
+    async with start_servers(tokens=signer) as servers:
+        call = request(Verb.CREATE, "serviceaccounts", name="default", subresource="token", body={"spec": {}})
+        [response] = await servers.worker.batch(call)
+        assert body_of(response)["status"]["token"] == "default, signed by first"
