@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 from collections import Counter
 
 import pytest
@@ -12,7 +13,7 @@ from orchestrator.client.kinds import CONFIGMAPS, SECRETS, Kind
 from orchestrator.client.kubeconfig import load_kubeconfig
 from orchestrator.client.subscription import no_keys
 from orchestrator.controllers import WatchedKind, own_keys
-from podium import Cluster, Controller, Reference, run_controllers
+from podium import Cluster, Controller, Observed, Reference, run_controllers
 from tests.controllers import reference_simulation
 from tests.controllers.harness import ControllerHarness
 from tests.controllers.test_examples import install_definition, load_example
@@ -152,6 +153,21 @@ async def test_a_reference_that_cannot_be_followed_fails_its_object_with_the_rea
             await harness.settle()
         assert message in harness.actors[0].statistics().last_error
         assert not controller.seen
+
+
+def test_a_subclass_of_observed_adds_positional_fields():
+    @dataclasses.dataclass(frozen=True)
+    class Fake(Observed):
+        secrets: list
+
+    assert Fake("uid", {}, ["login"]).secrets == ["login"]
+
+
+def test_a_hand_built_observed_has_the_references_that_it_was_given_and_names_the_others():
+    login = Reference("secrets", name=lambda obj: "login")
+    assert login.get(Observed("uid", {}, referenced={login: ["secret"]})) == "secret"
+    with pytest.raises(KeyError, match="the Reference to secrets was not read"):
+        login.get(Observed("uid", {}))
 
 
 @pytest.mark.parametrize("arguments", [{}, {"name": "login"}, {"name": str, "selector": str}])

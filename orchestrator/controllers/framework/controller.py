@@ -130,7 +130,7 @@ class Controller(Reconciler):
         unowned = (references and references.added_labels) or ()
         caches = [cache for label, cache in self.caches.items() if cache.kind != self.kind and label not in unowned]
         referenced = {} if references is None else references.read(view)
-        return actions.Observed(view.uid, {cache.kind.resource: cache for cache in caches}, referenced)
+        return actions.Observed(view.uid, {cache.kind.resource: cache for cache in caches}, referenced=referenced)
 
     async def _set_finalizers(self, key: str, view: View, finalizers: list[str]) -> Outcome:
         change = {"metadata": {"resourceVersion": str(view.revision), "finalizers": finalizers or None}}

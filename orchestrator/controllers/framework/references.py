@@ -43,6 +43,11 @@ class Reference:
 
     def list(self, observed: Observed) -> Sequence[View]:
         """The objects that exist: named objects in the order of their names, and selected objects sorted by name."""
+        if self not in observed.referenced:
+            raise KeyError(
+                f"the Reference to {self._kind.label} was not read: make it an attribute of the controller's class, "
+                "or in a test pass Observed(..., referenced={reference: objects})"
+            )
         return observed.referenced[self]
 
     def get(self, observed: Observed) -> View | None:
