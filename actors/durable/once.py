@@ -19,7 +19,7 @@ from actors.durable.replies import ReplyRecord
 from actors.durable.saver import StateSaver
 from actors.encoding.refusals import encode_refusal
 from actors.encoding.supplement import wrap
-from actors.errors import UNSUPPORTED, MailboxFull, Refused
+from actors.errors import UNSUPPORTED, MailboxFull, Refused, StashFull
 
 REUSED = "id reused"
 UNKNOWN = "outcome unknown"
@@ -65,7 +65,9 @@ class IdentifiedAsk:
             return self._wait_for_first_ask()
         elif self._id not in replies.stashed:
             return self._repeat_reply(record)
-        replies.stashed.discard(self._id)
+        elif any(frame is replies.stashed[self._id] for frame in self._cell.stash or ()):
+            return self._stash_repeat()
+        replies.stashed.pop(self._id, None)
         return await self._run_first_ask(message)
 
     # Repeats
@@ -74,6 +76,15 @@ class IdentifiedAsk:
         waiting, repeats = self._cell.system.asks.waiting, self._replies.running[self._id]
         repeats[:] = [*(frame for frame in repeats if read_call(frame[1])[0] in waiting), self._frame]
         self._saver._release_asker(self._frame, read_call(self._frame[1])[0])
+        return ELSEWHERE
+
+    def _stash_repeat(self) -> Any:
+        """Wait behind the first ask, and take its place if its asker leaves."""
+        actor: Any = self._cell.actor
+        try:
+            actor.context.stash()
+        except StashFull:
+            self._cell.system.dead_letters.publish(self._cell.path, self._frame, "full")
         return ELSEWHERE
 
     def _repeat_reply(self, record: ReplyRecord) -> Any:
@@ -119,7 +130,7 @@ class IdentifiedAsk:
             if self._id in self._replies.unsaved and not self._saver.has_unsaved_changes():
                 self._replies.remove(self._id)  # The ask has had no effect, so another instance may handle it.
             else:
-                self._replies.stashed.add(self._id)
+                self._replies.stashed[self._id] = self._frame
         return result
 
     async def _record_outcome(self, work: Awaitable[Any], refusals: tuple[type[Exception], ...]) -> Any:

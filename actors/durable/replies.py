@@ -68,8 +68,8 @@ class Replies:
         self.unsaved: dict[str, ReplyRecord] = {}
         self.running: dict[str, list[Frame]] = {}
         """The IDs whose handler or ``later`` task runs, with the repeats that wait for it."""
-        self.stashed: set[str] = set()
-        """The IDs whose handler has stashed the ask, and runs again for it."""
+        self.stashed: dict[str, Frame] = {}
+        """The IDs whose handler runs again, with the ask that it has stashed."""
         self._event_count, self._appended_bytes = stored_events
         self._compaction_bytes = MIN_EVENT_BYTES  # the appended size at which a snapshot is due
         self._has_stored_records = False
@@ -83,7 +83,7 @@ class Replies:
     def remove(self, ask_id: str) -> None:
         """Forget a record that has expired or was never stored."""
         self.unsaved.pop(ask_id, None)
-        self.stashed.discard(ask_id)
+        self.stashed.pop(ask_id, None)
         if (record := self.records.pop(ask_id, None)) is not None:
             self.size -= record.size
 

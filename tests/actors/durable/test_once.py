@@ -13,6 +13,7 @@ from actors import (
     Durable,
     Keyed,
     Mailbox,
+    MailboxFull,
     Pool,
     Refused,
     Router,
@@ -186,6 +187,30 @@ async def test_an_ask_that_was_stashed_after_a_change_continues_only_in_its_inst
         system.kill("till")
     await till.tell(Open())
     assert str((await reply)[0]).startswith(outcome)
+
+
+@pytest.mark.parametrize("first_timeout", [0.05, 5.0])
+async def test_repeats_of_an_ask_that_was_stashed_after_a_change_do_not_repeat_the_change(system, first_timeout):
+    """SEMANTICS 22.24"""
+    till, pay = await system.spawn(ClosedTill, name="till"), Pay(5, ("fee",))
+    first = asyncio.gather(till.ask(pay, first_timeout, id="a"), return_exceptions=True)
+    await asyncio.sleep(0.1)
+    repeats = asyncio.gather(*(till.ask(pay, id="a") for _ in range(3)))
+    await asyncio.sleep(0.1)
+    await till.tell(Open())
+    await first
+    assert (await repeats, await till.ask(Total())) == ([105] * 3, 105)
+
+
+async def test_a_repeat_without_room_in_the_stash_fails_alone(system, monkeypatch):
+    monkeypatch.setattr("actors.context.STASH_CAPACITY", 1)
+    till, pay = await system.spawn(ClosedTill, name="till"), Pay(5, ("fee",))
+    first = asyncio.create_task(till.ask(pay, id="a"))
+    await asyncio.sleep(0.1)
+    with pytest.raises(MailboxFull):
+        await till.ask(pay, id="a")
+    await till.tell(Open())
+    assert await first == 105
 
 
 async def test_a_forwarded_ask_keeps_its_id(system, till):
