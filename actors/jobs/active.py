@@ -26,7 +26,18 @@ CRASH = "crashed"
 class ActiveJob:
     """The in-memory state of one job: its record, its worker and the asks that wait for its result."""
 
-    __slots__ = ("killed_run", "message", "progress", "record", "reply_wait", "run", "trace", "waiting_asks", "worker")
+    __slots__ = (
+        "killed_run",
+        "message",
+        "progress",
+        "rank",
+        "record",
+        "reply_wait",
+        "run",
+        "trace",
+        "waiting_asks",
+        "worker",
+    )
 
     def __init__(self, record: JobRecord, message: Any = None) -> None:
         self.record = record
@@ -37,6 +48,7 @@ class ActiveJob:
         self.run: JobRun | None = None
         self.killed_run: JobRun | None = None  # the last run that was cancelled or reached its time limit
         self.progress: Any = None
+        self.rank = 0  # among the jobs that have lost their worker; 0 for other jobs
         self.waiting_asks: dict[int, bool] = {}
         """For each ask that waits for the result, by its correlation ID: whether the asker reads supplements."""
 

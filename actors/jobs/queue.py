@@ -205,7 +205,7 @@ class Jobs(Pool):
 
     async def _run_on_worker(self, job: ActiveJob) -> Any:
         message = job.read_message(self.context.system.codec)
-        worker = await self._claim_worker()
+        worker = await self._claim_worker(rank=job.rank)
         if job.record.state is not JobState.RUNNING:  # cancelled
             self._release_worker(worker)
             return None
@@ -233,6 +233,7 @@ class Jobs(Pool):
         if job.record.state is JobState.RUNNING:
             job.record.state = JobState.WAITING
             job.record.attempts -= 1
+            job.rank = job.rank or next(self._next_ranks)
             self._table.write(job)
             self._backlog.make_ready(job.record)
 
@@ -241,7 +242,7 @@ class Jobs(Pool):
         record = job.record
         if record.state is not JobState.RUNNING:
             return
-        record.refusal = (CRASH, error, None)
+        record.refusal, job.rank = (CRASH, error, None), 0
         if record.attempts >= self._rules.attempts:
             text = f"{error}; this was the last of {record.attempts} attempts, set by JobRules.attempts"
             self._finish_job(job, JobState.FAILED, error=(CRASH, text, None))

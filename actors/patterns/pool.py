@@ -7,6 +7,7 @@ import math
 from collections import Counter, deque
 from collections.abc import Callable
 from functools import partial
+from itertools import count
 from typing import Any
 
 import msgspec
@@ -33,8 +34,18 @@ MIN_SECONDS = 0.001
 """The minimum delay of the timer that stops idle workers. A delay that rounds to zero would make it fire endlessly."""
 
 
-class PoolSize(msgspec.Struct, frozen=True):
-    """The number of workers of a pool: it adds workers while jobs wait and stops those that were idle too long."""
+class _KeywordSettings(msgspec.Struct, frozen=True, kw_only=True):
+    """Fields of ``PoolSize`` that take no position from the fields of its subclasses, and are encoded only if set."""
+
+    jobs_per_process: int | msgspec.UnsetType | None = msgspec.UNSET
+
+
+class PoolSize(_KeywordSettings, frozen=True):
+    """The number of workers of a pool: it adds workers while jobs wait and stops those that were idle too long.
+
+    With the keyword ``jobs_per_process``, a worker process is replaced after that many jobs, which frees the memory
+    that they have leaked. The workers then need ``node=``, and their processes must run no other actors.
+    """
 
     minimum: int = 1
     maximum: int = 8
@@ -47,17 +58,13 @@ class PoolSize(msgspec.Struct, frozen=True):
     """
     intensity: Intensity = Intensity()
     """If idle workers end more often than this limit allows, they are replaced only after their back-off."""
-    jobs_per_process: int | None = None
-    """A worker process is replaced after this many jobs, which frees the memory that they have leaked.
-
-    The workers need ``node=``, and their processes must run no other actors.
-    """
 
     def __post_init__(self) -> None:
         if not 0 <= self.minimum <= self.maximum or self.maximum < 1:
             raise ValueError(f"expected 0 <= minimum <= maximum, found {self.minimum} and {self.maximum}")
-        if self.jobs_per_process is not None and (type(self.jobs_per_process) is not int or self.jobs_per_process < 1):
-            raise ValueError(f"expected an integer of at least 1 as jobs_per_process, found {self.jobs_per_process!r}")
+        jobs = self.jobs_per_process
+        if jobs not in (None, msgspec.UNSET) and (type(jobs) is not int or jobs < 1):
+            raise ValueError(f"expected an integer of at least 1 as jobs_per_process, found {jobs!r}")
 
 
 class PoolStatistics(Report, frozen=True):
@@ -96,7 +103,7 @@ class Pool(Actor):
         self._spec = msgspec.structs.replace(spec, restart=temporary, name=None)
         self._size = size or PoolSize()
         # ``Placed`` reads these three attributes to describe a worker to its process.
-        self._pool_jobs_per_process = getattr(self._size, "jobs_per_process", None)
+        self._pool_jobs_per_process = getattr(self._size, "jobs_per_process", None) or None  # UNSET is false.
         if self._pool_jobs_per_process is not None and not spec.nodes:
             raise ValueError("jobs_per_process needs workers in worker processes, as in child(Worker, node=...)")
         self._pool_worker_factory = spec.factory
@@ -104,6 +111,8 @@ class Pool(Actor):
         self._ledgers: dict[str, tuple[JobLedger, str]] = {}  # of each worker, with its path in the ledger
         self._idle: list[tuple[Ref[Any], float]] = []  # (worker, idle since); the last entry is used first
         self._pending_claims: deque[asyncio.Future[Ref[Any]]] = deque()
+        self._claim_ranks: dict[asyncio.Future[Ref[Any]], int] = {}  # of the jobs that have lost their worker
+        self._next_ranks = count(1)
         self._unstarted_tells: dict[asyncio.Future[Ref[Any]], Frame] = {}  # by claim
         self._idle_exit_times: deque[float] = deque()
         self._worker_count = self._done_count = 0
@@ -171,16 +180,26 @@ class Pool(Actor):
         for frame in self._unstarted_tells.values():
             self.context.system.dead_letters.publish(self.context.path, frame, "stopped")
 
-    def _claim_worker(self, *, is_first: bool = False) -> asyncio.Future[Ref[Any]]:
-        """Reserve the next free worker, first come first served. A job that has lost its worker ``is_first``."""
+    def _claim_worker(self, *, rank: int = 0) -> asyncio.Future[Ref[Any]]:
+        """Reserve the next free worker, first come first served.
+
+        Jobs that have lost their worker precede the others. Each keeps its ``rank``, however often that happens.
+        """
         claim: asyncio.Future[Ref[Any]] = self.context.system.loop.create_future()
         if self._idle:
             claim.set_result(self._idle.pop()[0])
         else:
-            self._pending_claims.insert(0 if is_first else len(self._pending_claims), claim)
+            self._pending_claims.insert(self._rank_claim(claim, rank) if rank else len(self._pending_claims), claim)
             if self._worker_count < self._size.maximum:
                 self._add_worker()
         return claim
+
+    def _rank_claim(self, claim: asyncio.Future[Ref[Any]], rank: int) -> int:
+        """Returns the position of ``claim`` among the pending claims."""
+        ranks = self._claim_ranks
+        ranks[claim] = rank
+        claim.add_done_callback(ranks.pop)
+        return max((at for at, other in enumerate(self._pending_claims, 1) if ranks.get(other, rank) < rank), default=0)
 
     def _add_worker(self, delay_seconds: float = 0.0) -> None:
         self._worker_count += 1
@@ -247,7 +266,7 @@ class Pool(Actor):
         has_asker_left: Callable[[], bool],
         reply_wait: Abandonable,
     ) -> Any:
-        worker = await claim
+        worker, rank = await claim, 0
         self._unstarted_tells.pop(claim, None)
         while not has_asker_left():
             run = self._create_run(worker)
@@ -260,7 +279,8 @@ class Pool(Actor):
                 if refused.code != NOT_ADMITTED:
                     raise
             reply_wait.reset()
-            worker = await self._claim_worker(is_first=True)
+            rank = rank or next(self._next_ranks)
+            worker = await self._claim_worker(rank=rank)
         self._release_worker(worker)
         return ELSEWHERE
 
