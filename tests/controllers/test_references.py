@@ -170,6 +170,16 @@ def test_a_hand_built_observed_has_the_references_that_it_was_given_and_names_th
         login.get(Observed("uid", {}))
 
 
+async def test_a_reference_that_fails_does_not_block_a_cleanup_that_ignores_it():
+    controller = define_recorder(Reference("secrets", selector=lambda obj: "tier in ("), finalizer="example.com/a")
+    async with Cluster(nodes=0, clock="virtual") as cluster:
+        await cluster.run(controller)
+        await cluster.apply(build("ConfigMap", "site", finalizers=["example.com/a"]))
+        with capture_logs():
+            await cluster.delete("configmap/site")
+            await cluster.wait("configmap/site", "deleted")
+
+
 @pytest.mark.parametrize("arguments", [{}, {"name": "login"}, {"name": str, "selector": str}])
 def test_a_reference_needs_exactly_one_function(arguments):
     with pytest.raises(TypeError, match="Reference: expected"):

@@ -50,7 +50,8 @@ def test_only_test_modules_use_the_nightly_mark():
 def test_the_table_knows_each_helper_that_reads_prose():
     """``READS_PROSE`` must match the import of such a helper."""
     only_naming_prose = {"compatibility/changes.py", "conformance/__main__.py"}
-    assert find_helpers(READS_PROSE) - only_naming_prose == {"docs/pages.py", "e2e/documented_commands.py"}
+    readers = {"actors/durable/guide_bank.py", "docs/pages.py", "e2e/documented_commands.py"}
+    assert find_helpers(READS_PROSE) - only_naming_prose == readers
 
 
 def test_each_group_of_nightly_files_is_a_step():

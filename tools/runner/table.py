@@ -26,7 +26,9 @@ LONG_SECONDS = 5 * 3600
 KUBECTL, OUTAGES = "tests/e2e/test_kubectl.py", "tests/e2e/test_outages.py"
 WEEKS = " examples/operators/test_tokens.py" * 9
 UNCHANGED = "--select unchanged --select unchanged-examples"
-READS_PROSE = re.compile(r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b|public_api\.listing|documented_commands""")
+READS_PROSE = re.compile(
+    r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b|public_api\.listing|documented_commands|guide_bank"""
+)
 """Matches a test module that reads the manual or another Markdown file, itself or through a helper."""
 
 Program = partial(Step, tests=(), reads_prose=False)

@@ -104,7 +104,9 @@ class Observed:
 
     owner_uid: str
     caches: dict[str, Cache] = field(repr=False)
-    referenced: Mapping[object, Sequence[View]] = field(default_factory=dict, repr=False, compare=False, kw_only=True)
+    referenced: Mapping[object, Sequence[View] | Exception] = field(
+        default_factory=dict, repr=False, compare=False, kw_only=True
+    )
     """The objects of each ``Reference`` of the controller, which its methods ``get`` and ``list`` return."""
 
     def of(self, resource: str) -> Sequence[View]:

@@ -42,13 +42,18 @@ class Reference:
         self._read_names, self._read_selector, self._read_namespace = name, selector, namespace
 
     def list(self, observed: Observed) -> Sequence[View]:
-        """The objects that exist: named objects in the order of their names, and selected objects sorted by name."""
+        """The objects that exist: named objects in the order of their names, and selected objects sorted by name.
+
+        Raises the exception of the reference's function, if the function has failed for this object.
+        """
         if self not in observed.referenced:
             raise KeyError(
                 f"the Reference to {self._kind.label} was not read: make it an attribute of the controller's class, "
                 "or in a test pass Observed(..., referenced={reference: objects})"
             )
-        return observed.referenced[self]
+        if isinstance(found := observed.referenced[self], Exception):
+            raise found
+        return found
 
     def get(self, observed: Observed) -> View | None:
         """The first object of ``list``, or None."""
@@ -98,20 +103,26 @@ class ReferenceTracker:
         for index in self._selectors.values():
             index.discard(key)
 
-    def read(self, view: View) -> dict[object, Sequence[View]]:
+    def read(self, view: View) -> dict[object, Sequence[View] | Exception]:
         """The objects of each reference of ``view``. From now on, their changes queue its key."""
         self.forget(view.key)
-        found: dict[object, Sequence[View]] = {}
+        found: dict[object, Sequence[View] | Exception] = {}
         for attribute, reference in self._references.items():
-            cache = self._caches[reference._kind.label]
-            namespace = (reference._read_namespace and reference._read_namespace(view)) or view.namespace
-            if reference._read_names is not None:
-                names = list_results(reference._read_names(view), str, attribute, "a name")
-                found[reference] = self._read_named(view.key, cache, namespace, names)
-            elif reference._read_selector is not None:
-                selector = _parse_selector(attribute, reference._read_selector(view))
-                found[reference] = self._read_selected(view.key, cache, namespace, selector, attribute)
+            try:
+                found[reference] = self._read_reference(view, attribute, reference)
+            except Exception as error:  # An invalid field must not block a ``cleanup`` that does not need it.
+                found[reference] = error
         return found
+
+    def _read_reference(self, view: View, attribute: str, reference: Reference) -> list[View]:
+        cache = self._caches[reference._kind.label]
+        namespace = (reference._read_namespace and reference._read_namespace(view)) or view.namespace
+        if reference._read_names is not None:
+            names = list_results(reference._read_names(view), str, attribute, "a name")
+            return self._read_named(view.key, cache, namespace, names)
+        assert reference._read_selector is not None
+        selector = _parse_selector(attribute, reference._read_selector(view))
+        return self._read_selected(view.key, cache, namespace, selector, attribute)
 
     def _read_named(self, reader: str, cache: Cache, namespace: str, names: Sequence[str]) -> list[View]:
         # With a slash, the author of an object could name an object of another namespace.
