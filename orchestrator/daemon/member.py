@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import signal
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from ipaddress import IPv6Address
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,7 +18,11 @@ from actors import Actor
 from actors.log import Log
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import ConfigError, StartError
-from orchestrator.cluster.host.addresses import find_external_ipv6_address
+from orchestrator.cluster.host.addresses import (
+    find_external_ipv6_address,
+    list_host_names_and_addresses,
+    resolve_local_address,
+)
 from orchestrator.cluster.incarnation.fence import REJOIN_HINT
 from orchestrator.cluster.incarnation.record import read_incarnation_record, read_refusal
 from orchestrator.cluster.members.location import locate_member, select_dial_addresses
@@ -235,8 +240,21 @@ async def spawn_member_actors(cluster: ClusterRuntime, control: RunControl) -> N
         address = cluster.components.server_config.advertise_address
         await spawn(build_component_spec(partial(AddressWatcher, address, control.request_restart), "address"))
         if config.service_ipv6 is not None and (ipv6 := find_external_ipv6_address()):
-            watcher = partial(AddressWatcher, ipv6, control.request_restart, find_external_ipv6_address)
+            find_address = partial(find_ipv6_replacement, ipv6, list_host_names_and_addresses())
+            watcher = partial(AddressWatcher, ipv6, control.request_restart, find_address)
             await spawn(build_component_spec(watcher, "ipv6-address"))
+
+
+def find_ipv6_replacement(lost: str, known: Container[str]) -> str:
+    """The address that is worth a restart; "" if there is none. ``known`` has the machine's addresses at the start.
+
+    A private address, such as a VPN's, outlasts an outage, and a daemon that moved there would never move back.
+    An address cannot be bound until duplicate address detection has ended.
+    """
+    if not (address := find_external_ipv6_address()):
+        return ""
+    is_fallback = not IPv6Address(address).is_global and (IPv6Address(lost).is_global or address in known)
+    return "" if is_fallback else resolve_local_address(address)
 
 
 async def spawn_incarnation_actors(cluster: ClusterRuntime, data_dir: Path) -> None:

@@ -9,6 +9,7 @@ from actors import System
 from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.errors import StartError
 from orchestrator.cluster.members.state_file import update_member_state
+from orchestrator.daemon import member
 from orchestrator.daemon.member import resolve_member_config
 from orchestrator.daemon.restarts import ADDRESS_CHECK_SECONDS, AddressWatcher, RunControl
 from tests.support.polling import wait_until
@@ -39,6 +40,24 @@ async def test_a_lost_address_causes_one_restart_as_soon_as_there_is_another():
         await wait_until(lambda: restarts)
         await system.clock.sleep(3 * ADDRESS_CHECK_SECONDS)
         assert restarts == [1]
+
+
+@pytest.mark.parametrize(
+    ("lost", "found", "expected"),
+    [
+        pytest.param("2a01:1::2", "2a01:2::2", "2a01:2::2", id="another prefix"),
+        pytest.param("2a01:1::2", "2a01:3::2", "", id="tentative address"),
+        pytest.param("2a01:1::2", "", "", id="offline"),
+        pytest.param("2a01:1::2", "fd7a::5", "", id="outage with a VPN"),
+        pytest.param("2a01:1::2", "fd02::2", "", id="outage with a VPN that has started later"),
+        pytest.param("fd01::2", "fd7a::5", "", id="outage of a private network with a VPN"),
+        pytest.param("fd01::2", "fd02::2", "fd02::2", id="another private network"),
+    ],
+)
+def test_only_a_usable_address_of_the_network_replaces_a_lost_ipv6_address(monkeypatch, lost, found, expected):
+    monkeypatch.setattr(member, "find_external_ipv6_address", lambda: found)
+    monkeypatch.setattr(member, "resolve_local_address", lambda address: "" if address == "2a01:3::2" else address)
+    assert member.find_ipv6_replacement(lost, [lost, "fd7a::5"]) == expected
 
 
 @pytest.fixture
