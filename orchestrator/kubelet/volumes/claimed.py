@@ -24,7 +24,7 @@ from orchestrator.kubelet.volumes.host_path import CREATED_TYPES, HostPathProvid
 from orchestrator.kubelet.volumes.local import LocalVolumeDirectories
 from orchestrator.kubelet.volumes.mapped_paths import find_mapping, map_node_path
 from orchestrator.kubelet.volumes.mount_options import asks_for_read_only
-from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group
+from orchestrator.kubelet.volumes.ownership import OwnerSetter, apply_fs_group, has_fs_group, keep_root_mismatched
 from orchestrator.kubelet.volumes.sources import VolumeSources
 
 log = Log(name="orchestrator.kubelet")
@@ -88,7 +88,10 @@ class ClaimedVolumes:
         if group is not None and not users:
             read_only = bool((volume.get("persistentVolumeClaim") or {}).get("readOnly"))
             on_mismatch = volume_access.on_mismatch or (location.provisioned and not volume_access.always)
+            before = await asyncio.to_thread(location.path.stat) if read_only and location.provisioned else None
             await self._apply_fs_group(location.path, group, read_only=read_only, on_mismatch=on_mismatch)
+            if before is not None and not volume_access.on_mismatch:
+                await asyncio.to_thread(keep_root_mismatched, location.path, before)
         elif group is not None and group not in (self._groups.get(location.path), location.path.stat().st_gid):
             log.warning("the volume is in use with another fsGroup", pod=pod.title, volume=volume["name"], group=group)
         if location.managed:

@@ -56,6 +56,14 @@ def has_fs_group(root: Path, group: int, *, read_only: bool) -> bool:
     return stat.S_ISDIR(root_stat.st_mode) and root_stat.st_mode & required_mode == required_mode
 
 
+def keep_root_mismatched(root: Path, before: os.stat_result) -> None:
+    """After a read-only use, a writable ``root`` must not suggest that the group can write to the files too."""
+    with contextlib.suppress(OSError):
+        after = root.stat()
+        if (after.st_gid, after.st_mode) != (before.st_gid, before.st_mode):
+            root.chmod(stat.S_IMODE(after.st_mode) & ~stat.S_ISGID)
+
+
 def set_file_owner(path: Path, user: int) -> None:
     """Make ``user`` the owner of a file. Where that is not permitted, everybody gets the owner's permissions."""
     try:

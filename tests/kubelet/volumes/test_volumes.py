@@ -91,6 +91,22 @@ async def test_only_a_provisioned_directory_keeps_its_modes_by_default(node, tmp
     assert (await node.mode("data", "private"))[0] == mode
 
 
+async def test_a_writer_gets_the_files_of_a_provisioned_directory_after_a_reader_but_only_once(node):
+    reader = CLAIM | {"persistentVolumeClaim": CLAIM["persistentVolumeClaim"] | {"readOnly": True}}
+    await node.provision()
+    await node.prepare(CLAIM)
+    file = await node.find_path("data") / "seeded"
+    file.touch(0o600)
+    await node.volumes.remove_pod_volumes("u1")
+    modes = []
+    for volume in (reader, CLAIM, reader, CLAIM):
+        await node.prepare(volume, fsGroup=GROUP)
+        modes.append(file.stat().st_mode & 0o770)
+        file.chmod(0o600)
+        await node.volumes.remove_pod_volumes("u1")
+    assert modes == [0o640, 0o660, 0o600, 0o600]
+
+
 @pytest.mark.parametrize(("user", "mode", "fits"), [(1000, 0o2777, True), (1000, 0o777, False), (0, 0o2777, False)])
 def test_a_root_that_is_open_to_everybody_fits_a_group_that_the_user_cannot_set(
     tmp_path, monkeypatch, user, mode, fits
