@@ -12,6 +12,8 @@ from orchestrator.apimachinery.timestamps import rfc3339
 from orchestrator.client.cache import MutableCache
 from orchestrator.client.kinds import NAMESPACES, PODS
 from orchestrator.controllers.accounts.quota_usage import UsageCounter
+from orchestrator.controllers.workloads import disruption
+from orchestrator.controllers.workloads.autoscaler_target import parse_scale
 from tests.controllers.manifests import (
     LABELS,
     build_container,
@@ -115,6 +117,22 @@ async def test_a_budget_follows_the_scale_of_a_custom_owner_whose_pods_do_not_ch
     await cluster.settle()
     status = (await cluster.get("pdb/web")).status
     assert (status.expectedPods, status.disruptionsAllowed) == (3, 0)
+
+
+async def test_a_budget_rarely_reads_the_scale_of_a_custom_owner_during_an_idle_day(cluster, monkeypatch):
+    scales = []
+    monkeypatch.setattr(disruption, "parse_scale", lambda scale: scales.append(scale) or parse_scale(scale))
+    _, owner = await cluster.apply([build_scalable_definition(), build_object("example.com/v1", "Proxy", replicas=1)])
+    reference = {"apiVersion": "example.com/v1", "kind": "Proxy", "name": "web", "uid": owner.metadata.uid}
+    await cluster.apply(
+        build_pod() | {"metadata": {"name": "a", "ownerReferences": [reference | {"controller": True}]}}
+    )
+    await cluster.apply(build_object("policy/v1", "PodDisruptionBudget", maxUnavailable=1, selector={}))
+    await cluster.advance(hours=24)
+    assert 0 < len(scales) < 600
+    await cluster.apply(build_object("example.com/v1", "Proxy", replicas=3))
+    await cluster.advance(minutes=15)
+    assert (await cluster.get("pdb/web")).status.expectedPods == 3
 
 
 async def test_a_relative_budget_fails_for_an_owner_without_a_scale(cluster: Cluster) -> None:

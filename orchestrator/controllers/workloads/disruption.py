@@ -36,6 +36,7 @@ from orchestrator.controllers.framework.outcome import DONE, Outcome, list_faile
 from orchestrator.controllers.framework.pods import get_pod_info
 from orchestrator.controllers.workloads.autoscaler_target import CACHED_TARGET_KINDS, parse_scale, resolve_target_kind
 from orchestrator.controllers.workloads.rollout import resolve_int_or_percent
+from orchestrator.keepalive import get_keep_alives
 
 DELETION_SECONDS = 120.0
 """If an evicted pod is not deleted within this time, it counts as healthy again."""
@@ -43,6 +44,8 @@ RETRY_SECONDS = 15.0
 """The delay before a budget is computed again if the size of a workload could not be read."""
 POLL_SECONDS = 15.0
 """How often the size of a custom workload is read. The controller may read its scale, but may not watch it."""
+IDLE_POLL_FRACTION = 0.01
+"""In an idle cluster in virtual time, the interval is this part of the budget's age, so that a year passes quickly."""
 
 
 class DisruptionPlan(msgspec.Struct, frozen=True):
@@ -265,7 +268,11 @@ class DisruptionController(Controller, kind=PODDISRUPTIONBUDGETS):
         plan = plan_budget_status(budget, pods, replicas, self.now())
         if budget.key not in self._polled_budgets:
             return plan
-        return DisruptionPlan(plan.status, min(plan.requeue_seconds or POLL_SECONDS, POLL_SECONDS))
+        interval = POLL_SECONDS
+        if get_keep_alives(self.context.system).is_paused:
+            age = self.now() - parse_time(budget.metadata["creationTimestamp"])
+            interval = max(interval, IDLE_POLL_FRACTION * age)
+        return DisruptionPlan(plan.status, min(plan.requeue_seconds or interval, interval))
 
     def _record_events(self, budget: View, pods: BudgetPods, status: Object) -> None:
         """Record the Events that explain a status."""
