@@ -19,6 +19,7 @@ from tests.e2e.binaries import skip_unavailable
 
 pytestmark = [pytest.mark.nightly, pytest.mark.e2e, pytest.mark.timeout(1800)]
 INSTALLATION = "installation.md"
+INSTALLERS = {"pip": "pip install", "pipx": "pipx install", "uv": "uv tool install"}
 INDEX_VARIABLES = ("PIP_INDEX", "PIP_CERT", "UV_", "SSL_CERT_", "HTTPS_PROXY", "NO_PROXY")
 """Prefixes of the environment variables that lead pip and uv to the package index."""
 
@@ -71,9 +72,12 @@ def user(request, downloads):
 
 
 def find_install_command(source, tool):
-    """The command that the section of the installation page for ``source`` gives for ``tool``."""
-    section = (PAGES / INSTALLATION).read_text().partition(f"## Install from a {source}\n")[2]
-    (command,) = [line for line in BLOCK.search(section)["code"].splitlines() if line.split()[0] == tool]
+    """The installation page's command for ``source``, with ``pip install`` replaced as the page says for ``tool``."""
+    introduction, _, section = (PAGES / INSTALLATION).read_text().partition(f"## Install from a {source}\n")
+    assert f"`{INSTALLERS[tool]}`" in introduction
+    (pip_command,) = BLOCK.search(section)["code"].splitlines()
+    assert pip_command.startswith(INSTALLERS["pip"])
+    command = pip_command.replace(INSTALLERS["pip"], INSTALLERS[tool])
     return f"git clone -q $REPOSITORY checkout; (cd checkout; {command})" if source == "checkout" else command
 
 
