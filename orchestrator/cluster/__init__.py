@@ -11,7 +11,8 @@ In reading order:
   need custom kinds), ``host/`` (this machine and process)
 - ``keys`` (certificates), ``renewal`` (renews and distributes them),
   ``early_listener`` (the port and keys of a cluster that starts later)
-- ``placement`` (assigns components to worker processes), ``membership`` (joins processes to one control
+- ``placement`` (assigns components to worker processes), ``worker_choice`` (the placement that suits a cluster)
+- ``membership`` (joins processes to one control
   plane), ``members/`` (members that come, go and move), ``incarnation/`` (state that has gone back)
 - ``status_report`` (for ``podium status``) with ``degradation`` and ``crash_record``, ``metrics`` (for ``kubectl top``)
 - ``profiling/`` (for ``podium profile``)

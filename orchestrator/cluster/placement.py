@@ -9,13 +9,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
 
 from orchestrator.cluster.errors import ConfigError
 from orchestrator.controllers.registry import CONTROLLERS
-
-if TYPE_CHECKING:
-    from orchestrator.cluster.config import ClusterConfig
 
 KUBELET_PREFIX = "kubelet/"
 MAX_WORKERS = 32
@@ -58,17 +54,6 @@ def choose_placement(
     if allows_api_servers and free_cores >= MIN_FREE_CORES_FOR_API_SERVERS:
         return _place_with_api_servers(free_cores)
     return dict(AUTOMATIC_PLACEMENT) if free_cores >= MIN_FREE_CORES else place
-
-
-def choose_cluster_placement(config: ClusterConfig, measure_free_cores: Callable[[], float]) -> dict[str, str]:
-    """``choose_placement`` for a daemon or a benchmark. A member gets no workers unless it asks for them."""
-    allows_api_servers = config.runtime == "simulated" and not (config.store or config.delays or has_audit_log(config))
-    nodes = 0 if config.member else config.nodes
-    return choose_placement(config.place, nodes, measure_free_cores, allows_api_servers=allows_api_servers)
-
-
-def has_audit_log(config: ClusterConfig) -> bool:
-    return bool(config.apiserver.get("audit-policy-file"))
 
 
 def _place_with_api_servers(free_cores: float) -> dict[str, str]:

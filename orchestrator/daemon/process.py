@@ -215,8 +215,8 @@ async def serve_cluster(
 
     ``wait_for_keys`` waits for the keys that a child process creates.
     """
-    from orchestrator.cluster.placement import choose_cluster_placement
     from orchestrator.cluster.status_report import list_plaintext_warnings
+    from orchestrator.cluster.worker_choice import choose_cluster_placement
     from orchestrator.daemon.health_publisher import start_health_publisher
     from orchestrator.daemon.kubeconfig_files import KubeconfigPublisher
 

@@ -10,9 +10,10 @@ import pytest
 from orchestrator.client.kinds import DEPLOYMENTS, EVENTS, NAMESPACES, PODS, RESOURCEQUOTAS, Kind
 from orchestrator.cluster.config import ClusterConfig, document, settings
 from orchestrator.cluster.errors import ConfigError
-from orchestrator.cluster.placement import choose_cluster_placement, has_worker_api_servers, parse_placement
+from orchestrator.cluster.placement import has_worker_api_servers, parse_placement
 from orchestrator.cluster.runtime import ClusterRuntime
 from orchestrator.cluster.status_report import StatusReportBuilder
+from orchestrator.cluster.worker_choice import choose_cluster_placement
 from orchestrator.embedding.daemon import FaultyDaemon
 from tests.cluster.objects import walk_tree
 from tests.cluster.placement import list_worker_pids, web_deployment

@@ -15,8 +15,8 @@ from orchestrator.client.subscription import no_keys
 from orchestrator.controllers import WatchedKind, own_keys
 from podium import Cluster, Controller, Observed, Reference, run_controllers
 from tests.controllers import reference_simulation
+from tests.controllers.examples import install_definition, load_example
 from tests.controllers.harness import ControllerHarness
-from tests.controllers.test_examples import install_definition, load_example
 from tests.support.polling import wait_until
 
 

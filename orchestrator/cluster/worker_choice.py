@@ -1,0 +1,16 @@
+"""Decides from a cluster's settings which automatic placements are possible."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from orchestrator.cluster.config import ClusterConfig
+from orchestrator.cluster.placement import choose_placement
+
+
+def choose_cluster_placement(config: ClusterConfig, measure_free_cores: Callable[[], float]) -> dict[str, str]:
+    """``choose_placement`` for a daemon or a benchmark. A member gets no workers unless it asks for them."""
+    has_audit_log = bool(config.apiserver.get("audit-policy-file"))
+    allows_api_servers = config.runtime == "simulated" and not (config.store or config.delays or has_audit_log)
+    nodes = 0 if config.member else config.nodes
+    return choose_placement(config.place, nodes, measure_free_cores, allows_api_servers=allows_api_servers)
