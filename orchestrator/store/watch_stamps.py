@@ -9,6 +9,7 @@ from __future__ import annotations
 import mmap
 import os
 import tempfile
+from itertools import count
 
 CLOSED = (1 << 63) - 1
 """The stamp of a slot without an open watch. No watcher has reached this revision."""
@@ -26,6 +27,8 @@ class WatchStamps:
         self.descriptor = descriptor
         self._memory = mmap.mmap(descriptor, 0)
         self.revisions = memoryview(self._memory).cast("q")
+        self.watch_numbers = count(1)
+        """Shared by all instances of the store. After a restart, a worker's API server may still end an old number."""
 
     @classmethod
     def create(cls, slots: int) -> WatchStamps:
@@ -38,6 +41,7 @@ class WatchStamps:
         return cls(descriptor)
 
     def close(self) -> None:
-        self.revisions.release()
-        self._memory.close()
-        os.close(self.descriptor)
+        if not self._memory.closed:
+            self.revisions.release()
+            self._memory.close()
+            os.close(self.descriptor)

@@ -20,7 +20,7 @@ from orchestrator.client.protocol import ApiRequest, Identity, Verb
 from orchestrator.embedding.injection.delayed_watcher import DelayedWatcher
 from orchestrator.store.log.memory_log import MemoryLog
 from orchestrator.store.mvcc import watch
-from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Batch, Change, Get, StoreStatus
+from orchestrator.store.protocol import DEFAULT_WATCH_CREDIT, Batch, Change, Get, StoreStatus, Unwatch
 from orchestrator.store.store import Store
 from orchestrator.store.watch_stamps import CLOSED, WatchStamps
 from tests.apiserver.admission.policies.builders import create_validating_policy, status_message
@@ -282,3 +282,19 @@ async def test_the_first_server_signs_the_tokens_that_the_components_of_a_worker
         call = request(Verb.CREATE, "serviceaccounts", name="default", subresource="token", body={"spec": {}})
         [response] = await servers.worker.batch(call)
         assert body_of(response)["status"]["token"] == "default, signed by first"
+
+
+async def test_a_late_end_of_a_watch_from_before_a_restart_of_the_store_ends_no_other_watch():
+    async with start_servers() as servers:
+        servers.lag, system = 0.0, servers.first.system
+        old, _ = await servers.worker.watch("configmaps")
+        for path in ("store", "first"):
+            system.kill(path)
+        await servers.first.settle()
+        frames = [(await servers.first.watch("configmaps"))[1] for _ in range(old.watch)]
+        for number in range(1, old.watch + 1):
+            await servers.worker.api.tell(Unwatch(number))
+        await servers.first.settle()
+        await servers.worker.create("configmaps", config_map("a"))
+        await servers.first.settle()
+        assert [queue.qsize() for queue in frames] == [1] * len(frames)

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable
+from itertools import count
 
 from actors import Ref
 from orchestrator.store.mvcc.history import ChangeRecord
@@ -108,7 +109,7 @@ class WatchRegistry:
         self._numbers_by_subscriber: dict[Ref[WatchFrame], set[int]] = {}
         # For each watch with ``first_of``, by number: the prefixes that are still empty.
         self._empty_prefixes: dict[int, tuple[str, ...]] = {}
-        self._last_number = 0
+        self._numbers = count(1) if stamps is None else stamps.watch_numbers
 
     def __len__(self) -> int:
         return len(self._watchers)
@@ -117,8 +118,7 @@ class WatchRegistry:
         self, watch: Watch, revision: int, missed: Iterable[ChangeRecord], empty_prefixes: tuple[str, ...] = ()
     ) -> int:
         """Begins a watch at the store's ``revision``. ``missed``: the earlier records that it asks for."""
-        self._last_number += 1
-        number = self._last_number
+        number = next(self._numbers)
         watcher = self._watchers[number] = Watcher(number, watch, revision)
         self._numbers_by_subscriber.setdefault(watch.subscriber, set()).add(number)
         if watch.first_of:
