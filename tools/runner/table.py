@@ -197,6 +197,7 @@ STEPS = [
     Serial("tools-helm", "full", f"E2E_HELMS=helm-4 {PYTEST} -m e2e tests/e2e/test_helm.py"),
     build_python_step("3.12", "full"),
     build_python_step("3.13", "full"),
+    build_python_step("3.15", "full"),
     # On Python 3.14, measuring branches hardly slows the tests.
     Step("coverage", "full", f"make coverage PYTHON=python3.14 VENV=.venv-pythons/coverage ARGS='{COVERAGE_FLOOR}'"),
     Step("lowest-dependencies", "full", "python tools/test_dependency_versions.py lowest", blocks_release=True),

@@ -11,7 +11,7 @@ from weakref import WeakKeyDictionary
 
 T = TypeVar("T")
 
-NEWEST_TESTED_PYTHON = (3, 14)
+NEWEST_TESTED_PYTHON = (3, 15)
 
 enter_task: Any = getattr(asyncio, "_enter_task", None)
 leave_task: Any = getattr(asyncio, "_leave_task", None)

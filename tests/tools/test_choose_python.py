@@ -1,0 +1,51 @@
+import pytest
+
+from tools import choose_python as module
+from tools.choose_python import choose_python
+
+
+@pytest.fixture
+def install(tmp_path, monkeypatch):
+    """Empties the PATH, and returns a function that adds a program with an exit status."""
+
+    def install(name, status=0):
+        (tmp_path / name).write_text(f"#!/bin/sh\nexit {status}\n")
+        (tmp_path / name).chmod(0o755)
+
+    monkeypatch.setenv("PATH", str(tmp_path))
+    monkeypatch.setattr(module.sysconfig, "get_path", lambda name: str(tmp_path))
+    monkeypatch.setattr(module.platform, "libc_ver", lambda: ("glibc", "2.36"))
+    return install
+
+
+@pytest.mark.parametrize("version", ["3.11", "3.14"])
+def test_a_python_with_wheels_is_kept_without_a_message(install, capsys, version):
+    install("python3.13")
+    assert choose_python(version) == "python3"
+    assert capsys.readouterr().err == ""
+
+
+def test_the_newest_working_python_with_wheels_replaces_a_python_without_wheels(install, capsys):
+    install("python3.14", status=127)
+    install("python3.12")
+    install("python3.11")
+    assert choose_python("3.15") == "python3.12"
+    assert "installed with python3.12" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("glibc", "tools"), [("2.36", "gcc Python.h cargo"), ("2.39", "cc Python.h")])
+def test_the_only_python_is_kept_if_it_can_build_the_dependencies(install, monkeypatch, glibc, tools):
+    monkeypatch.setattr(module.platform, "libc_ver", lambda: ("glibc", glibc))
+    for tool in tools.split():
+        install(tool)
+    assert choose_python("3.15") == "python3"
+
+
+@pytest.mark.parametrize(
+    ("tools", "missing"), [("cc Python.h", "Rust"), ("cargo", "a C compiler and Python's headers")]
+)
+def test_missing_build_tools_are_named_with_a_command_that_installs_another_python(install, tools, missing):
+    for tool in tools.split():
+        install(tool)
+    with pytest.raises(SystemExit, match=f"needs {missing}.\n.*uv python install 3.14"):
+        choose_python("3.15")
