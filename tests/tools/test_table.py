@@ -67,6 +67,7 @@ ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.14", "compatibility-
     [
         ("docs/guides/actors.md", ALWAYS),
         ("tests/store/test_etcd.py", {*ALWAYS, "slow-store", "slow-other", "e2e-packages"}),
+        ("tests/compatibility/changes.toml", {*ALWAYS, "slow-other", "e2e-packages"}),
         ("orchestrator/controllers/__init__.py", {step.name for step in STEPS if step.suite == "ci"}),
     ],
 )
