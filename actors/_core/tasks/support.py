@@ -11,7 +11,8 @@ from weakref import WeakKeyDictionary
 
 T = TypeVar("T")
 
-NEWEST_TESTED_PYTHON = (3, 15)
+NEWEST_TESTED_PYTHON = (3, 14)
+"""Python 3.15 refuses to initialize a task twice, which ``hook_task`` does when it switches tasks."""
 
 enter_task: Any = getattr(asyncio, "_enter_task", None)
 leave_task: Any = getattr(asyncio, "_leave_task", None)
