@@ -168,9 +168,7 @@ nav:
       - development/kubernetes-releases.md
       - development/simulations.md
       - development/failed-calls.md
-      - development/caches.md
       - Design decisions:
-          - designs/0001-interfaces.md
           - designs/0002-what-mail-costs.md
           - designs/0003-expressions.md
           - designs/0004-incarnations.md

@@ -10,7 +10,7 @@ from orchestrator.apiserver.writes.write import Write
 
 ROOT = Path(__file__).parents[2]
 RECIPES = "docs/development/recipes.md"
-PAGES = ["ARCHITECTURE.md", RECIPES, "docs/reference/glossary.md", "docs/designs/0001-interfaces.md"]
+PAGES = ["ARCHITECTURE.md", RECIPES, "docs/reference/glossary.md"]
 
 
 def list_modules(*packages):
