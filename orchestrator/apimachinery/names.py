@@ -1,4 +1,4 @@
-"""Validation of names. Each function returns Kubernetes' error messages for a string; an empty list means it is valid.
+"""Validation and comparison of names. A check returns Kubernetes' error messages, or an empty list for a valid name.
 
 Results are cached, because names and label keys repeat often. Callers must not change the returned list.
 """
@@ -249,3 +249,8 @@ def normalize_sysctl_name(name: str) -> str:
 
 
 _SWAPPED = str.maketrans("./", "/.")
+
+
+def find_common_prefix(name: str, other: str) -> str:
+    """``os.path.commonprefix`` does the same, but is deprecated since Python 3.15."""
+    return next((name[:index] for index, letter in enumerate(name) if other[index : index + 1] != letter), name)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from contextlib import AsyncExitStack
 from contextvars import ContextVar
 from typing import Any
@@ -167,7 +168,7 @@ async def test_a_start_that_does_not_wait_costs_no_turn_of_the_loop_and_shares_i
         system.loop.call_soon(turned.set_result, None)
         await system.spawn(Remembering, tasks)
         assert not turned.done()
-        assert asyncio.all_tasks() == known_tasks
+        assert asyncio.all_tasks() - known_tasks == (set(tasks) if sys.version_info >= (3, 15) else set())
     assert tasks[0] is tasks[1]
     assert tasks[0] is not asyncio.current_task()
 

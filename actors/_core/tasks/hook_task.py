@@ -9,7 +9,8 @@ An ordinary task would cost several times as much as the rest of a spawn, so thi
 - The task object is initialized when one of its attributes is first read.
 - The event loop first runs the task when ``start`` is suspended, the task is cancelled, or ``stop`` is requested.
 
-Without ``CAN_SWITCH_TASKS``, the task is an ordinary task, and ``start`` begins in a later turn.
+Without ``CAN_INITIALIZE_LATE``, the task is initialized and scheduled like an ordinary task. Without
+``CAN_SWITCH_TASKS``, ``start`` also begins in a later turn.
 """
 
 from __future__ import annotations
@@ -24,7 +25,7 @@ from typing import TYPE_CHECKING, Any
 
 import anyio
 
-from actors._core.tasks.support import CAN_SWITCH_TASKS, enter_task, leave_task
+from actors._core.tasks.support import CAN_INITIALIZE_LATE, CAN_SWITCH_TASKS, enter_task, leave_task
 from actors._core.variables import FINISHED, resume_in_context
 from actors.exit import CANCELLED, Exit
 
@@ -182,9 +183,9 @@ def _initialize_task(task: HookTask, loop: Any, cell: Cell, variables: Context) 
 
 def create_hook_task(cell: Cell, actor: Instance) -> HookTask:
     """Create the task of ``actor``, with the context variables of the instance, and store it in ``cell``."""
-    task = cell.hook_task = HookTask.__new__(_UnusedHookTask if CAN_SWITCH_TASKS else HookTask)
+    task = cell.hook_task = HookTask.__new__(_UnusedHookTask if CAN_INITIALIZE_LATE else HookTask)
     task._cell, task._actor, task._variables = cell, actor, cell.variables
-    if not CAN_SWITCH_TASKS:
+    if not CAN_INITIALIZE_LATE:
         _initialize_task(task, cell.system.loop, cell, cell.variables)
     return task
 

@@ -11,8 +11,7 @@ from weakref import WeakKeyDictionary
 
 T = TypeVar("T")
 
-NEWEST_TESTED_PYTHON = (3, 14)
-"""Python 3.15 refuses to initialize a task twice, which ``hook_task`` does when it switches tasks."""
+NEWEST_TESTED_PYTHON = (3, 15)
 
 enter_task: Any = getattr(asyncio, "_enter_task", None)
 leave_task: Any = getattr(asyncio, "_leave_task", None)
@@ -25,6 +24,9 @@ CAN_SWITCH_TASKS = (
 )
 """Whether one task may run a step of another task. That relies on the internals of CPython's tasks. Without it, an ask
 and a start take some more turns of the event loop."""
+
+CAN_INITIALIZE_LATE = CAN_SWITCH_TASKS and sys.version_info < (3, 15)
+"""Whether a task may be initialized at its first use. That calls the constructor twice, which Python 3.15 refuses."""
 
 _TRIED_FACTORIES = WeakKeyDictionary[asyncio.AbstractEventLoop, tuple[object, bool]]()
 

@@ -6,7 +6,6 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
-from os.path import commonprefix
 from typing import Any, ClassVar, NamedTuple, assert_never
 
 import msgspec
@@ -14,6 +13,7 @@ import msgspec
 from orchestrator.apimachinery import conditions, errors
 from orchestrator.apimachinery.encoded import Object
 from orchestrator.apimachinery.errors import StatusError
+from orchestrator.apimachinery.names import find_common_prefix
 from orchestrator.apimachinery.patch import merge_patch
 from orchestrator.client.cache import Cache
 from orchestrator.client.errors import TransportError
@@ -273,4 +273,4 @@ def _find_watched_kind(caches: Sequence[Cache], name: str) -> Kind | None:
         if len(cache) and cache.list()[0].rest.get("kind") == name:
             return cache.kind
     candidates = [cache.kind for cache in unnamed if not len(cache) and cache.kind.resource[0] == singular[:1]]
-    return max(candidates, key=lambda kind: len(commonprefix([kind.resource, singular])), default=None)  # noqa: RUF071
+    return max(candidates, key=lambda kind: len(find_common_prefix(kind.resource, singular)), default=None)

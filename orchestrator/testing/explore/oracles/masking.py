@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import json
-import os
 import re
 from collections.abc import Iterator, Sequence
 from fnmatch import fnmatchcase
@@ -79,10 +78,6 @@ def format_object_title(obj: Object) -> str:
 def format_title(kind: str, name: str, namespace: str) -> str:
     title = f"{kind.lower()}/{name}"
     return title if namespace in ("", "default") else f"{title} in {namespace}"
-
-
-def find_common_prefix(text: str, other: str) -> str:
-    return os.path.commonprefix([text, other])  # noqa: RUF071 (these are not paths)
 
 
 def is_bookkeeping(path: str) -> bool:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from orchestrator.testing.explore.oracles.masking import find_common_prefix, is_bookkeeping
+from orchestrator.apimachinery.names import find_common_prefix
+from orchestrator.testing.explore.oracles.masking import is_bookkeeping
 from orchestrator.testing.explore.oracles.reference import Reference
 from orchestrator.testing.explore.oracles.relations import Objects, check_equalities, check_kept, check_replaced
 from orchestrator.testing.explore.records import Difference, ObjectState, Rank

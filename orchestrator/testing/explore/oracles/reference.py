@@ -9,9 +9,9 @@ from collections.abc import Sequence
 
 import msgspec
 
+from orchestrator.apimachinery.names import find_common_prefix
 from orchestrator.testing.explore.errors import ExploreError
 from orchestrator.testing.explore.oracles.crashes import find_logged_crashes
-from orchestrator.testing.explore.oracles.masking import find_common_prefix
 from orchestrator.testing.explore.oracles.relations import Objects, Place, Relations, learn_relations
 from orchestrator.testing.explore.records import Lifecycle, ObjectState, Refusal, RunResult, StepRecord
 
