@@ -223,12 +223,12 @@ prove-scheduler: simulate-scheduler simulate-preemption
 prove-chaos prove-placement: prove-%: $(DEV)
 	@$(PYTEST) -s -m nightly tests/cluster/test_$(*:chaos=chaos_real).py
 
-CHOOSE_PYTHON = $(if $(filter file,$(origin PYTHON)),$(PYTHON) tools/choose_python.py,echo $(PYTHON))
+HAS_DEFAULT_PYTHON = $(filter file,$(origin PYTHON))
 
 $(VENV)/bin/python:
 	@$(PYTHON) -c 'import sys; sys.exit("Podium needs Python 3.11 or newer, found %s: try make PYTHON=python3.11" % sys.version.split()[0]) if sys.version_info < (3, 11) else None'
-	@python=$$($(CHOOSE_PYTHON)) || exit 1; \
-	$$python -m venv $(VENV) || { echo "no venv module: on Debian and Ubuntu, apt-get install python3-venv"; exit 1; }
+	@$(if $(HAS_DEFAULT_PYTHON),python=$$($(PYTHON) tools/choose_python.py) || exit 1;) \
+	$(if $(HAS_DEFAULT_PYTHON),$$python,$(PYTHON)) -m venv $(VENV) || { echo "no venv module: on Debian and Ubuntu, apt-get install python3-venv"; exit 1; }
 
 # $(call install-packages,ARGUMENTS,UV_OPTIONS,PIP_OPTIONS) uses uv where it is present; `make UV=` uses pip.
 # uv does not read pip's configuration, so pip takes over if uv fails.

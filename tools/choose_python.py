@@ -3,7 +3,6 @@
 ``python3`` runs this script, and is chosen if all dependencies have wheels for its version.
 """
 
-import platform
 import shutil
 import subprocess
 import sys
@@ -12,8 +11,6 @@ from pathlib import Path
 
 VERSIONS_WITH_WHEELS = ("3.14", "3.13", "3.12", "3.11")
 """lz4 has no wheels for later versions."""
-OLDEST_GLIBC_FOR_ORJSON = (2, 39)
-"""orjson's wheels for Python 3.15 need this version."""
 
 
 def can_create_environment(command: str) -> bool:
@@ -23,12 +20,10 @@ def can_create_environment(command: str) -> bool:
 
 
 def list_missing_build_tools() -> list[str]:
-    library, version = platform.libc_ver()
-    needs_rust = library == "glibc" and tuple(map(int, version.split("."))) < OLDEST_GLIBC_FOR_ORJSON
+    """Rust is not needed, because the build of orjson downloads it."""
     is_present = {
         "a C compiler": any(map(shutil.which, ("cc", "gcc", "clang"))),
         "Python's headers": Path(sysconfig.get_path("include"), "Python.h").exists(),
-        "Rust": not needs_rust or shutil.which("cargo") is not None,
     }
     return [tool for tool in is_present if not is_present[tool]]
 

@@ -14,7 +14,6 @@ def install(tmp_path, monkeypatch):
 
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setattr(module.sysconfig, "get_path", lambda name: str(tmp_path))
-    monkeypatch.setattr(module.platform, "libc_ver", lambda: ("glibc", "2.36"))
     return install
 
 
@@ -33,17 +32,13 @@ def test_the_newest_working_python_with_wheels_replaces_a_python_without_wheels(
     assert "installed with python3.12" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize(("glibc", "tools"), [("2.36", "gcc Python.h cargo"), ("2.39", "cc Python.h")])
-def test_the_only_python_is_kept_if_it_can_build_the_dependencies(install, monkeypatch, glibc, tools):
-    monkeypatch.setattr(module.platform, "libc_ver", lambda: ("glibc", glibc))
-    for tool in tools.split():
-        install(tool)
+def test_the_only_python_is_kept_if_it_can_build_the_dependencies(install):
+    install("gcc")
+    install("Python.h")
     assert choose_python("3.15") == "python3"
 
 
-@pytest.mark.parametrize(
-    ("tools", "missing"), [("cc Python.h", "Rust"), ("cargo", "a C compiler and Python's headers")]
-)
+@pytest.mark.parametrize(("tools", "missing"), [("cc", "Python's headers"), ("", "a C compiler and Python's headers")])
 def test_missing_build_tools_are_named_with_a_command_that_installs_another_python(install, tools, missing):
     for tool in tools.split():
         install(tool)
