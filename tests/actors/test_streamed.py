@@ -305,6 +305,12 @@ async def test_a_stream_that_does_not_open_raises_at_the_start_of_the_block(syst
             pytest.fail("the block has begun")
 
 
+async def test_a_timeout_that_is_no_number_is_named(system):
+    source = await system.spawn(Source)
+    with pytest.raises(TypeError, match="expected a number of seconds as timeout, found str"):
+        source.stream(Count(), timeout="5s")
+
+
 async def test_wrong_uses_are_named(system):
     source = await system.spawn(Source)
     for send in (source.ask, source.tell):

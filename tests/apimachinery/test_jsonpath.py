@@ -50,3 +50,11 @@ def test_an_invalid_template_is_a_one_line_error(template: str) -> None:
 @pytest.mark.parametrize("path", [".kind", "kind", "{.kind}", "{$.kind}"])
 def test_a_path_may_be_written_with_or_without_braces_and_dot(path: str) -> None:
     assert find(path, PODS) == ["List"]
+
+
+@pytest.mark.parametrize("index", [2, -3])
+def test_an_index_beyond_the_end_fails_only_with_strict_indexes(index):
+    template = f"{{.items[{index}].metadata.name}}"
+    assert render(template, PODS) == ""
+    with pytest.raises(PathError, match=f"index {index}, length 2"):
+        render(template, PODS, strict_indexes=True)

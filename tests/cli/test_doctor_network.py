@@ -1,4 +1,4 @@
-"""What ``podium doctor`` tells an ordinary user about NetworkPolicies."""
+"""What ``podium doctor`` says about NetworkPolicies."""
 
 import pytest
 
@@ -28,3 +28,10 @@ def test_root_is_advised_only_for_a_cluster_without_a_network_container(tmp_path
     findings = list(machine.check_network_without_root(runtime, tmp_path))
     assert [finding.severity for finding in findings] == severities
     assert any("as root" in finding.remedy for finding in findings) == (severities == ["warning"])
+
+
+def test_root_is_told_to_install_nftables(tmp_path, monkeypatch):
+    monkeypatch.setattr(machine, "may_change_network", lambda: True)
+    monkeypatch.setattr(machine, "_check_runtime", lambda runtime, uses_podman: ())
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert "install the package nftables" in [finding.remedy for finding in machine.check_machine(tmp_path)]

@@ -27,9 +27,10 @@ def list_titles(entries):
     return [[named["object"] for named in (entry, *entry["affected"])] for entry in entries]
 
 
-async def record_warning(cluster, obj, reason, message, type="Warning"):
+async def record_warning(cluster, obj, reason, message, type="Warning", **fields):
     about = {"kind": obj.kind, "namespace": "default", "name": obj.metadata.name, "uid": obj.metadata.uid}
     event = {"metadata": {"generateName": "event-"}, "involvedObject": about, "type": type, "reason": reason}
+    event |= fields
     await cluster.client.create(EVENTS, {"apiVersion": "v1", "kind": "Event", "message": message, **event}, "default")
 
 
@@ -132,6 +133,16 @@ async def test_a_port_that_the_proxy_cannot_open_is_a_problem_until_that_ends(cl
     elif end == "other port":
         await cluster.apply(service(port="port: 8080"))
     assert (await survey_after(cluster, seconds=700 if end == "not repeated" else 1))["problems"] == []
+
+
+@pytest.mark.parametrize(("host", "problems"), [("node-1", 0), ("node-2", 1)])
+async def test_only_the_machine_that_cannot_open_a_port_withdraws_its_warning(cluster, host, problems):
+    await survey_after(cluster, pod(), service())
+    web, address = await cluster.get("service/web"), "TCP 127.1.0.1:80"
+    failure, end = f"cannot listen on {address}: Permission denied; ask root", f"no longer fails to listen on {address}"
+    await record_warning(cluster, web, "ListenFailed", failure, source={"host": "node-1"})
+    await record_warning(cluster, web, "ListenFailureEnded", end, "Normal", source={"host": host})
+    assert len((await survey_after(cluster, seconds=1))["problems"]) == problems
 
 
 @pytest.mark.parametrize(("service_type", "problems"), [("NodePort", 0), ("ClusterIP", 1)])

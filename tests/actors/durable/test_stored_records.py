@@ -256,3 +256,12 @@ async def test_a_numbered_migration_may_add_no_undeclared_name_to_an_event():
     step = migration(1, events=True)(lambda _, name, data: [(name, {"coin": data["coins"]})])
     with pytest.raises(StartFailed, match=r"returns Added\.coin, which"):
         await show(store, define_class({}, CoinEvents, step=step))
+
+
+async def test_the_default_of_a_new_excluded_field_is_stored_beside_other_excluded_values():
+    """SEMANTICS 22.17"""
+    store = MemoryStore()
+    await load(store, Member, create(Member))
+    for default in (50, 10):
+        member = await load(store, define_member(limit=(int, pydantic.Field(default, exclude=True))))
+        assert (member.limit, member.note) == (50, "kept")

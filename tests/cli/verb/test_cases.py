@@ -93,6 +93,8 @@ def test_a_selection_never_grows_beyond_the_arguments(object_site, row):
 2 top pods p --field-selector a=b => does not take --field-selector
 2 get cm --watch --at 1s => --at does not take --watch
 2 autoscale deploy/web --max 3 --cpu 1 --cpu-percent 5 => does not take --cpu-percent
+1 autoscale cm/a --max 3 => configmap/a has no replicas to scale
+0 get cm a -o yaml --show-labels => ^kind: ConfigMap$
 2 create --dry-run=server token default => does not take --dry-run
 2 create -l a=b cm new => does not take -l
 2 create job new --from cronjob/nightly -- date => no command

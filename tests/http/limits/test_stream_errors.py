@@ -85,6 +85,15 @@ async def test_a_refused_upload_may_be_sent_to_its_end():
         assert server.get_usage("127.0.0.1") == AddressUsage()
 
 
+async def test_a_refused_upload_that_ends_before_its_length_is_reset_without_an_error():
+    async with start_server() as (_, _, clients):
+        caller = Http2Caller(clients.connect())
+        upload = caller.open_stream("/refuse", headers=[("content-length", "100")])
+        await caller.exchange_frames()
+        await caller.client.send(DataFrame(upload, b"ab", flags=["END_STREAM"]).serialize())
+        assert (await caller.exchange_frames(), caller.statuses) == ([ErrorCodes.NO_ERROR], {upload: 403})
+
+
 async def test_a_refused_upload_is_reset_without_an_error_when_its_time_is_over():
     async with start_server() as (time, server, clients):
         caller = Http2Caller(clients.connect())

@@ -29,3 +29,10 @@ async def test_a_failing_removal_stops_neither_the_start_nor_other_removals_and_
         await asyncio.sleep(20)
         assert removed == ["3", "1"]
         assert not list_lasting_failures(system)
+
+
+async def test_the_start_continues_as_soon_as_all_leftovers_are_removed():
+    loop = asyncio.get_running_loop()
+    start = loop.time()
+    await remove_leftovers({"1": "plain"}, lambda _: asyncio.sleep(0.5), BackgroundTasks())
+    assert loop.time() - start == 0.5

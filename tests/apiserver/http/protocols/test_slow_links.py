@@ -15,6 +15,7 @@ from orchestrator.apiserver.http.limits.slow_readers import (
     MAX_USER_UNREAD_BYTES,
     PROGRESS_SECONDS,
     RELAY_BYTES,
+    MonitoredStream,
     SlowReaderMonitor,
 )
 from orchestrator.apiserver.http.limits.turns import WAIT_SECONDS
@@ -199,3 +200,14 @@ async def test_slow_readers_outside_lists_have_an_upper_limit(excess):
     connections = [SlowConnection(monitor, "ann", size) for size in (MAX_SLOW_BYTES - 1, 1 + excess)]
     await time.advance(CHECK_SECONDS)
     assert [connection.is_aborted for connection in connections] == [bool(excess), False]
+
+
+async def test_slow_lists_do_not_count_against_the_upper_limit():
+    time, monitor = ManualTime(), SlowReaderMonitor()
+    listing, log = (SlowConnection(monitor, "ann", size) for size in (MAX_SLOW_BYTES, 1))
+    blocked, request = SimpleNamespace(write=lambda data: asyncio.Event().wait()), SimpleNamespace(transport=listing)
+    stream = MonitoredStream(monitor, blocked, request, "ann", lambda: MAX_SLOW_BYTES, is_list=True)
+    write = asyncio.create_task(stream.write(b""))
+    await time.advance(CHECK_SECONDS)
+    write.cancel()
+    assert (listing.is_aborted, log.is_aborted) == (False, False)
