@@ -33,6 +33,8 @@ ARP_REQUEST = struct.Struct("H2x4s10x6s8xi16x16s")
 """``struct arpreq``: family, address, hardware address, flags and interface."""
 ARP_DELAYS = (0, 0.01, 0.05, 0.2)
 """The kernel answers for a pod at once. An address that stays silent belongs to a pod that has ended."""
+REPEATED_ARP_DELAYS = (*ARP_DELAYS, *[0.1] * 10)
+"""While the kernel still asks for the previous owner of an address, it repeats its request only once a second."""
 DESTINATION_BLOCKS = re.compile(r"^ip daddr \{ ([^}]*) \}")
 """Matches the rule of an ``ipBlock`` for egress."""
 
@@ -64,7 +66,9 @@ class RouterPodFilter:
     async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
         fragments, is_complete = update or RulesUpdate({})
         isolated = {address for part in fragments.values() if part is not None for address in _get_jumps(part)}
-        hardware, addresses = await self._resolve_addresses(isolated), self._client.get_addresses()
+        # A starting pod arrives as a change. All rules after a reboot have many silent addresses, and must not be slow.
+        delays = ARP_DELAYS if is_complete else REPEATED_ARP_DELAYS
+        hardware, addresses = await self._resolve_addresses(isolated, delays), self._client.get_addresses()
         adapted = {
             key: None if part is None else adapt_fragment(part, addresses, hardware, self._machine)
             for key, part in fragments.items()
@@ -74,14 +78,14 @@ class RouterPodFilter:
     async def check_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
         await self._table.check_rules(rules or Ruleset())
 
-    async def _resolve_addresses(self, addresses: set[str]) -> dict[str, str]:
+    async def _resolve_addresses(self, addresses: set[str], delays: Iterable[float]) -> dict[str, str]:
         """The hardware addresses of the pods that answer."""
         found: dict[str, str] = {}
         if not addresses or not self._table.is_active:
             return found
         try:
             with await self._client.sockets.create(socket.SOCK_DGRAM) as probe:
-                for delay in ARP_DELAYS:
+                for delay in delays:
                     if missing := addresses - found.keys():
                         await asyncio.sleep(delay)
                         found |= _ask_neighbours(probe, missing)
