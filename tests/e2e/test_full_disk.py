@@ -67,18 +67,17 @@ def test_a_daemon_on_a_full_disk_stops_starts_reads_and_deletes(disk: Path, newe
     try:
         daemon.kubectl("create", "deployment", "web", "--image=web")
         daemon.wait("a pod", lambda: daemon.json("get", "pods")["items"])
+        daemon.kill()  # A running daemon could release its reserve, which the filling would then take too.
         fill_disk(disk / "first")
-        daemon.kill()
-        fill_disk(disk / "second")
         daemon.up()
         with pytest.raises(CommandFailed, match="disk is full"):
             daemon.kubectl("create", "configmap", "new")
         daemon.kubectl("delete", "deployment", "web")
         daemon.wait("no pod", lambda: not daemon.json("get", "pods")["items"])
-        fill_disk(disk / "third")
+        fill_disk(disk / "second")
     finally:
         daemon.down("--grace-period", "0")
-    fill_disk(disk / "fourth")
+    fill_disk(disk / "third")
     with pytest.raises(CommandFailed, match="is full"):
         daemon.up()
     assert not list(daemon.data_dir.glob("history/*.damaged"))
