@@ -92,11 +92,11 @@ class FrameMachine(H2Connection):
 
     def _is_stream_error(self, frame: Frame, error: ProtocolError) -> bool:
         """Whether the state that all streams share is intact. An error of HPACK has a cause, and h2 closes a stream
-        that gets a frame in the wrong state."""
+        that gets a frame in the wrong state. The cause ``ValueError`` is a ``content-length`` that is no number."""
         return (
             isinstance(frame, DataFrame | HeadersFrame | PriorityFrame)
             and self.is_open(frame.stream_id)
-            and error.__cause__ is None
+            and (error.__cause__ is None or type(error.__cause__) is ValueError)
             and self.inbound_flow_control_window >= 0
         )
 

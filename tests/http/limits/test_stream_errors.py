@@ -33,11 +33,20 @@ async def assert_stream_continues(caller, number):
         ("1", DataFrame(3, b"ab", flags=["END_STREAM"])),
         ("3", DataFrame(3, b"ab", flags=["END_STREAM"])),
         ("many", None),
+        ("9" * 5000, None),
         ("2", WindowUpdateFrame(3, 0)),
         ("2", PriorityFrame(3, depends_on=3)),
         ("2", HeadersFrame(3, b"", flags=["END_HEADERS"])),
     ],
-    ids=["long body", "short body", "no number", "empty window update", "own dependency", "trailers without an end"],
+    ids=[
+        "long body",
+        "short body",
+        "no number",
+        "huge number",
+        "empty window update",
+        "own dependency",
+        "trailers without an end",
+    ],
 )
 async def test_a_malformed_stream_is_reset_alone(length, frame):
     async with start_server() as (_, _, clients):
