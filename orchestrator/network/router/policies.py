@@ -66,7 +66,8 @@ class RouterPodFilter:
     async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
         fragments, is_complete = update or RulesUpdate({})
         isolated = {address for part in fragments.values() if part is not None for address in _get_jumps(part)}
-        # A starting pod arrives as a change. All rules after a reboot have many silent addresses, and must not be slow.
+        # A starting pod is in a partial update. The complete update after a reboot has the addresses of ended pods,
+        # and a long wait for their replies would delay the pods that start.
         delays = ARP_DELAYS if is_complete else REPEATED_ARP_DELAYS
         hardware, addresses = await self._resolve_addresses(isolated, delays), self._client.get_addresses()
         adapted = {
