@@ -55,7 +55,8 @@ def test_a_controllers_pods_are_traced_to_the_custom_object(tmp_path):
 
 
 def test_a_report_counts_the_processes_and_includes_the_actors_of_a_worker(tmp_path):
-    options = ["--nodes=2", "--place=controllers=worker,scheduler=worker", "--set=jobs.0.jobIterations=40"]
+    # The CPU time by actor is sampled. With 200 Jobs, the Job controller gets dozens of samples.
+    options = ["--nodes=2", "--place=controllers=worker,scheduler=worker", "--set=jobs.0.jobIterations=200"]
     result = run_bench("run", "examples/bench/jobs.yaml", *options, "--json", tmp_path / "report.json")
     assert "2 simulated nodes in 2 processes." in result.stdout, result.stderr
     (job,) = json.loads((tmp_path / "report.json").read_text())["jobs"]
