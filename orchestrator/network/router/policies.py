@@ -28,12 +28,12 @@ from orchestrator.network.router.program import LOAD_POLICIES
 from orchestrator.network.router.table import RouterTable
 
 BY_ADDRESS, BY_HARDWARE, HARDWARE_TYPE = "egress4", "egress4/hardware", "ether_addr : verdict"
-SIOCGARP, ATF_COM, DISCARD_PORT = 0x8954, 0x2, 9
+SIOCDARP, SIOCGARP, ATF_COM, DISCARD_PORT = 0x8953, 0x8954, 0x2, 9
 ARP_REQUEST = struct.Struct("H2x4s10x6s8xi16x16s")
 """``struct arpreq``: family, address, hardware address, flags and interface."""
 ARP_DELAYS = (0, 0.01, 0.05, 0.2)
 """The kernel answers for a pod at once. An address that stays silent belongs to a pod that has ended."""
-REPEATED_ARP_DELAYS = (*ARP_DELAYS, *[0.1] * 10)
+STARTING_ARP_DELAYS = (*ARP_DELAYS, *[0.1] * 10)
 """While the kernel still asks for the previous owner of an address, it repeats its request only once a second."""
 DESTINATION_BLOCKS = re.compile(r"^ip daddr \{ ([^}]*) \}")
 """Matches the rule of an ``ipBlock`` for egress."""
@@ -43,6 +43,7 @@ class RouterPodFilter:
     def __init__(self, client: RouterClient) -> None:
         self._client = client
         self._table = RouterTable("podium-policies", client, LOAD_POLICIES)
+        self._starting: Collection[str] = ()
         self._machine: Collection[str] = ()
         with suppress(OSError):
             self._machine = read_machine_addresses()
@@ -63,13 +64,17 @@ class RouterPodFilter:
     def follow_container(self) -> None:
         self._table.follow_router()
 
+    def expect_pod(self, addresses: Collection[str]) -> None:
+        """Say that a pod has just got these addresses, and waits for the next update."""
+        self._starting = addresses
+
     async def install_rules(self, update: RulesUpdate | None, pods: Iterable[str]) -> None:
         fragments, is_complete = update or RulesUpdate({})
         isolated = {address for part in fragments.values() if part is not None for address in _get_jumps(part)}
-        # A starting pod is in a partial update. The complete update after a reboot has the addresses of ended pods,
-        # and a long wait for their replies would delay the pods that start.
-        delays = ARP_DELAYS if is_complete else REPEATED_ARP_DELAYS
-        hardware, addresses = await self._resolve_addresses(isolated, delays), self._client.get_addresses()
+        starting, self._starting = isolated.intersection(self._starting), ()
+        hardware = await self._resolve_addresses(starting, is_starting=True)
+        hardware |= await self._resolve_addresses(isolated - starting, is_starting=False)
+        addresses = self._client.get_addresses()
         adapted = {
             key: None if part is None else adapt_fragment(part, addresses, hardware, self._machine)
             for key, part in fragments.items()
@@ -79,14 +84,16 @@ class RouterPodFilter:
     async def check_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
         await self._table.check_rules(rules or Ruleset())
 
-    async def _resolve_addresses(self, addresses: set[str], delays: Iterable[float]) -> dict[str, str]:
+    async def _resolve_addresses(self, addresses: set[str], *, is_starting: bool) -> dict[str, str]:
         """The hardware addresses of the pods that answer."""
         found: dict[str, str] = {}
         if not addresses or not self._table.is_active:
             return found
         try:
             with await self._client.sockets.create(socket.SOCK_DGRAM) as probe:
-                for delay in delays:
+                if is_starting:
+                    _forget_neighbours(probe, addresses)
+                for delay in STARTING_ARP_DELAYS if is_starting else ARP_DELAYS:
                     if missing := addresses - found.keys():
                         await asyncio.sleep(delay)
                         found |= _ask_neighbours(probe, missing)
@@ -96,18 +103,32 @@ class RouterPodFilter:
         return found
 
 
-def _ask_neighbours(probe: socket.socket, addresses: Collection[str]) -> dict[str, str]:
-    import fcntl
+def _forget_neighbours(probe: socket.socket, addresses: Collection[str]) -> None:
+    """Remove the previous owners of the addresses from the router's ARP cache.
 
-    found = {}
+    The kernel permits that only to root and to the user of a rootless engine.
+    """
     for address in addresses:
         with suppress(OSError):
+            _send_arp_command(probe, SIOCDARP, address)
+
+
+def _ask_neighbours(probe: socket.socket, addresses: Collection[str]) -> dict[str, str]:
+    found = {}
+    for address in addresses:
+        with suppress(OSError):  # Packets for silent addresses can fill the socket's buffer.
             probe.sendto(b"", (address, DISCARD_PORT))
-            request = ARP_REQUEST.pack(socket.AF_INET, socket.inet_aton(address), b"", 0, b"eth0")
-            _, _, hardware, flags, _ = ARP_REQUEST.unpack(fcntl.ioctl(probe, SIOCGARP, request))
+        with suppress(OSError):
+            _, _, hardware, flags, _ = ARP_REQUEST.unpack(_send_arp_command(probe, SIOCGARP, address))
             if flags & ATF_COM:
                 found[address] = hardware.hex(":")
     return found
+
+
+def _send_arp_command(probe: socket.socket, command: int, address: str) -> bytes:
+    import fcntl
+
+    return fcntl.ioctl(probe, command, ARP_REQUEST.pack(socket.AF_INET, socket.inet_aton(address), b"", 0, b"eth0"))
 
 
 def _get_jumps(fragment: Ruleset) -> Mapping[str, str]:

@@ -182,6 +182,8 @@ class NetworkPolicyEnforcer(Actor):
             self._changes.add_key(POD_PREFIX + key)
         if not has_policies:
             return None
+        if self._router is not None:
+            self._router.expect_pod(message.addresses)
         error = await self._sync_rules()
         is_recent = self._failing_since is not None and now < self._failing_since + MAX_HOLD_SECONDS
         return error if is_recent and self._rules.applied else None
