@@ -33,8 +33,6 @@ ARP_REQUEST = struct.Struct("H2x4s10x6s8xi16x16s")
 """``struct arpreq``: family, address, hardware address, flags and interface."""
 ARP_DELAYS = (0, 0.01, 0.05, 0.2)
 """The kernel answers for a pod at once. An address that stays silent belongs to a pod that has ended."""
-STARTING_ARP_DELAYS = (*ARP_DELAYS, *[0.1] * 10)
-"""While the kernel still asks for the previous owner of an address, it repeats its request only once a second."""
 DESTINATION_BLOCKS = re.compile(r"^ip daddr \{ ([^}]*) \}")
 """Matches the rule of an ``ipBlock`` for egress."""
 
@@ -72,9 +70,7 @@ class RouterPodFilter:
         fragments, is_complete = update or RulesUpdate({})
         isolated = {address for part in fragments.values() if part is not None for address in _get_jumps(part)}
         starting, self._starting = isolated.intersection(self._starting), ()
-        hardware = await self._resolve_addresses(starting, is_starting=True)
-        hardware |= await self._resolve_addresses(isolated - starting, is_starting=False)
-        addresses = self._client.get_addresses()
+        hardware, addresses = await self._resolve_addresses(isolated, starting), self._client.get_addresses()
         adapted = {
             key: None if part is None else adapt_fragment(part, addresses, hardware, self._machine)
             for key, part in fragments.items()
@@ -84,33 +80,34 @@ class RouterPodFilter:
     async def check_rules(self, rules: Ruleset | None, pods: Iterable[str]) -> None:
         await self._table.check_rules(rules or Ruleset())
 
-    async def _resolve_addresses(self, addresses: set[str], *, is_starting: bool) -> dict[str, str]:
+    async def _resolve_addresses(self, addresses: set[str], starting: set[str]) -> dict[str, str]:
         """The hardware addresses of the pods that answer."""
         found: dict[str, str] = {}
         if not addresses or not self._table.is_active:
             return found
         try:
             with await self._client.sockets.create(socket.SOCK_DGRAM) as probe:
-                if is_starting:
-                    _forget_neighbours(probe, addresses)
-                for delay in STARTING_ARP_DELAYS if is_starting else ARP_DELAYS:
+                found |= _ask_neighbours_afresh(probe, starting)
+                for delay in ARP_DELAYS:
                     if missing := addresses - found.keys():
                         await asyncio.sleep(delay)
                         found |= _ask_neighbours(probe, missing)
+                        found |= _ask_neighbours_afresh(probe, starting - found.keys())
         except OSError as error:
             if not is_router_down(error):
                 raise RulesError(f"the router does not answer: {error}") from error
         return found
 
 
-def _forget_neighbours(probe: socket.socket, addresses: Collection[str]) -> None:
-    """Remove the previous owners of the addresses from the router's ARP cache.
+def _ask_neighbours_afresh(probe: socket.socket, addresses: Collection[str]) -> dict[str, str]:
+    """Delete the addresses from the ARP cache first, which only root and the user of a rootless engine may do.
 
-    The kernel permits that only to root and to the user of a rootless engine.
+    An entry can name the previous owner of its address. If the entry is unanswered, the kernel asks only once a second.
     """
     for address in addresses:
         with suppress(OSError):
             _send_arp_command(probe, SIOCDARP, address)
+    return _ask_neighbours(probe, addresses)
 
 
 def _ask_neighbours(probe: socket.socket, addresses: Collection[str]) -> dict[str, str]:

@@ -3,7 +3,7 @@
 import asyncio
 import subprocess
 import sys
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import nullcontext
 from ipaddress import IPv4Network
 from types import SimpleNamespace
 
@@ -20,16 +20,16 @@ from orchestrator.network.proxy.policy.enforcer import NetworkPolicyEnforcer
 from orchestrator.network.router import policies
 from orchestrator.network.routes import socket_server
 from orchestrator.network.routes.sockets import ContainerSockets
-from tests.network.proxy.policy.harness import EnforcerHarness
+from tests.support.harness import FakeApiHarness
 
 ADDRESSES = RouterAddresses(IPv4Network("10.160.0.0/19"), IPv4Network("10.160.32.0/19"), range(30000, 32768))
-POD, HARDWARE = "10.160.32.2", "02:00:00:00:00:07"
+POD, HARDWARE, PREVIOUS_HARDWARE = "10.160.32.2", "02:00:00:00:00:07", "02:00:00:00:00:06"
 ENDED_PODS = [str(address) for address in ADDRESSES.pods][100:500]
 ROUTER_AND_POD = f"""
 mount -t tmpfs tmpfs /run; ip link set lo up; ip netns add pod
 ip link add eth0 up type veth peer name eth0 address {HARDWARE} netns pod
 ip -n pod link set eth0 up; ip -n pod addr add {POD}/19 dev eth0; ip addr add 10.160.63.254/19 dev eth0
-ip neigh add {POD} lladdr "$0" dev eth0 nud stale
+ip neigh add {POD} dev eth0 $0
 exec "$@"
 """
 UNSHARE = ["unshare", "--user", "--map-root-user", "--net", "--mount"]
@@ -54,63 +54,46 @@ def create_filter(folder, sockets):
     return policies.RouterPodFilter(SimpleNamespace(folder=folder, sockets=sockets, get_addresses=lambda: ADDRESSES))
 
 
-@asynccontextmanager
-async def start_enforcer(folder, monkeypatch, silent_seconds):
-    """Deny all egress. Only ``POD`` answers ARP requests, after ``silent_seconds``."""
-    now = asyncio.get_running_loop().time
+@pytest.mark.parametrize(("silent_seconds", "expected"), [(0, {HARDWARE}), (0.2, {HARDWARE}), (60, set())])
+async def test_the_router_repeats_its_request_for_a_starting_pod_and_soon_gives_up(
+    tmp_path, monkeypatch, recognized, silent_seconds, expected
+):
+    now, cache = asyncio.get_running_loop().time, {POD: PREVIOUS_HARDWARE}
+
+    def send_packet(_, target):
+        if target[0] not in cache:  # Only a new entry makes the kernel ask at once.
+            cache[target[0]] = HARDWARE if now() >= start + silent_seconds else ""
+
+    def send_arp_command(_, command, address):
+        hardware = cache.pop(address) if command == policies.SIOCDARP else cache[address]
+        flags = policies.ATF_COM if hardware else 0
+        return policies.ARP_REQUEST.pack(0, b"", bytes.fromhex(hardware.replace(":", "")), flags, b"")
 
     async def create_socket(_):
-        return nullcontext()
+        return nullcontext(SimpleNamespace(sendto=send_packet))
 
-    def ask_neighbours(_, addresses):
-        return {POD: HARDWARE} if POD in addresses and now() >= answers_at else {}
-
-    async def watch_nothing(*_):
+    async def watch_nothing(_):
         pass
 
-    monkeypatch.setattr(policies, "_ask_neighbours", ask_neighbours)
-    monkeypatch.setattr(policies, "_forget_neighbours", lambda *_: None)
+    monkeypatch.setattr(policies, "_send_arp_command", send_arp_command)
     monkeypatch.setattr(policies, "watch_machine_addresses", watch_nothing)
-    router = create_filter(folder, SimpleNamespace(create=create_socket, watch_restarts=watch_nothing))
-    async with EnforcerHarness.start() as harness:
+    router = create_filter(tmp_path, SimpleNamespace(create=create_socket, watch_restarts=watch_nothing))
+    async with FakeApiHarness.start() as harness:
         spec = {"podSelector": {}, "policyTypes": ["Egress"]}
         await harness.client.create(NETWORKPOLICIES, {"metadata": {"name": "deny"}, "spec": spec}, "default")
         arguments = harness.create_informers(), await harness.start_recorder("kube-proxy"), router, None, router
         enforcer = await harness.system.spawn(child(NetworkPolicyEnforcer, *arguments), name="enforcer")
         await harness.settle()
-        answers_at = now() + silent_seconds
-        yield harness, enforcer
-
-
-async def measure_isolation(enforcer):
-    now = asyncio.get_running_loop().time
-    start = now()
-    await enforcer.ask(IsolatePod("default", "new", {}, (POD,), ""))
-    return now() - start
-
-
-@pytest.mark.parametrize(
-    ("silent_seconds", "expected", "max_seconds"), [(0, {HARDWARE}, 0), (1, {HARDWARE}, 1.2), (60, set(), 1.3)]
-)
-async def test_a_starting_pod_is_recognized_although_the_kernel_repeats_its_request_late(
-    tmp_path, monkeypatch, recognized, silent_seconds, expected, max_seconds
-):
-    async with start_enforcer(tmp_path, monkeypatch, silent_seconds) as (_, enforcer):
-        assert await measure_isolation(enforcer) <= max_seconds
+        start = now()
+        await enforcer.ask(IsolatePod("default", "new", {}, (POD,), ""))
         assert recognized == expected
-
-
-async def test_the_silent_address_of_an_ended_pod_delays_a_starting_pod_only_briefly(tmp_path, monkeypatch, recognized):
-    async with start_enforcer(tmp_path, monkeypatch, 0) as (harness, enforcer):
-        await harness.pod("ended", ENDED_PODS[0], containers=[{"name": "main"}])
-        await asyncio.sleep(0.05)
-        assert 0 < await measure_isolation(enforcer) <= 0.3
-        assert recognized == {HARDWARE}
+        # Other pods wait behind this pod, and start without their policies after five seconds.
+        assert now() - start < 0.3
 
 
 @pytest.fixture
 def router_sockets(tmp_path, cached):
-    """The sockets of a rootless router, whose ARP cache has the hardware address ``cached`` for ``POD``."""
+    """The sockets of a rootless router, whose ARP cache has the entry ``cached`` for ``POD``."""
     if sys.platform != "linux" or subprocess.run([*UNSHARE, "ip", "link"], capture_output=True).returncode:
         pytest.skip("needs user namespaces and the program ip")
     path = tmp_path / "router.sock"
@@ -125,8 +108,9 @@ def router_sockets(tmp_path, cached):
 @pytest.mark.parametrize(
     ("cached", "starting"),
     [
-        pytest.param("02:00:00:00:00:06", [POD], id="a starting pod whose address had another owner"),
-        pytest.param(HARDWARE, [], id="a running pod"),
+        pytest.param(f"lladdr {PREVIOUS_HARDWARE} nud stale", [POD], id="a starting pod with a reused address"),
+        pytest.param("nud incomplete", [POD], id="a starting pod whose address was silent"),
+        pytest.param(f"lladdr {HARDWARE} nud stale", [], id="a running pod"),
     ],
 )
 async def test_a_pod_is_recognized_beside_hundreds_of_silent_addresses(tmp_path, router_sockets, recognized, starting):
