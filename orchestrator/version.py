@@ -1,6 +1,6 @@
 """The version of Podium, and the releases of Kubernetes that it follows. ``make kubernetes`` changes the releases."""
 
-__version__ = "0.7.0"
+__version__ = "0.8.0.dev0"
 """The version of both distributions. Between releases, it is the next version with the suffix ``.dev0``."""
 
 DEFAULT_RELEASE = "1.37.2"
