@@ -53,7 +53,7 @@ test-e2e: $(DEV) ## run the tests with kubectl, helm and Docker, where installed
 test-examples: $(DEV) ## run the tests of the examples: embedding, and operators with kopf, kr8s, lightkube and kubernetes
 	@$(PYTEST) -m "" -p tests.support.timeouts -p no:hypothesispytest -W ignore::ResourceWarning -W ignore::pytest.PytestUnraisableExceptionWarning $(ARGS) examples
 
-test-compatibility: $(DEV) ## run the last release's examples, manual and tests against the current code; ARGS=--help
+test-compatibility: $(DEV) ## run the last release's manual and examples against the current code; ARGS=PATH selects tests
 	@$(BIN)/python -m tests.compatibility $(ARGS)
 
 test-engines: $(DEV) ## run the pod tests on the Docker, containerd and Podman of Debian unstable; needs root and mmdebstrap
@@ -212,16 +212,6 @@ clean: ## remove the virtual environment and all caches
 
 help: ## list these targets; the Makefile also has those for outside suites, Kubernetes releases and the image
 	@awk -F ':.*## ' '/^##@/ { printf "%s%s\n", gap, substr($$0, 5); gap = "\n" } /^[a-z0-9%-]+:.*## / { sub("%", "NAME", $$1); printf "  %-21s%s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
-# Earlier names.
-explore-%: $(DEV)
-	@$(SIMULATE) $(*:nodes=remoting)
-prove-actors: simulate-actors simulate-shuffle
-prove-powercut: simulate-powercut simulate-kills simulate-corruption
-prove-members: simulate-members
-prove-scheduler: simulate-scheduler simulate-preemption
-prove-chaos prove-placement: prove-%: $(DEV)
-	@$(PYTEST) -s -m nightly tests/cluster/test_$(*:chaos=chaos_real).py
 
 HAS_DEFAULT_PYTHON = $(filter file,$(origin PYTHON))
 

@@ -17,8 +17,7 @@ The library is independent of ``orchestrator``, which is built on it. The number
   event loop).
 - Built on the above: ``patterns/`` (groups, streams, topics, pools, state machines), ``router``, ``jobs/``
   (stored jobs), ``blocking`` (threads and processes).
-- For tests of applications: ``testing/``. For compatibility with older releases: ``deprecation/``, ``compiled``,
-  ``job``.
+- For tests of applications: ``testing/``.
 
 Two groups of modules import each other, partly for types only. ``tests/actors/test_imports.py`` allows no other cycles:
 
@@ -29,18 +28,15 @@ Two groups of modules import each other, partly for types only. ``tests/actors/t
   own blocking form.
 """
 
-import sys
 from importlib import import_module
 from typing import TYPE_CHECKING
 
-import actors.compiled  # noqa: F401 - ``actors.compiled.IN_USE`` is released API
 from actors.actor import Actor
 from actors.blocking import BlockingPool, Run
 from actors.clock import Clock, Handle, LoopClock
 from actors.codec import Header
 from actors.context import Context
 from actors.dead_letters import DeadLetter
-from actors.deprecation.modules import MovedModules
 from actors.durable import Durable
 from actors.durable.migrations.numbered import migration
 from actors.encoding.custom_types import register_type
@@ -212,10 +208,6 @@ __all__ = [
     "wait",
 ]
 
-_PATTERN_MODULES = ("groups", "machine", "many", "pool", "stream", "topic")
-"""Earlier releases had these modules at the top level, and defined names such as ``actors.pool.Pool`` in them."""
-sys.meta_path.append(MovedModules({f"actors.{name}": f"actors.patterns.{name}" for name in _PATTERN_MODULES}))
-
 _LAZY_MODULES = {
     "Jobs": "jobs.queue",
     "shared_programs": "jobs.ownership",
@@ -226,8 +218,6 @@ _LAZY_MODULES = {
 
 
 def __getattr__(name: str) -> object:
-    if name in _PATTERN_MODULES or name == "job":
-        return import_module(f"{__name__}.{name}")
     if name not in _LAZY_MODULES:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     return getattr(import_module(f"{__name__}.{_LAZY_MODULES[name]}"), name)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
-
 UNHANDLED = "unhandled"
 """The code of a ``Refused`` error, and the reason of a dead letter, if the receiver has no case for the message."""
 UNSUPPORTED = "unsupported"
@@ -84,7 +82,7 @@ class Unpackable(ActorError, TypeError):
         return f"{location} cannot be packed: {self.cause}"
 
 
-class StartFailed(ActorError, HasDeprecatedMembers):
+class StartFailed(ActorError):
     """The actor was not started: its constructor or ``start`` raised the chained exception."""
 
     def __init__(self, path: str, error: str) -> None:
@@ -99,8 +97,6 @@ class StartFailed(ActorError, HasDeprecatedMembers):
     def _exc_info(self) -> StartFailed | None:
         """What to log as ``exc_info``."""
         return None if self.explained else self
-
-    trace = DeprecatedAlias("_exc_info")
 
 
 class Escalated(ActorError):

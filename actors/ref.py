@@ -12,7 +12,6 @@ from actors._core import current
 from actors._core.asks import CYCLE, FULL, REFUSED, TIMEOUT, TOO_LARGE
 from actors._core.call import PLAIN, encode_call
 from actors.codec import Address
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.encoding.refusals import decode_refusal
 from actors.encoding.supplement import unwrap
 from actors.errors import UNHANDLED, ActorError, AskCycle, AskTimeout, MailboxFull, Refused
@@ -55,7 +54,7 @@ class Down(ActorError):
         return f"{self.ref.path} is down: {self.reason}" + (f" ({self.message})" if self.message else "")
 
 
-class Ref(Address, HasDeprecatedMembers, Generic[P]):
+class Ref(Address, Generic[P]):
     """The address of an actor. It stays valid across restarts and can be created before the actor.
 
     The type parameter ``P`` is the union of the messages that the actor accepts, such as ``Ref[Add | Total]``. Type
@@ -456,11 +455,6 @@ class Ref(Address, HasDeprecatedMembers, Generic[P]):
 
     def __repr__(self) -> str:
         return f"Ref({self.path!r})"
-
-    deliver = DeprecatedAlias("_deliver_frame", "tell")
-    check_cycle = DeprecatedAlias("_check_cycle")
-    watch = DeprecatedAlias("_add_watcher", "context.watch")
-    unwatch = DeprecatedAlias("_remove_watcher", "context.unwatch")
 
 
 def name_of_key(key: str) -> str:

@@ -21,7 +21,6 @@ from typing import (
 
 import msgspec
 
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.encoding.annotations import read_signature
 from actors.exit import Exit
 from actors.mailbox import Mailbox
@@ -80,7 +79,7 @@ one_for_all: Final = Strategy.ONE_FOR_ALL
 rest_for_one: Final = Strategy.REST_FOR_ONE
 
 
-class Backoff(msgspec.Struct, HasDeprecatedMembers, frozen=True):
+class Backoff(msgspec.Struct, frozen=True):
     """The delay before the n-th consecutive restart: ``initial * factor**n`` seconds, at most ``maximum``.
 
     Up to ``jitter`` times the delay is added at random. The count starts again after an instance has lived
@@ -98,10 +97,8 @@ class Backoff(msgspec.Struct, HasDeprecatedMembers, frozen=True):
         base = min(self.maximum, self.initial * self.factor ** min(attempt, 64))
         return base * (1.0 + self.jitter * source.random())
 
-    seconds = DeprecatedAlias("_compute_delay")
 
-
-class Intensity(msgspec.Struct, HasDeprecatedMembers, frozen=True):
+class Intensity(msgspec.Struct, frozen=True):
     """The restart limit: at most ``restarts`` restarts within ``within`` seconds, otherwise the failure escalates."""
 
     restarts: int = 5
@@ -110,8 +107,6 @@ class Intensity(msgspec.Struct, HasDeprecatedMembers, frozen=True):
     def _is_exceeded(self, history: Sequence[float], now: float) -> bool:
         """Whether one more restart at ``now`` exceeds the limit, given the times of earlier restarts."""
         return sum(1 for timestamp in history if now - timestamp < self.within) >= self.restarts
-
-    exceeded = DeprecatedAlias("_is_exceeded")
 
 
 unlimited: Final = Intensity(1, 0.0)
@@ -129,7 +124,7 @@ class ChildOptions(TypedDict, total=False):
     later: int
 
 
-class ChildSpec(msgspec.Struct, HasDeprecatedMembers, Generic[M], frozen=True):
+class ChildSpec(msgspec.Struct, Generic[M], frozen=True):
     """How a supervisor starts, restarts and stops one child. Made by ``child``."""
 
     factory: Callable[..., Any] | Supervisor | DynamicSupervisor | Keyed
@@ -170,9 +165,6 @@ class ChildSpec(msgspec.Struct, HasDeprecatedMembers, Generic[M], frozen=True):
         except TypeError as error:
             key = "a key and " if leading else ""
             raise TypeError(f"{self._get_kind()} cannot be made of {key}{len(self.args)} arguments: {error}") from None
-
-    kind = DeprecatedAlias("_get_kind")
-    check_arguments = DeprecatedAlias("_check_arguments")
 
 
 class Supervisor(msgspec.Struct, frozen=True):

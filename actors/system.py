@@ -30,7 +30,6 @@ from actors._core.worker import Workers
 from actors.actor import Actor
 from actors.clock import Clock
 from actors.codec import Frame
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.errors import Escalated, NameTaken, StartFailed, StoreFailed, SystemClosed
 from actors.exit import CRASHED, KILLED, Exit
 from actors.patterns.groups import Groups
@@ -71,7 +70,7 @@ RUNNING: weakref.WeakSet[System] = weakref.WeakSet()
 """Running systems, so that tests can check that none is left."""
 
 
-class System(Runtime, HasDeprecatedMembers):
+class System(Runtime):
     """The actors of one process. ``async with System() as system:`` starts it, and stops everything on exit.
 
     - ``name``: the name of this node for other nodes.
@@ -539,14 +538,6 @@ class System(Runtime, HasDeprecatedMembers):
         if cell is None:
             raise StartFailed(ref.path, "there is no such parent")
         return cell
-
-    spawn_under = DeprecatedAlias("_spawn_under", "spawn")
-    forwarded = DeprecatedAlias("_record_forward")
-    follow = DeprecatedAlias("_follow_ask")
-    make = DeprecatedAlias("_create_instance")
-    create = DeprecatedAlias("_create_keyed_cell")
-    host = DeprecatedAlias("_choose_host")
-    gave_up = DeprecatedAlias("_handle_giving_up", "the argument given_up")
 
 
 def _call_outside_actor(trace: Trace | None, function: Callable[..., T], args: tuple[Any, ...]) -> T:

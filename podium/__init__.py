@@ -1,7 +1,7 @@
 """Clusters, the behaviour of simulated containers, and controllers: ``from podium import Cluster``.
 
-Each name is imported on first use. The modules ``faults``, ``scheduler`` and ``testing`` have the names for these
-subjects.
+Each name is imported on first use. The modules ``config``, ``faults``, ``scheduler`` and ``testing`` have the names for
+these subjects.
 """
 
 from __future__ import annotations

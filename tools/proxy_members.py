@@ -11,7 +11,6 @@ from typing import get_overloads
 
 from orchestrator.embedding.injection.injector import Faults
 from orchestrator.embedding.verbs import ClusterVerbs
-from tools.public_api.members import list_public_members
 
 MODULE = Path(__file__).parents[1] / "orchestrator/embedding/proxies/members.py"
 NOT_FORWARDED = {"client", "faults"}
@@ -34,8 +33,14 @@ def render_module() -> str:
     return "\n\n".join([HEADER, _render_class("ClusterMembers", ClusterVerbs), _render_class("FaultMembers", Faults)])
 
 
+def list_public_members(cls: type) -> set[str]:
+    """The members without an underscore that ``cls`` has from Podium's own classes."""
+    bases = [base for base in cls.__mro__ if base.__module__.partition(".")[0] in ("actors", "orchestrator")]
+    return {name for base in bases for name in (*vars(base), *inspect.get_annotations(base)) if name[0] != "_"}
+
+
 def _render_class(title: str, source: type) -> str:
-    names = sorted(name for name in list_public_members(source) - NOT_FORWARDED if not name.startswith("_"))
+    names = sorted(list_public_members(source) - NOT_FORWARDED)
     return f"class {title}(Proxy):\n" + "".join(f"    {_render_member(source, name)}\n" for name in names)
 
 

@@ -8,21 +8,3 @@
 - The programs of a job in a worker process: ``ownership`` (records them), ``programs`` (one program), ``cleanup``
   (ends them), ``processes`` (finds their descendants).
 """
-
-from importlib import import_module
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from actors.jobs.active import CRASH
-    from actors.jobs.backlog import Begin, Due
-    from actors.jobs.queue import AGAIN, Jobs
-    from actors.jobs.table import Forget
-
-__all__ = ["AGAIN", "CRASH", "Begin", "Due", "Forget", "Jobs"]
-"""The names of the released module ``actors.jobs``. They are imported late, because the core imports ``timing``."""
-
-
-def __getattr__(name: str) -> object:
-    if name not in __all__:
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module("actors.jobs.queue"), name)

@@ -10,7 +10,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from actors._core.cell import Cell, State
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.exit import MISSING
 from actors.message import Tell
 from actors.ref import Down, Ref
@@ -27,7 +26,7 @@ class GroupChanged(Tell, wire_name="actors.groups.GroupChanged"):
     joined: tuple[Ref[Any], ...]
 
 
-class Groups(HasDeprecatedMembers):
+class Groups:
     """The groups of one system. A group exists while it has members or monitors."""
 
     def __init__(self, system: Runtime) -> None:
@@ -113,11 +112,6 @@ class Groups(HasDeprecatedMembers):
             del self._members[group]
         for monitor in self._monitors.get(group, {}).values():
             monitor.record_leave(ref)
-
-    monitor = DeprecatedAlias("_add_monitor", "context.monitor")
-    demonitor = DeprecatedAlias("_remove_monitor", "context.demonitor")
-    forget = DeprecatedAlias("_leave_all", "leave")
-    hear = DeprecatedAlias("_handle_down")
 
 
 class _GroupMonitor:

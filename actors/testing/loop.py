@@ -12,8 +12,6 @@ import random
 from collections.abc import Coroutine
 from typing import Any, NoReturn, TypeVar
 
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
-
 T = TypeVar("T")
 
 EPOCH = 1_767_225_600.0
@@ -61,7 +59,7 @@ class _NoSelector:
     def close(self) -> None: ...
 
 
-class DeterministicLoop(asyncio.BaseEventLoop, HasDeprecatedMembers):
+class DeterministicLoop(asyncio.BaseEventLoop):
     """An event loop in virtual time.
 
     With ``shuffle``, ``seed`` permutes the ready callbacks; otherwise they run in order.
@@ -166,9 +164,6 @@ class DeterministicLoop(asyncio.BaseEventLoop, HasDeprecatedMembers):
     def close(self) -> None:
         super().close()
         self._selector.close()
-
-    advance = DeprecatedAlias("_advance_to_timer")
-    choose = DeprecatedAlias("_choose_step_count")
 
 
 def _get_callback_name(function: Any) -> str:

@@ -15,7 +15,6 @@ import ssl
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.remoting.network import Listener, ProtocolFactory
 
 RESEND_SECONDS = 0.2
@@ -27,7 +26,7 @@ FIN = None
 """Marks the end of the stream, in place of a packet's data."""
 
 
-class MemoryNetwork(HasDeprecatedMembers):
+class MemoryNetwork:
     """The hosts and links of one test. ``delay`` is the range of a packet's delay in seconds."""
 
     def __init__(
@@ -105,10 +104,6 @@ class MemoryNetwork(HasDeprecatedMembers):
     def _resend_packet(self, end: MemoryTransport, arrive: Callable[[], None], attempt: int) -> None:
         self._resends[end].pop(arrive, None)
         self._carry_packet(end, arrive, attempt)
-
-    join = DeprecatedAlias("_connect_ends")
-    gone = DeprecatedAlias("_remove_end")
-    carry = DeprecatedAlias("_carry_packet")
 
 
 class MemoryHost:

@@ -8,7 +8,6 @@ from typing import Any, TypeVar
 
 from actors.actor import Actor
 from actors.clock import Clock
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.message import Ask
 from actors.ref import Ref
 from actors.system import System
@@ -19,7 +18,7 @@ MAX_MESSAGES = 4096
 """Messages kept by a probe; beyond that the oldest are dropped."""
 
 
-class Probe(HasDeprecatedMembers):
+class Probe:
     """Create with ``probe = await Probe.spawn(system)``, pass on ``probe.ref``, then ``await probe.get(Type)``."""
 
     def __init__(self) -> None:
@@ -73,8 +72,6 @@ class Probe(HasDeprecatedMembers):
         """Record a message."""
         self.messages.append(message)
         self._arrived.set()
-
-    took = DeprecatedAlias("_record_message")
 
 
 class Watch(Ask[None], wire_name="actors.testing.probe.Watch"):

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
-from actors.deprecation.members import DeprecatedAlias, HasDeprecatedMembers
 from actors.durable.store import NODE_PREFIX, Change, Holder, Stored
 from actors.errors import LeaseLost, StoreFailed
 
@@ -66,7 +65,7 @@ class MemoryStore:
             raise StoreFailed("in memory", self.broken)
 
 
-class SharedMemoryStore(HasDeprecatedMembers):
+class SharedMemoryStore:
     """A database in memory for several systems: ``System("a", store=store)``, ``System("b", store=store)``.
 
     Calls of the systems in ``cut`` fail, so that their leases end after ``lease_seconds``. A call takes ``seconds``.
@@ -106,8 +105,6 @@ class SharedMemoryStore(HasDeprecatedMembers):
     def _select_claims(self, key: str) -> dict[str, Holder]:
         """``claims`` has only the keys of actors, because tests inspect it."""
         return self._node_claims if key.startswith(NODE_PREFIX) else self.claims
-
-    expire = DeprecatedAlias("_end_expired_leases")
 
 
 class MemorySession:

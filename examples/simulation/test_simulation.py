@@ -10,7 +10,7 @@ NODE = "cpu=8,memory=32Gi,price=0.4"
 
 
 def simulate(*arguments, hash_seed=0):
-    command = [sys.executable, "-m", "orchestrator.cli.main", "simulate", "--trace", "jobs.csv", "-o", "json"]
+    command = [Path(sys.executable).with_name("podium"), "simulate", "--trace", "jobs.csv", "-o", "json"]
     environment = {**os.environ, "PYTHONHASHSEED": str(hash_seed)}
     return subprocess.check_output([*command, *arguments], cwd=Path(__file__).parent, env=environment)
 

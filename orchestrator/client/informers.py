@@ -14,7 +14,6 @@ from contextlib import suppress
 import msgspec
 
 from actors import ActorError, Ref, System
-from actors.deprecation.members import DeprecatedAlias
 from orchestrator.client.cache import Cache, CacheStatistics, Index, MutableCache
 from orchestrator.client.client import Client
 from orchestrator.client.informer import Informer
@@ -142,8 +141,6 @@ class Informers:
             entry.informer.tell_nowait(RequestProgress())
         elif entry is not None:
             self._wake_informer(entry)
-
-    hasten = DeprecatedAlias("request_progress")
 
     def is_subscribed(self, ref: Ref[Enqueue]) -> bool:
         """Whether ``ref`` has a subscription. An actor that finds one while it starts has been restarted."""

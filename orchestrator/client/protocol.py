@@ -13,7 +13,6 @@ from enum import StrEnum
 import msgspec
 
 from actors import Ask, Ref
-from actors.deprecation.modules import deprecate_names
 from orchestrator.apimachinery.encoded import EncodedObject
 from orchestrator.client.target import Target as Target
 from orchestrator.store.protocol import WatchControl, WatchFrame
@@ -47,9 +46,6 @@ class ResponseDetail(StrEnum):
 
     OBJECT = "object"
     REVISION = "revision"
-
-
-deprecate_names(__name__, Want="ResponseDetail")
 
 
 class Options(msgspec.Struct, frozen=True, omit_defaults=True, gc=False):

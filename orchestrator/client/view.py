@@ -9,7 +9,6 @@ from typing import Any, TypeVar
 
 import msgspec
 
-from actors.deprecation.members import DeprecatedAlias
 from orchestrator.apimachinery.bounded_cache import PART_BYTES, bounded_cache
 from orchestrator.apimachinery.encoded import EncodedObject, Object, decode_part
 from orchestrator.apimachinery.interned import intern_labels
@@ -240,8 +239,6 @@ class View:
         value = derive(self)
         self._memoized = (derive, value, self._memoized)
         return value
-
-    facts = DeprecatedAlias("memoize")
 
     def __repr__(self) -> str:
         return f"View({self.key!r}, revision={self.revision})"

@@ -18,10 +18,6 @@ In reading order:
 | ``api`` | garbage collection, CustomResourceDefinitions, APIServices, storage migration |
 | ``devices`` | ResourceClaims, eviction of pods whose devices are tainted |
 | ``stages`` | KWOK's Stages, for simulated nodes only |
-| ``machinery`` | import paths of earlier releases |
-
-A controller's module has the name of its kind. Its docstring states the invariant that the controller maintains; a
-``*_plan`` module next to it holds the decisions as pure functions. Next on the path of a request: ``scheduler``.
 """
 
 from orchestrator.controllers.framework.actions import Apply, Delete, Emit, RequeueAfter, RequeueAt, SetStatus

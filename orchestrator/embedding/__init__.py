@@ -2,8 +2,8 @@
 
 In reading order:
 
-- ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``released``
-  (its deprecated members), ``blocking`` and ``proxies/`` (for code on another thread)
+- ``cluster`` (the public ``Cluster``), ``verbs`` (its methods), ``runtime`` (the wiring that it holds), ``blocking``
+  and ``proxies/`` (for code on another thread)
 - ``fields``, ``kind_names``, ``manifests``, ``goal``, ``watching``, ``errors``, ``objects/`` (arguments and results)
 - ``unmet``, ``evidence``, ``diagnosis`` (explain a failed wait or the state of an object)
 - ``https_setup``, ``https_server``, ``request_log``, ``webhooks``, ``blocked_loop`` (for HTTPS clients),

@@ -9,7 +9,6 @@ from contextlib import asynccontextmanager
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from actors.deprecation.members import DeprecatedAlias, DeprecatedAttribute, HasDeprecatedMembers
 from actors.threaded.loop_thread import LoopThread
 from orchestrator.cluster.host.loop import create_event_loop
 from orchestrator.embedding.injection.injector import Faults
@@ -30,13 +29,9 @@ class BlockingFaults(FaultMembers):
     def __init__(self, cluster: ClusterProxy, faults: Faults) -> None:
         super().__init__(faults, cluster._portal, awaitable=cluster._is_awaitable)
         self.call = cluster.call
-        self.injecting = faults
-
-    suffer = DeprecatedAlias("run_plan")
-    suffered = DeprecatedAttribute("history")
 
 
-class ClusterProxy(ClusterMembers, HasDeprecatedMembers):
+class ClusterProxy(ClusterMembers):
     """Has every member of the running ``cluster``, including those that a subclass adds."""
 
     def __init__(self, cluster: ClusterVerbs, portal: Portal, *, awaitable: bool = False) -> None:
@@ -75,9 +70,6 @@ class ClusterProxy(ClusterMembers, HasDeprecatedMembers):
     def changes(self, within: float = 600.0) -> builtins.list[str]:
         """What became of the pods of each workload. Only for a copy that ``fork`` has made."""
         return self.call(self._target.changes(within))
-
-    asked = DeprecatedAlias("list_requests")
-    suffer = DeprecatedAlias("run_plan")
 
 
 class BlockingCluster(ClusterProxy):

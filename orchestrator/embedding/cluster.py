@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Any
 
 from actors import Clock
 from actors.clock import LoopClock
-from actors.deprecation.members import DeprecatedAlias, warn_about_patches
 from actors.system import Tap
 from actors.testing.loop import DeterministicLoop
 from orchestrator.apimachinery.encoded import Object
@@ -36,7 +35,7 @@ from orchestrator.cluster.network.service_range import assign_service_range
 from orchestrator.embedding import https_setup
 from orchestrator.embedding.errors import NotDeterministic
 from orchestrator.embedding.members import Membership
-from orchestrator.embedding.released import OverridableRuntime
+from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.verbs import ClusterVerbs, warn_about_unused_rules
 from orchestrator.embedding.virtual_time.clock import VirtualClock, running_loop
 from orchestrator.kubelet.node.skewed_clock import SkewedClock
@@ -95,7 +94,7 @@ class Cluster(ClusterVerbs):
     begins at a fixed time.
     """
 
-    _runtime_type = OverridableRuntime
+    _runtime_type = EmbeddedRuntime
 
     def __init__(
         self,
@@ -125,7 +124,6 @@ class Cluster(ClusterVerbs):
         images: Mapping[str, str | Path | Sequence[str | Path]] | None = None,
         delays: bool = False,
     ) -> None:
-        warn_about_patches(type(self))
         image_commands = _parse_images(images, runtime) if images else {}
         feature_flags = _build_feature_flags(version, feature_gates, runtime_config)
         seat = seat or Membership()
@@ -198,8 +196,6 @@ class Cluster(ClusterVerbs):
         copy = (await self._prepare_fork(at, serve=serve))()
         async with copy:
             yield copy
-
-    copier = DeprecatedAlias("_prepare_fork", "fork")
 
     async def _prepare_fork(self, at: int | str, *, serve: bool) -> Callable[[], Fork]:
         from orchestrator.embedding.forks.forking import decode_store_objects

@@ -6,7 +6,6 @@ from collections.abc import Awaitable, Callable
 from typing import assert_never
 
 from actors import Actor, Ask, Tell
-from actors.deprecation.modules import deprecate_names
 
 
 class Kill(Ask[bool], wire_name="orchestrator.embedding.faults.Kill"):
@@ -214,8 +213,6 @@ class CrashAfterWrite(Ask[bool], wire_name="orchestrator.embedding.faults.Ambush
 class Heal(Ask[bool], wire_name="orchestrator.embedding.faults.Heal"):
     """End all faults of links, disk, clocks and registry. Machines without power stay off."""
 
-
-deprecate_names(__name__, Ambush="CrashAfterWrite", Falter="FailStarts")
 
 Fault = (
     Kill

@@ -102,7 +102,7 @@ class EmbeddedServer(HttpServer):
     """The HTTPS server of an embedded cluster. Requests wait until ``usable`` is set, as on a slow server.
 
     ``listener`` accepts connections before the start and during restarts. ``asked`` records the requests, with times
-    relative to ``began``. The parameter names are released API, through ``Cluster.http_server_type``.
+    relative to ``began``.
     """
 
     def __init__(

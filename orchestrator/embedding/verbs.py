@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any, Literal, Self, overload
 import msgspec
 
 from actors import Ref, System
-from actors.deprecation.members import DeprecatedAlias
 from orchestrator.api.files.refusals import explain_refusal
 from orchestrator.api.rollout_state import get_rollout_state
 from orchestrator.apimachinery.encoded import Object
@@ -24,7 +23,7 @@ from orchestrator.apimachinery.errors import StatusError, no_such_route
 from orchestrator.client import requests
 from orchestrator.client.client import Client, decode_response
 from orchestrator.client.errors import TransportError
-from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, LEASES, Kind
+from orchestrator.client.kinds import CUSTOMRESOURCEDEFINITIONS, HORIZONTALPODAUTOSCALERS, Kind
 from orchestrator.client.protocol import ResponseDetail
 from orchestrator.client.reflector import WatchQuery
 from orchestrator.cluster.config import ClusterConfig
@@ -54,7 +53,6 @@ from orchestrator.embedding.objects import writing
 from orchestrator.embedding.objects.client_models import Model
 from orchestrator.embedding.objects.selection import build_label_selector, choose_namespace
 from orchestrator.embedding.objects.watch import Watch
-from orchestrator.embedding.released import ReleasedMembers
 from orchestrator.embedding.request_log import LoggedRequest
 from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.unmet import Evidence, Unmet
@@ -62,7 +60,6 @@ from orchestrator.embedding.virtual_time.guest import Guest
 from orchestrator.embedding.virtual_time.wait_extension import WaitExtension
 from orchestrator.embedding.webhooks import WebhookServing
 from orchestrator.kubelet.runtime.behaviour import Rule, describe_rule
-from orchestrator.store.protocol import Range
 
 if TYPE_CHECKING:
     from orchestrator.controllers.framework.controller import Controller
@@ -102,9 +99,10 @@ def _expose_runtime_attribute(name: str, description: str) -> Any:
     )
 
 
-class ClusterVerbs(ReleasedMembers):
+class ClusterVerbs:
     """The operations on a running cluster; ``Cluster`` adds how it is created."""
 
+    _runtime: EmbeddedRuntime
     namespace = "default"
     """The namespace for calls that name none."""
     folder: Path | None = None
@@ -373,8 +371,6 @@ class ClusterVerbs(ReleasedMembers):
         """The latest requests of HTTPS clients, oldest first. The patterns match as they do for faults."""
         return list(self._runtime.request_log.find(who, verb, path))
 
-    asked = DeprecatedAlias("list_requests")
-
     async def beside(self, program: Coroutine[Any, Any, Any], *, end: Callable[[], object] | None = None) -> Guest:
         """Run ``program`` beside the cluster, on an event loop of its own that uses the cluster's clock.
 
@@ -559,7 +555,7 @@ class ClusterVerbs(ReleasedMembers):
 
     def node_names(self) -> builtins.list[str]:
         """The names of this cluster's nodes."""
-        return EmbeddedRuntime.node_names(self._runtime)
+        return self._runtime.node_names()
 
     def behave(self, *rules: Rule) -> None:
         """Set how containers behave from now on, in place of earlier rules; the first matching rule applies."""
@@ -577,7 +573,7 @@ class ClusterVerbs(ReleasedMembers):
 
     def age(self) -> float:
         """Seconds since the start, on the cluster's clock."""
-        return EmbeddedRuntime.age(self._runtime)
+        return self._runtime.age()
 
     @property
     def virtual(self) -> bool:
@@ -609,11 +605,7 @@ class ClusterVerbs(ReleasedMembers):
 
         clock = self.system.clock
         deadline = clock.monotonic() + timeout
-        # A subclass may override the released method ``written`` to decide which changes count.
-        use_history = getattr(self._read_revisions, "__func__", None) is ClusterVerbs._read_revisions
-        tracker = ChangeTracker(
-            lambda query: self._runtime.store.ask(query), self._read_revisions, use_history=use_history
-        )
+        tracker = ChangeTracker(lambda query: self._runtime.store.ask(query))
         with self._runtime.let_time_pass():
             while True:
                 busy, changed = list_busy_controllers(self.system), await tracker.take_changed_keys()
@@ -625,13 +617,6 @@ class ClusterVerbs(ReleasedMembers):
                         obstacle = f"{min(changed)} keeps changing"
                     raise Unmet("the cluster", "to settle", timeout, Evidence(None, obstacle=obstacle), self.replay)
                 await clock.sleep(quiet + self._runtime.sum_fault_delays())
-
-    written = DeprecatedAlias("_read_revisions")
-
-    async def _read_revisions(self) -> dict[str, int]:
-        """The revision of each key in the store except heartbeats."""
-        reply = await self._runtime.store.ask(Range(""))
-        return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
 
     # The methods of ``faults``, under their short names
 
@@ -654,18 +639,12 @@ class ClusterVerbs(ReleasedMembers):
     fail_pull = delegate_to_faults(Faults.fail_pull)
     clock_skew = delegate_to_faults(Faults.clock_skew)
     run_plan = delegate_to_faults(Faults.run_plan)
-    suffer = DeprecatedAlias("run_plan")
     heal = delegate_to_faults(Faults.heal)
 
 
 def get_runtime(cluster: ClusterVerbs) -> EmbeddedRuntime:
     """The internals of ``cluster``, for Podium's own tools."""
     return cluster._runtime
-
-
-async def read_revisions(cluster: ClusterVerbs) -> dict[str, int]:
-    """The revision of each key in the store of ``cluster`` except heartbeats, for Podium's own tools."""
-    return await cluster._read_revisions()
 
 
 def warn_about_unused_rules(rules: Sequence[Rule], runtime: str) -> None:

@@ -11,9 +11,9 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from tools.public_api.members import is_own, list_public_members
 
 import actors
-from tools.public_api.members import is_own, list_public_members
 
 MODULES = [importlib.import_module(name) for name in ("actors", "actors.metrics", "actors.spans", "actors.testing")]
 ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")

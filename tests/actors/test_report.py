@@ -5,7 +5,7 @@ import pytest
 from fastapi.encoders import jsonable_encoder
 
 from actors import Actor, BlockingPool, JobState, JobStatus, Supervisor, System, child, one_for_all, permanent
-from actors.job import Inspect, Job
+from actors.jobs.job import Inspect, Job
 from actors.mailbox import Overflow
 from actors.message import type_name
 from actors.statistics import Node

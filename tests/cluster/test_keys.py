@@ -22,7 +22,7 @@ MEMBERS = 8
 START = """
 import sys, time
 from pathlib import Path
-from orchestrator.config import ClusterConfig
+from orchestrator.cluster.config import ClusterConfig
 from orchestrator.cluster.keys import create_keys_in_subprocess, load_or_create_pki
 
 config = ClusterConfig(data_dir=Path(sys.argv[1]), listen=("127.0.0.1", 6443))

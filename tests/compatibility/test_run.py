@@ -1,87 +1,61 @@
-"""The tests of a release run the current code, and each way to fail is noticed."""
+"""The manual of the last release runs the current code, and each way to fail is noticed."""
 
 import shutil
-import sys
-from pathlib import Path
 
 import pytest
 
 from orchestrator import __version__
-from tests.compatibility.__main__ import run_selection
-from tests.compatibility.changes import Changes, Failure
-from tests.compatibility.selection import Selection
+from tests.compatibility.__main__ import check_tests
+from tests.compatibility.breaks import Break, Edit, check_names
 from tests.compatibility.tree import Tree
-from tests.e2e.releases import CURRENT_TREE, RELEASES
+from tests.e2e.releases import RELEASES
 
 pytestmark = pytest.mark.slow
 CASES = f"""
-import os, subprocess, sys, time
-import pytest
-from orchestrator.former_module import __version__
+import podium, pytest
 
-def test_in_process():
-    assert __version__ == "{__version__}"
-
-@pytest.mark.timeout(120)
-@pytest.mark.parametrize("options", [dict(), dict(cwd="/", env=dict(PATH=os.environ["PATH"]))])
-def test_in_subprocess(options):
-    program = "import orchestrator; assert orchestrator.__version__ == '{__version__}'"
-    subprocess.run([sys.executable, "-c", program], check=True, **options)
-
-@pytest.mark.slow
-def test_hang():
-    time.sleep(100)
+def test_current_code():
+    assert podium.__version__ == "{__version__}"
 
 def test_teardown(request):
     request.addfinalizer(pytest.fail)
 
-def test_listed():
+def test_mended():
+    assert "before" == "after"
+
+def test_not_mended():
     assert False
 """
 
 
 @pytest.fixture(scope="module")
 def tree(tmp_path_factory):
-    tree = Tree(tmp_path_factory.mktemp("release"), CURRENT_TREE.resolve())
-    tree.build(RELEASES[-2])  # The version of this release never equals the current version.
-    tree.check_origins()
+    folder = tmp_path_factory.mktemp("release")
+    tree = Tree(folder / "released", folder / "mixed")
+    tree.build(RELEASES[-1])
     yield tree
-    shutil.rmtree(tree.root)
+    shutil.rmtree(folder)
 
 
-def test_the_current_code_runs_and_each_unlisted_failure_is_a_problem(tree):
-    (tree.root / "tests/test_cases.py").write_text(CASES)
-    (tree.root / "tests/test_gone.py").write_text("import actors.gone")
-    (tree.root / "tests/test_broken.py").write_text("raise TypeError")
-    (tree.root / "tests/conftest.py").write_text("")
-    tree.follow_moves({"orchestrator.former_module": "orchestrator"})
-    selection = Selection(("tests/test_cases.py", "tests/test_gone.py", "tests/test_broken.py"), "")
-    changes = Changes("old", failures=[Failure(["tests/test_cases.py::test_listed"], "internal name", "It has moved.")])
-    assert sorted(run_selection(tree, selection, changes, 2)) == [
-        "failed: tests/test_broken.py",
-        "failed: tests/test_cases.py::test_hang",
-        "failed: tests/test_cases.py::test_teardown",
-        "not importable: tests/test_gone.py",
+def test_a_failure_needs_an_upgrade_step_that_mends_it(tree):
+    cases, gone = "examples/test_cases.py", "examples/test_gone.py"
+    (tree.mixed / cases).write_text(CASES)
+    (tree.mixed / gone).write_text("import actors.gone")
+    tests = [f"{cases}::test_mended", f"{cases}::test_not_mended"]
+    assert sorted(check_tests(tree, [Break("step", [], tests, [Edit(cases, "before", "after")])], [cases, gone])) == [
+        f"failed: {cases}::test_not_mended, after its upgrade step",
+        f"failed: {cases}::test_teardown",
+        f"failed: {gone}",
     ]
 
 
 def test_a_run_that_ends_without_a_report_fails(tree):
-    (tree.root / "test_exit.py").write_text("import os\ndef test_pass(): pass\ndef test_exit(): os._exit(0)")
-    assert run_selection(tree, Selection(("test_exit.py",), ""), Changes("old"), 60)
+    (tree.mixed / "examples/test_exit.py").write_text("import os\ndef test_exit(): os._exit(0)")
+    assert check_tests(tree, [], ["examples/test_exit.py"]) == ["not run: examples/test_exit.py"]
 
 
-def test_a_selection_of_changed_tests_may_be_empty(tree):
-    (tree.root / "test_new.py").write_text("def test_pass(): pass")
-    assert run_selection(tree, Selection(("test_new.py",), "unchanged"), Changes("old"), 60) == []
-    assert run_selection(tree, Selection(("test_new.py",), "slow"), Changes("old"), 60)
-
-
-def test_an_unused_move_is_refused(tree):
-    with pytest.raises(ValueError, match="no test of the release imports"):
-        tree.follow_moves({"actors.never_imported": "actors.other"})
-
-
-def test_a_virtual_environment_with_other_code_is_refused(tree, tmp_path):
-    (tmp_path / ".venv").symlink_to(Path(sys.prefix))
-    with pytest.raises(ValueError, match="does not import Podium from"):
-        Tree(tree.root, tmp_path).check_origins()
+def test_a_removed_member_of_the_manual_is_missing(tree):
+    with (tree.mixed / "actors/jobs/job.py").open("a") as module:
+        module.write("del Job.cancel\n")
+    problems = check_names(tree.describe_names(tree.released), tree.describe_names(tree.mixed), [])
+    assert "missing: member actors.Job.cancel" in problems

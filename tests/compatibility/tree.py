@@ -1,6 +1,6 @@
-"""Builds a tree that has the tests, examples and manual of a release, and the packages of another source tree."""
+"""Builds a tree that has the current code, and the manual and the examples of a release."""
 
-import ast
+import json
 import os
 import shutil
 import subprocess
@@ -8,74 +8,69 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.e2e.releases import CURRENT_TREE, extract_release
+import pytest
 
-PACKAGES = ("actors", "orchestrator", "podium", "pytest_podium")
+from tests.e2e.releases import CURRENT_TREE, extract_release, run_python
+
+MANUAL_TESTS = (
+    *("tests/docs/test_getting_started.py", "tests/docs/test_guides.py", "tests/docs/test_authentication.py"),
+    *("tests/actors/test_docs.py", "tests/actors/test_examples.py", "tests/controllers/test_examples.py"),
+)
+RELEASED_PATHS = ("README.md", "docs", "examples", "tests/docs/pages.py", *MANUAL_TESTS)
+"""The other helpers of the tests are the current ones, because they use internal names."""
+EXAMPLE_OPTIONS = (
+    *("-p", "tests.support.timeouts", "-p", "no:hypothesispytest"),
+    *("-W", "ignore::ResourceWarning", "-W", "ignore::pytest.PytestUnraisableExceptionWarning"),
+)
 
 
 @dataclass(frozen=True)
 class Tree:
-    """The tree is in ``root``, and its packages come from ``code``."""
+    """``released`` has the whole release, and ``mixed`` has its manual with the current code."""
 
-    root: Path
-    code: Path
-
-    @property
-    def python(self):
-        return Path(sys.executable) if self.code == CURRENT_TREE.resolve() else self.code / ".venv/bin/python"
-
-    @property
-    def environment(self):
-        path = f"{self.python.parent}{os.pathsep}{os.environ['PATH']}"
-        return {**os.environ, "PYTHONPATH": str(self.root), "PATH": path}
+    released: Path
+    mixed: Path
 
     def build(self, release):
-        """Replace the packages in place, because tests put their own root on the ``PYTHONPATH`` of subprocesses."""
-        # Tests of upgrades need the history.
-        subprocess.run(["git", "clone", "--quiet", "--shared", "--no-checkout", CURRENT_TREE, self.root], check=True)
-        extract_release(release, self.root, paths=["."])
-        for package in PACKAGES:
-            shutil.rmtree(self.root / package, ignore_errors=True)
-            shutil.copytree(self.code / package, self.root / package, ignore=shutil.ignore_patterns("node_modules"))
+        self.released.mkdir()
+        extract_release(release, self.released, paths=["."])
+        # Both trees are described by the current rules.
+        shutil.copytree(Path(__file__).parent, self.released / "tests/compatibility", dirs_exist_ok=True)
+        command = ["git", "-C", CURRENT_TREE, "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+        for name in subprocess.check_output(command, text=True).split("\0"):
+            if (CURRENT_TREE / name).is_file() and not name.startswith(RELEASED_PATHS):
+                (self.mixed / name).parent.mkdir(parents=True, exist_ok=True)
+                shutil.copy(CURRENT_TREE / name, self.mixed / name)
+        for name in RELEASED_PATHS:
+            copy = shutil.copytree if (self.released / name).is_dir() else shutil.copy
+            copy(self.released / name, self.mixed / name)
         (CURRENT_TREE / ".cache").mkdir(exist_ok=True)
-        (self.root / ".cache").symlink_to(CURRENT_TREE / ".cache")
+        (self.mixed / ".cache").symlink_to(CURRENT_TREE / ".cache")
 
-    def check_origins(self):
-        """Raise ``ValueError`` unless a process imports the chosen code, with or without the tests' environment."""
-        program = f"from importlib.util import find_spec\nfor name in {PACKAGES}: print(find_spec(name).origin)"
-        for environment, folder in ((self.environment, self.root), ({}, self.code)):
-            origins = subprocess.check_output([self.python, "-c", program], env=environment, cwd="/", text=True)
-            if {Path(origin).resolve().parents[1] for origin in origins.splitlines()} != {folder.resolve()}:
-                raise ValueError(f"{self.python} does not import Podium from {folder}, but from:\n{origins}")
+    def describe_names(self, code):
+        """The names of the release's manual that exist in the tree ``code``."""
+        return set(run_python(code, "-m", "tests.compatibility.names", self.released).splitlines())
 
-    def follow_moves(self, moves):
-        """Rewrite the imports of moved names, except in the examples and the manual, which are users' programs."""
-        paths = [path for folder in ("tests", "tools", "bench") for path in (self.root / folder).rglob("*.py")]
-        for old, new in moves.items():
-            is_used = False
-            for path in paths:
-                source = path.read_text()
-                if old.rpartition(".")[2] in source and (rewritten := rewrite_imports(source, old, new)) != source:
-                    path.write_text(rewritten)
-                    is_used = True
-            if not is_used:
-                raise ValueError(f"no test of the release imports the moved name {old}")
+    def run_tests(self, paths):
+        """Return the outcome of each test. The examples run apart, without the plugins of ``tests/conftest.py``."""
+        examples = [path for path in paths if path.startswith("examples")]
+        others = [path for path in paths if path not in examples]
+        return self._run_pytest(examples, EXAMPLE_OPTIONS) | self._run_pytest(others, ())
 
-
-def rewrite_imports(source, old, new):
-    """Rewrite the ``from`` imports of a package, module or member. The local names and the line numbers stay."""
-    lines = source.split("\n")
-    for node in ast.walk(ast.parse(source)):
-        if not isinstance(node, ast.ImportFrom):
-            continue
-        names = [f"{node.module}.{alias.name}" for alias in node.names]
-        moved = [new + name.removeprefix(old) if f"{name}.".startswith(f"{old}.") else name for name in names]
-        if moved != names:
-            statements = "; ".join(
-                "from {} import {} as {}".format(*name.rsplit(".", 1), alias.asname or alias.name)
-                for name, alias in zip(moved, node.names, strict=True)
-            )
-            first, last = node.lineno - 1, node.end_lineno - 1
-            line = lines[first][: node.col_offset] + statements + lines[last][node.end_col_offset :]
-            lines[first : last + 1] = [line] + [""] * (last - first)
-    return "\n".join(lines)
+    def _run_pytest(self, paths, options):
+        if not paths:
+            return {}
+        results = self.mixed / "outcomes.json"
+        results.unlink(missing_ok=True)
+        command = [sys.executable, "-m", "pytest", "-q", "--tb=short", "--continue-on-collection-errors", "--rootdir=."]
+        command += ["-p", "tests.compatibility.recorder", f"--outcomes={results}", "-m", "not nightly", *options]
+        path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
+        environment = {**os.environ, "PYTHONPATH": str(self.mixed), "PATH": path}
+        with subprocess.Popen([*command, *paths], cwd=self.mixed, env=environment) as process:
+            try:
+                process.wait()
+            finally:
+                process.wait()  # After Ctrl-C, pytest needs the tree while it stops its clusters.
+        if process.returncode not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED) or not results.exists():
+            return dict.fromkeys(paths, "not run")
+        return json.loads(results.read_text())

@@ -1,6 +1,7 @@
-"""The generated reference covers the released API and is current, and the site has every page."""
+"""The generated reference is complete and current, and the site has every page."""
 
 import inspect
+import pkgutil
 import re
 
 import griffe
@@ -8,35 +9,31 @@ import pytest
 
 import actors
 import podium
+from orchestrator.cli.main import index_commands
 from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig, load
 from tests.docs.pages import ROOT
 from tools.docs import api, commands, committed, settings, site
-from tools.public_api.listing import read_entries
-from tools.public_api.settings import list_alternatives
 
 pytestmark = pytest.mark.slow
 
 
-def list_released(kind):
-    return [entry.split()[1:] for entry in read_entries() if entry.startswith(f"{kind} ")]
-
-
-def test_each_released_command_has_a_section():
+def test_each_command_has_a_section():
     page = commands.render_commands()
-    assert [words for words in list_released("command") if f"### podium {words[0]}\n" not in page] == []
+    assert [each.name for each in index_commands().values() if f"### podium {each.name}\n" not in page] == []
     assert "### podium store snapshot save\n" in page
 
 
-def test_each_released_setting_is_listed():
+def test_each_setting_is_listed():
     page = settings.render_settings()
-    keys = [words[0].rpartition(".")[2] for words in list_released("setting")]
+    documents = [{"?": ""}, *({section: {"?": ""}} for section in settings.SECTIONS)]
+    keys = [key for document in documents for key in settings.list_alternatives(document)]
     assert [key for key in keys if f"## {key}\n" not in page and f"`{key}`" not in page] == []
 
 
 def test_each_setting_with_a_structure_has_an_example():
     types = {
         name: ClusterConfig.__annotations__[FIELDS_BY_YAML_NAME.get(name, name)]
-        for name in list_alternatives({"?": ""})
+        for name in settings.list_alternatives({"?": ""})
     }
     scalar = r"(str|int|bool|Path|tuple\[str, int\])( \| None)?"
     structured = {name for name, annotation in types.items() if not re.fullmatch(scalar, annotation)}
@@ -60,10 +57,10 @@ def packages():
     return loader.modules_collection
 
 
-def test_the_python_reference_has_each_export_and_released_module_of_podium():
+def test_the_python_reference_has_each_export_and_module_of_podium():
     pages = "".join(page.read_text() for page in committed.REFERENCE.glob("python/*.md"))
-    modules = {path.rpartition(".")[0] for (path,) in list_released("name") if path.startswith("podium.")}
-    paths = (modules - {"podium"}) | {f"podium.{name}" for name in podium.__all__}
+    modules = [module.name for module in pkgutil.iter_modules(podium.__path__) if module.name[0] != "_"]
+    paths = [f"podium.{name}" for name in (*modules, *podium.__all__)]
     assert [path for path in paths if f"::: {path}\n" not in pages] == []
 
 
@@ -81,14 +78,6 @@ def test_the_table_of_cluster_has_each_argument_in_order():
 def test_the_python_reference_has_inherited_methods_and_descriptions_of_fields(packages):
     assert {"apply", "advance"} <= packages["podium.Cluster"].all_members.keys()
     assert "pulling the image fails" in packages["podium.Behaviour.pull_error"].docstring.value
-
-
-@pytest.mark.nightly
-def test_the_python_reference_omits_deprecated_members(packages):
-    members = [path.rpartition(".") for (path,) in list_released("deprecated")]
-    shown = [(owner, name) for owner, _, name in members if re.fullmatch(r"(actors|podium)(\.testing)?\.\w+", owner)]
-    assert len(shown) > 20
-    assert [(owner, name) for owner, name in shown if name in packages[owner].all_members] == []
 
 
 @pytest.mark.parametrize("name", committed.RENDERERS)

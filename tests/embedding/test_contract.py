@@ -5,6 +5,7 @@ import multiprocessing
 from contextlib import AsyncExitStack
 
 import pytest
+from tools.public_api.members import list_public_members
 
 from orchestrator.client.kinds import NODES
 from orchestrator.embedding.errors import NotServed
@@ -12,7 +13,6 @@ from orchestrator.testing.shared import NamespacedCluster
 from podium import Behaviour, Cluster, Controller, Rule, StatusError, Unmet
 from tests.embedding.manifests import POD, WEB
 from tools import proxy_members
-from tools.public_api.members import list_public_members
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

@@ -145,7 +145,7 @@ async def test_settle_sees_net_changes_but_no_heartbeats(is_compacted):
         for name in ("kept", "updated", "deleted"):
             await apply(name)
         await cluster.advance(15)  # Past the Events of the new node.
-        tracker = ChangeTracker(cluster._runtime.store.ask, cluster._read_revisions)
+        tracker = ChangeTracker(cluster._runtime.store.ask)
         assert await tracker.take_changed_keys() is None
         if is_compacted:
             await apply("before-compaction")

@@ -10,6 +10,7 @@ from orchestrator import Cluster
 from orchestrator.apimachinery.errors import StatusError
 from orchestrator.client.kinds import DEVICETAINTRULES
 from orchestrator.cluster.errors import ConfigError
+from orchestrator.embedding.objects.changes import read_revisions
 from orchestrator.pki.certificates import make_ca
 from tests.embedding.manifests import WEB
 from tests.support.polling import wait_until
@@ -84,9 +85,10 @@ async def test_controllers_settle_when_their_status_fields_are_dropped():
         await cluster.advance(600)
         pods = await cluster.list("pods", app="db")
         assert [pod["spec"]["containers"][0]["image"] for pod in pods] == ["db:2"] * 3
-        before = await cluster._read_revisions()
+        before = await read_revisions(cluster._runtime.store.ask)
         await cluster.advance(600)
-        changed = {key for key, revision in (await cluster._read_revisions()).items() if revision != before.get(key)}
+        after = await read_revisions(cluster._runtime.store.ask)
+        changed = {key for key, revision in after.items() if revision != before.get(key)}
         assert changed <= {"core/nodes/node-1"}  # the heartbeat
 
 

@@ -5,7 +5,7 @@ from collections import Counter
 
 from orchestrator.client.client import Client
 from orchestrator.embedding.goal import build_goal_predicate
-from orchestrator.embedding.released import OverridableRuntime
+from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.kubelet.probes.prober import SimulatedProber, SlowProber
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
 from orchestrator.kubelet.runtime.slow import SlowRuntime
@@ -20,7 +20,7 @@ SETTLE_SECONDS = 35
 InlineRuntime, TaskRuntime = add_failures(SimulatedRuntime), add_failures(SlowRuntime)
 
 
-class StoryRuntime(OverridableRuntime):
+class StoryRuntime(EmbeddedRuntime):
     async def _start_components(self):
         self.node_factory.simulation._create_runtime = self._create_container_runtime
         await super()._start_components()

@@ -49,7 +49,7 @@ def test_only_test_modules_use_the_nightly_mark():
 
 def test_the_table_knows_each_helper_that_reads_prose():
     """``READS_PROSE`` must match the import of such a helper."""
-    only_naming_prose = {"compatibility/changes.py", "conformance/__main__.py"}
+    only_naming_prose = {"compatibility/names.py", "compatibility/tree.py", "conformance/__main__.py"}
     readers = {"actors/durable/guide_bank.py", "docs/pages.py", "e2e/documented_commands.py"}
     assert find_helpers(READS_PROSE) - only_naming_prose == readers
 
@@ -59,7 +59,7 @@ def test_each_group_of_nightly_files_is_a_step():
     assert {step.name for step in NIGHTLY.values()} <= {step.name for step in STEPS}
 
 
-ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.14", "compatibility-public", "slow-manual", "e2e-manual"}
+ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.14", "last-release", "slow-manual", "e2e-manual"}
 
 
 @pytest.mark.parametrize(
@@ -67,7 +67,6 @@ ALWAYS = {"check", "docs", "unit", "unit-medium", "python-3.14", "compatibility-
     [
         ("docs/guides/actors.md", ALWAYS),
         ("tests/store/test_etcd.py", {*ALWAYS, "slow-store", "slow-other", "e2e-packages"}),
-        ("tests/compatibility/changes.toml", {*ALWAYS, "slow-other", "e2e-packages"}),
         ("orchestrator/controllers/__init__.py", {step.name for step in STEPS if step.suite == "ci"}),
     ],
 )
@@ -87,5 +86,5 @@ def test_a_suite_runs_every_listed_make_target():
 
 def test_the_release_check_has_its_nightly_tests_and_draws_no_new_seeds():
     steps = [step for step in STEPS if step.belongs_to("release")]
-    assert {"nightly-upgrades", "compatibility-unchanged", "unit", "conformance"} <= {step.name for step in steps}
+    assert {"nightly-upgrades", "last-release", "unit", "conformance"} <= {step.name for step in steps}
     assert [step.name for step in steps if re.search("today|newest|rev-parse", step.command)] == []

@@ -1,7 +1,4 @@
-"""Tells mkdocstrings which names are public. ``mkdocs.yml`` loads this module as an extension of Griffe.
-
-Griffe reads only the source, where it cannot see which members are deprecated.
-"""
+"""Tells mkdocstrings which names are public. ``mkdocs.yml`` loads this module as an extension of Griffe."""
 
 from __future__ import annotations
 
@@ -23,15 +20,11 @@ class PublicNames(griffe.Extension):
 
 
 def _is_hidden(cls: griffe.Class, member: griffe.Object) -> bool:
-    """Hidden are internal constructors, deprecated members, and the undocumented state that a constructor sets up."""
+    """Hidden are internal constructors, and the undocumented state that a constructor sets up."""
     if member.name == "__init__":
         return cls.name in INTERNAL_CONSTRUCTORS
-    if isinstance(member, griffe.Function):
-        return any(str(decorator.value).startswith("Deprecated") for decorator in member.decorators)
     if not isinstance(member, griffe.Attribute):
         return False
-    if str(member.value).startswith("Deprecated"):
-        return True
     constructor = cls.members.get("__init__")
     if member.docstring or "property" in member.labels or not isinstance(constructor, griffe.Function):
         return False

@@ -8,10 +8,12 @@ from __future__ import annotations
 import argparse
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from typing import NoReturn
+
+import pytest
 
 from orchestrator.cli.main import index_commands, main
-from tools.public_api.commands import capture_parser
 
 INTRODUCTION = """# Commands
 
@@ -22,6 +24,25 @@ CONNECTION_FLAGS = tuple(
     f"`--{name}`" for name in ("kubeconfig", "context", "cluster", "request-timeout", "as", "as-group", "as-uid")
 )
 ESCAPES = {"*": r"\*", "|": r"\|", "<": "&lt;"}
+
+
+class ParserBuilt(Exception):
+    """Stops a command when its parser is complete, before the command runs."""
+
+    def __init__(self, parser: argparse.ArgumentParser) -> None:
+        self.parser = parser
+
+
+def capture_parser(main: Callable[[list[str]], int], command: str) -> argparse.ArgumentParser:
+    def stop_command(parser: argparse.ArgumentParser, *_: object) -> NoReturn:
+        raise ParserBuilt(parser)
+
+    with pytest.MonkeyPatch.context() as patch:
+        for method in ("parse_known_args", "parse_known_intermixed_args", "parse_intermixed_args", "parse_args"):
+            patch.setattr(argparse.ArgumentParser, method, stop_command)
+        with pytest.raises(ParserBuilt) as stop:
+            main([command, "--help"])
+    return stop.value.parser
 
 
 def render_commands() -> str:

@@ -4,12 +4,17 @@ from __future__ import annotations
 
 import ast
 import inspect
+import re
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
-from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig
-from tools.public_api.settings import SECTIONS, list_alternatives
+import pytest
 
+from orchestrator.cluster.config import FIELDS_BY_YAML_NAME, ClusterConfig, settings
+from orchestrator.cluster.errors import ConfigError
+
+SECTIONS = ("apiserver", "history", "kubelet")
 INTRODUCTION = """# Settings
 
 These are the keys of the [configuration file](../guides/clusters.md#use-a-configuration-file), which you pass with
@@ -29,6 +34,15 @@ GUIDES = {
     "scheduler": "[Configure the scheduler](../guides/configure-the-scheduler.md)",
 }
 """The guides that explain the structure of a setting's value."""
+
+
+def list_alternatives(document: dict[str, Any]) -> list[str]:
+    """List the valid names that the error for a document with an unknown name offers."""
+    with pytest.raises(ConfigError) as error:
+        settings(document)
+    alternatives = re.search(r"[\w-]+(?:, (?!found )[\w-]+)+", str(error.value))
+    assert alternatives is not None, f"expected an error that lists the valid names, found {error.value}"
+    return alternatives[0].split(", ")
 
 
 def render_settings() -> str:

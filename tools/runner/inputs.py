@@ -12,8 +12,6 @@ from tools.runner.step import Step
 
 TEST_VARIABLES = ("PYTEST_", "E2E_", "SWEEP_", "PODIUM_")
 """The prefixes of the environment variables that select or configure tests."""
-COMPATIBILITY_CHANGES = "tests/compatibility/changes.toml"
-"""Only the program and the test modules of its folder read this file, so it counts as one of those modules."""
 
 
 def hash_files(root: Path) -> dict[str, str]:
@@ -27,7 +25,7 @@ def is_input(name: str, step: Step) -> bool:
     """Every file is an input, except for the durations, and the test modules and prose that the step does not read."""
     if name.endswith(".md") or name.startswith("docs/") or name == "mkdocs.yml":
         return step.reads_prose
-    if name == COMPATIBILITY_CHANGES or (name.startswith("tests/") and PurePath(name).match("test_*.py")):
+    if name.startswith("tests/") and PurePath(name).match("test_*.py"):
         return f"{name}/".startswith(tuple(f"{path}/" for path in step.tests))
     return name != str(DURATIONS)
 

@@ -25,10 +25,7 @@ CRI_TESTS = "cri and not test_outages and not test_failed_calls"  # These two fi
 LONG_SECONDS = 5 * 3600
 KUBECTL, OUTAGES = "tests/e2e/test_kubectl.py", "tests/e2e/test_outages.py"
 WEEKS = " examples/operators/test_tokens.py" * 9
-UNCHANGED = "--select unchanged --select unchanged-examples"
-READS_PROSE = re.compile(
-    r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b|public_api\.listing|documented_commands|guide_bank"""
-)
+READS_PROSE = re.compile(r"""\.md["']|"docs[/"]|\b(tests|tools)\.docs\b|documented_commands|guide_bank""")
 """Matches a test module that reads the manual or another Markdown file, itself or through a helper."""
 
 Program = partial(Step, tests=(), reads_prose=False)
@@ -155,7 +152,7 @@ STEPS = [
     Background("counts", "ci", "make bench-counts", is_gate=True),
     Step("docs", "ci", "make docs", is_gate=True, background=True),
     *(replace(E2E[part], serial=True) for part in ("other", "packages", "manual")),
-    Serial("compatibility-public", "ci", "make test-compatibility"),
+    Serial("last-release", "ci", "make test-compatibility"),
     Step("unit-medium", "ci", "make test-medium"),
     Step("unit", "ci", "make test"),
     *(isolate(step) if part == "node" else step for part, step in SLOW_TESTS.items()),
@@ -172,8 +169,6 @@ STEPS = [
     Program("node-image", "release", "python -m tests.engines --engine docker-kind", tests=("tests/engines",)),
     # One sequence on each engine, in namespaces of its own. Together they have every event.
     Program("laptop", "release", f"{SIMULATE} laptop --seeds 3"),
-    Step("compatibility-unit", "release", "make test-compatibility ARGS='--select unit'"),
-    Serial("compatibility-unchanged", "release", f"make test-compatibility ARGS='{UNCHANGED}'"),
     *(replace(NIGHTLY[group], blocks_release=True) for group in ("upgrades", "etcd", "manual")),
     *(replace(NIGHTLY[group], blocks_release=True, serial=True) for group in ("members", "recovery", "confinement")),
     NIGHTLY["calls"],

@@ -7,7 +7,7 @@ from pathlib import Path
 
 
 def test_the_rate_of_a_kopf_operator(tmp_path: Path) -> None:
-    command = [sys.executable, "-m", "orchestrator.cli.main", "bench", "run", "jobs.yaml", "--nodes", "1"]
+    command = [Path(sys.executable).with_name("podium"), "bench", "run", "jobs.yaml", "--nodes", "1"]
     command += [
         "--manifest",
         "definition.yaml",

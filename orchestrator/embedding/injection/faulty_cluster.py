@@ -8,12 +8,11 @@ from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Sequence
 from fnmatch import fnmatchcase
 from functools import partial
-from typing import TYPE_CHECKING, Any, assert_never, cast
+from typing import TYPE_CHECKING, Any, assert_never
 
 import msgspec
 
 from actors import Actor, ActorError, Ask, ChildSpec, Clock, Context, Ref, Refused, Supervisor, transient
-from actors.message import type_name
 from actors.system import Tap
 from orchestrator.apiserver.keys import object_key
 from orchestrator.apiserver.mirror import ObjectMirror
@@ -98,22 +97,11 @@ class PoweredOffKubelet(Actor):
             raise Refused("no-power", f"{self.context.path} has no power")
 
 
-class _DefaultServerType:
-    """A class attribute that imports ``EmbeddedServer`` on first use: a cluster without a port needs no aiohttp."""
-
-    def __get__(self, instance: object, owner: type | None = None) -> type[EmbeddedServer]:
-        from orchestrator.embedding.https_server import EmbeddedServer
-
-        return EmbeddedServer
-
-
-DEFAULT_SERVER_TYPE = cast("type[EmbeddedServer]", _DefaultServerType())
-
-
 class FaultyCluster(ClusterRuntime):
     """The composition root with ``inject(fault)``."""
 
-    http_server_type = DEFAULT_SERVER_TYPE
+    http_server_type: type[EmbeddedServer] | None = None
+    """A subclass to use in place of ``EmbeddedServer``."""
 
     def __init__(
         self,
@@ -217,7 +205,9 @@ class FaultyCluster(ClusterRuntime):
         return transport if self._idle is None else WakingTransport(transport, self._idle)
 
     def make_http_server(self, *args: Any, **options: Any) -> EmbeddedServer:
-        self.http_server = self.http_server_type(
+        from orchestrator.embedding.https_server import EmbeddedServer  # A cluster without a port needs no aiohttp.
+
+        self.http_server = (self.http_server_type or EmbeddedServer)(
             self.links, self.usable, self._listener, self.request_log, self._start_time, *args, **options
         )
         self.http_server.guests, self.http_server.idle = self.guests, self._idle
@@ -341,7 +331,7 @@ class FaultyCluster(ClusterRuntime):
         earlier_cuts = self.links.cut_client_watches
         done = await self._inject_with_dormant_informers(fault)
         self._usage.report_injection(fault, done=done, has_cut_client=self.links.cut_client_watches > earlier_cuts)
-        self.counts[type_name(type(fault)).rpartition(".")[2]] += done  # The keys are public and outlive a rename.
+        self.counts[type(fault).__name__] += done
         if isinstance(fault, FailPod):
             await self._arm_pod_fault(fault)
         return done

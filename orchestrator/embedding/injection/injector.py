@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from actors.deprecation.members import DeprecatedAlias, DeprecatedAttribute
 from orchestrator.embedding import faults
 from orchestrator.embedding.faults import Fault
 from orchestrator.embedding.injection.faulty_cluster import FAULT_ACTOR_PATH, FaultyCluster
@@ -191,9 +190,6 @@ class Faults:
                 await inject(faults.PowerOn(node))
             await inject(faults.Heal())
         return lines
-
-    suffer = DeprecatedAlias("run_plan")
-    suffered = DeprecatedAttribute("history")
 
     def _pick_actor_path(self, share: float) -> str:
         """The path of a running actor, chosen by ``share`` (0: the first, near 1: the last). Never the injector."""

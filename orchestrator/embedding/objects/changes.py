@@ -9,25 +9,26 @@ import msgspec
 
 from actors import Refused
 from orchestrator.client.kinds import LEASES
-from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, Get, GetChangesSince
+from orchestrator.store.protocol import ChangesSinceReply, CommittedChange, Get, GetChangesSince, Range
+
+AskStore = Callable[[Any], Awaitable[Any]]
+
+
+async def read_revisions(ask_store: AskStore) -> dict[str, int]:
+    """The revision of each key in the store except heartbeats."""
+    reply = await ask_store(Range(""))
+    return {value.key: value.mod_revision for value in reply.values if not value.key.startswith(LEASES.prefix)}
 
 
 class ChangeTracker:
     """Reads the store's history, so that the cost depends on the changes and not on the size of the cluster.
 
-    After a compaction, or without ``use_history``, the tracker compares the results of ``read_revisions`` instead.
+    After a compaction, the tracker compares the results of ``read_revisions`` instead.
     """
 
-    def __init__(
-        self,
-        ask_store: Callable[[Any], Awaitable[Any]],
-        read_revisions: Callable[[], Awaitable[dict[str, int]]],
-        *,
-        use_history: bool = True,
-    ) -> None:
+    def __init__(self, ask_store: AskStore) -> None:
         self._ask_store = ask_store
-        self._read_revisions = read_revisions
-        self._use_history = use_history
+        self._use_history = True
         self._revision: int | None = None
         self._key_revisions: dict[str, int] | None = None
 
@@ -40,7 +41,7 @@ class ChangeTracker:
                 if refusal.code != "compacted":
                     raise
                 self._use_history = False  # Each further interval may be compacted too.
-        previous, self._key_revisions = self._key_revisions, await self._read_revisions()
+        previous, self._key_revisions = self._key_revisions, await read_revisions(self._ask_store)
         return None if previous is None else {key for key, _ in previous.items() ^ self._key_revisions.items()}
 
     async def _read_history(self) -> set[str] | None:

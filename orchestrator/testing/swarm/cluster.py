@@ -17,7 +17,7 @@ from orchestrator.embedding.cluster import Cluster
 from orchestrator.embedding.faults import Fault
 from orchestrator.embedding.injection.disk import SimulatedDisk
 from orchestrator.embedding.members import Membership
-from orchestrator.embedding.released import OverridableRuntime
+from orchestrator.embedding.runtime import EmbeddedRuntime
 from orchestrator.embedding.verbs import get_runtime
 from orchestrator.kubelet.runtime.behaviour import Behaviour, Rule
 from orchestrator.kubelet.runtime.simulated import SimulatedRuntime
@@ -30,7 +30,7 @@ SEED_MULTIPLIER = 8
 """The multiplier that combines a scenario's seed, a member's number and its start count into one seed."""
 
 
-class MemberRuntime(OverridableRuntime):
+class MemberRuntime(EmbeddedRuntime):
     cluster: MemberCluster
 
     async def _start_components(self) -> None:

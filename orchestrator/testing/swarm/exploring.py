@@ -51,8 +51,9 @@ def _format_counts(counts: Counter[str]) -> str:
 
 
 REQUIRED_FAULTS = (
-    *("Ambush", "ClockSkew", "Compact", "CutWatches", "Delay", "Drop", "FailPull", "Falter", "Heal", "Kill", "Lag"),
-    *("Late", "Partition", "PowerOff", "PowerOn", "SlowDisk", "control planes: 3", "member lost", "member severed"),
+    *("ClockSkew", "Compact", "CrashAfterWrite", "CutWatches", "Delay", "Drop", "FailPull", "FailStarts", "Heal"),
+    *("Kill", "Lag", "Late", "Partition", "PowerOff", "PowerOn", "SlowDisk"),
+    *("control planes: 3", "member lost", "member severed"),
     *("answer lost", "append slowed", "frame late", "history lost", "request delayed", "request lost", "start failed"),
     *("watch cut", "watch silenced", "write late", "writer killed"),
 )

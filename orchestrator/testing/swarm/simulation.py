@@ -11,7 +11,8 @@ from actors.patterns.tasks import RequestTasks
 from actors.system import Tap
 from actors.testing.loop import DeterministicLoop
 from orchestrator.client.reflector import SILENCE_SECONDS
-from orchestrator.embedding.verbs import read_revisions
+from orchestrator.embedding.objects.changes import read_revisions
+from orchestrator.embedding.verbs import get_runtime
 from orchestrator.testing.swarm.cluster import SwarmCluster
 from orchestrator.testing.swarm.convergence import find_stale_caches, list_differences
 from orchestrator.testing.swarm.duplicates import check_duplicate_pods, check_single_leader
@@ -134,9 +135,9 @@ async def _await_convergence(cluster: SwarmCluster, scenario: Scenario, runner: 
             return [f"not converged {CONVERGENCE_SECONDS:g} s after the faults: {differences[0]}"]
         await clock.sleep(POLL_SECONDS)
     await clock.sleep(POLL_SECONDS)  # Wait for the follow-up writes: updates of endpoints are rate-limited.
-    before = await read_revisions(cluster.current_member)
+    before = await read_revisions(get_runtime(cluster.current_member).store.ask)
     await clock.sleep(QUIET_SECONDS)
-    after = await read_revisions(cluster.current_member)
+    after = await read_revisions(get_runtime(cluster.current_member).store.ask)
     differences = await list_differences(cluster, scenario, runner.wanted)
     if differences:
         return [f"did not stay converged: {differences[0]}"]

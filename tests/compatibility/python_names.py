@@ -1,6 +1,4 @@
-"""Describes the importable names with their members and arguments, and the pytest plugins."""
-
-from __future__ import annotations
+"""Describes the importable names of a manual with their members and arguments, and the pytest plugins."""
 
 import ast
 import dis
@@ -9,53 +7,41 @@ import pkgutil
 import re
 import sys
 import tomllib
-import warnings
-from collections.abc import Iterator
 from enum import EnumType
 from functools import cached_property
-from pathlib import Path
-from types import ModuleType, SimpleNamespace
-from typing import Any, get_origin
+from types import SimpleNamespace
+from typing import get_origin
 
-from actors.message import Message
-from tools.public_api.members import PACKAGES, is_own, list_deprecated_members, list_public_members
+from tools.proxy_members import list_public_members
 
-PUBLIC_MODULES = (
-    *PACKAGES,
-    "actors.metrics",
-    "actors.remoting",
-    "actors.spans",
-    "actors.testing",
-    "orchestrator.config",
-    "orchestrator.controllers",
-    "orchestrator.embedding",
-    "orchestrator.testing",
-)
-"""The modules whose exported names are public, whether or not the docs mention them."""
+PACKAGES = ("actors", "orchestrator", "podium")
 IMPORT = re.compile(rf"from (?:{'|'.join(PACKAGES)})[\w.]* import (?:\([^)]*\)|\w+(?:, \w+)*)")
 DOTTED_PATH = re.compile(rf"(?<![\w./-])(?:{'|'.join(PACKAGES)})(?:\.\w+)+")
+HIDDEN_PATH = re.compile(r"^::: (\S+)\n.*show_root_heading: false", re.MULTILINE)
+"""Tells mkdocstrings where the source of a class is. Readers see the members of the class, but not that path."""
 MISSING = object()
 LITERAL_TYPES = (bool, int, float, str, type(None))
 
 
-def describe_python_names(mentions: str, released_paths: set[str]) -> Iterator[str]:
-    """Describe the public modules, the import paths in the text ``mentions``, and ``released_paths``."""
-    attribute_chains = set(re.findall(r"(?=\b(\w+\.\w+))", mentions))
-    paths = {*PUBLIC_MODULES, *_find_imports(mentions), *DOTTED_PATH.findall(IMPORT.sub("", mentions))}
+def describe_python_names(manual, own_manual):
+    """Describe the names of ``manual`` that exist. ``own_manual`` says where this tree has the hidden classes."""
+    manual = HIDDEN_PATH.sub("", manual)
+    attribute_chains = set(re.findall(r"(?=\b(\w+\.\w+))", manual))
+    paths = {*PACKAGES, *_find_imports(manual), *DOTTED_PATH.findall(IMPORT.sub("", manual))}
     for path in list(paths):
         if inspect.ismodule(module := _resolve_path(path)):
-            paths.update(f"{path}.{name}" for name in _list_exports(module, mentions))
-    for path in paths | released_paths:
-        value = _resolve_path(path)
-        if value is MISSING or (path not in released_paths and inspect.isclass(_resolve_path(path.rpartition(".")[0]))):
-            continue
-        yield f"name {path}"
-        yield from _describe_arguments(path, value)
-        if inspect.isclass(value):
-            yield from _describe_members(path, value, attribute_chains)
+            paths.update(f"{path}.{name}" for name in vars(module).get("__all__") or vars(module).get("PUBLIC", ()))
+    for path in paths:
+        if (value := _resolve_path(path)) is not MISSING:
+            yield f"name {path}"
+            yield from _describe_arguments(path, value)
+            if inspect.isclass(value):
+                yield from _describe_members(path, value, attribute_chains)
+    for cls in map(pkgutil.resolve_name, HIDDEN_PATH.findall(own_manual)):
+        yield from _describe_members(cls.__name__, cls, attribute_chains)
 
 
-def describe_pytest_plugins(root: Path) -> Iterator[str]:
+def describe_pytest_plugins(root):
     """Describe the fixtures and options of the pytest plugins."""
     entry_points = tomllib.loads((root / "pyproject.toml").read_text())["project"]["entry-points"]["pytest11"]
     for plugin_name, path in {**entry_points, "actors.testing.plugin": "actors.testing.plugin"}.items():
@@ -67,8 +53,8 @@ def describe_pytest_plugins(root: Path) -> Iterator[str]:
         yield from (f"option {plugin_name} {option}" for option in _list_pytest_options(plugin))
 
 
-def _list_pytest_options(plugin: ModuleType) -> list[str]:
-    options: list[str] = []
+def _list_pytest_options(plugin):
+    options = []
     parser = SimpleNamespace(addoption=lambda *names, **_: options.extend(names))
     manager = SimpleNamespace(list_name_plugin=lambda: [("conftest.py", None)])  # as if a conftest.py loaded the plugin
     arguments = {"parser": parser, "pluginmanager": manager}
@@ -76,30 +62,25 @@ def _list_pytest_options(plugin: ModuleType) -> list[str]:
     return options
 
 
-def _find_imports(text: str) -> Iterator[str]:
+def _find_imports(text):
     for statement in ast.parse("\n".join(IMPORT.findall(text))).body:
         assert isinstance(statement, ast.ImportFrom)
         yield from (f"{statement.module}.{alias.name}" for alias in statement.names)
 
 
-def _resolve_path(path: str) -> Any:
+def _resolve_path(path):
     try:
-        with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
-            return pkgutil.resolve_name(path)
+        return pkgutil.resolve_name(path)
     except (ImportError, AttributeError, ValueError):
         return MISSING
 
 
-def _list_exports(module: ModuleType, mentions: str) -> list[str]:
-    """List the names that a module exports; without such a list, its own messages and documented classes."""
-    if exports := vars(module).get("__all__") or getattr(module, "PUBLIC", None) or getattr(module, "PLACES", None):
-        return list(exports)
-    classes = [cls for _, cls in inspect.getmembers(module, inspect.isclass) if cls.__module__ == module.__name__]
-    return [cls.__name__ for cls in classes if issubclass(cls, Message) or cls.__name__ in mentions]
+def _is_own(value):
+    return str(getattr(value, "__module__", "")).partition(".")[0] in PACKAGES
 
 
-def _describe_arguments(path: str, function: Any) -> Iterator[str]:
-    if not callable(function) or not is_own(function):
+def _describe_arguments(path, function):
+    if not callable(function) or not _is_own(function):
         return
     if isinstance(function, EnumType) or get_origin(function) is not None:
         return  # Each Python has its own signature for enumerations and type aliases.
@@ -122,12 +103,12 @@ def _describe_arguments(path: str, function: Any) -> Iterator[str]:
                 yield f"argument {path} {name} at {position}{required}"
 
 
-def _describe_members(path: str, cls: type, attribute_chains: set[str]) -> Iterator[str]:
+def _describe_members(path, cls, attribute_chains):
     """Describe the public members of a class, its documented instance attributes, and the types of its properties."""
-    for name in _list_released_members(cls):
+    for name in _list_members(cls):
         yield from _describe_member(path, cls, name)
         if (property_type := _find_property_type(cls, name)) is not None:
-            inner_names = _list_released_members(property_type)
+            inner_names = _list_members(property_type)
             if any(f"{name}.{inner_name}" in attribute_chains for inner_name in inner_names):
                 for inner_name in inner_names:
                     yield from _describe_member(f"{path}.{name}", property_type, inner_name)
@@ -142,25 +123,23 @@ def _describe_members(path: str, cls: type, attribute_chains: set[str]) -> Itera
             yield f"member {path}.{name}"
 
 
-def _describe_member(path: str, cls: type, name: str) -> Iterator[str]:
+def _describe_member(path, cls, name):
     yield f"member {path}.{name}"
-    if name in list_deprecated_members(cls):
-        yield f"deprecated {path}.{name}"
     if inspect.isroutine(member := getattr(cls, name, None)):
         yield from _describe_arguments(f"{path}.{name}", member)
 
 
-def _list_released_members(cls: type) -> set[str]:
-    return list_public_members(cls) | list_deprecated_members(cls)
+def _list_members(cls):
+    return [name for name in list_public_members(cls) if not name.startswith("__")]
 
 
-def _list_instance_attributes(cls: type) -> set[str]:
-    constructors = [base.__init__ for base in cls.__mro__ if is_own(base)]  # type: ignore[misc]
+def _list_instance_attributes(cls):
+    constructors = [base.__init__ for base in cls.__mro__ if _is_own(base)]
     instructions = [step for init in constructors if inspect.isfunction(init) for step in dis.get_instructions(init)]
     return {step.argval for step in instructions if step.opname == "STORE_ATTR" and not step.argval.startswith("_")}
 
 
-def _find_property_type(cls: type, name: str) -> type | None:
+def _find_property_type(cls, name):
     member = inspect.getattr_static(cls, name, None)
     getter = member.func if isinstance(member, cached_property) else getattr(member, "fget", None)
     if getter is None:
