@@ -11,9 +11,9 @@ from types import ModuleType
 from typing import Any
 
 import pytest
-from tools.public_api.members import is_own, list_public_members
 
 import actors
+from tools.proxy_members import list_public_members
 
 MODULES = [importlib.import_module(name) for name in ("actors", "actors.metrics", "actors.spans", "actors.testing")]
 ACTOR_CALLBACKS = ("start", "receive", "stop", "on_child_exit")
@@ -27,7 +27,7 @@ def list_public_names(module: ModuleType) -> list[str]:
 
 def iter_public_members(cls: type) -> Iterator[tuple[str, Any]]:
     """The methods and properties that ``cls`` defines, except those that implement the interface of a base class."""
-    inherited = {name for base in cls.__mro__ if not is_own(base) for name in vars(base)}
+    inherited = {name for base in cls.__mro__ if not base.__module__.startswith("actors") for name in vars(base)}
     inherited.update(ACTOR_CALLBACKS if actors.Actor in cls.__mro__[1:] else ())
     for name in sorted((list_public_members(cls) & vars(cls).keys()) - inherited):
         member = vars(cls)[name]

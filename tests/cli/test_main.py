@@ -7,11 +7,11 @@ import sys
 from pathlib import Path
 
 import pytest
-from tools.public_api.commands import capture_parser
 
 from orchestrator.cli.commands import VERBS, list_actions, list_subparsers
 from orchestrator.cli.main import index_commands, main, parse_arguments, split_command_line
 from orchestrator.version import __version__
+from tools.docs.commands import capture_parser
 
 HEAVY = ("asyncio", "aiohttp", "orjson", "rich", "cryptography", "numpy", "actors", "orchestrator.store")
 """Slow imports that ``podium get`` must avoid."""

@@ -5,7 +5,6 @@ import multiprocessing
 from contextlib import AsyncExitStack
 
 import pytest
-from tools.public_api.members import list_public_members
 
 from orchestrator.client.kinds import NODES
 from orchestrator.embedding.errors import NotServed
@@ -13,6 +12,7 @@ from orchestrator.testing.shared import NamespacedCluster
 from podium import Behaviour, Cluster, Controller, Rule, StatusError, Unmet
 from tests.embedding.manifests import POD, WEB
 from tools import proxy_members
+from tools.proxy_members import list_public_members
 
 pytestmark = [pytest.mark.real_loop, pytest.mark.slow]
 

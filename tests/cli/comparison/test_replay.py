@@ -5,7 +5,6 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from tools.public_api.commands import capture_parser
 
 from orchestrator.cli import kubectl_advice
 from orchestrator.cli.commands import KUBECTL_COMMANDS, list_actions, list_subparsers
@@ -14,6 +13,7 @@ from tests.cli.comparison.known import DIFFERENCES, EXTENSIONS
 from tests.cli.comparison.lines import PROGRAM_VERBS
 from tests.cli.comparison.outcomes import observe, read_recording, run_in_process
 from tests.e2e.binaries import require_binary
+from tools.docs.commands import capture_parser
 
 RECORDING = read_recording(Path(__file__).with_name("recording.jsonl.xz"))
 
